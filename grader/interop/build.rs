@@ -1,15 +1,16 @@
-//! Writes the two tables that have a row for each message and for each method: Rust cannot walk
-//! over types at run time, but a build script can walk over descriptors.
+//! Generates the tables of all messages and all methods. Rust cannot iterate over types at run
+//! time, but a build script can iterate over descriptors.
 //!
-//! A row needs both sides. What the official client does not have gets none here, and a plain
-//! finding in `schema`; so a mistake in a `.proto` file is a red test and not a compile error.
+//! A table has a row only for what our definitions and the official client have in common. If the
+//! official client lacks a message or method, the module `schema` reports it. So a mistake in a
+//! `.proto` file fails a test with an explanation, and is not a compile error.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::{env, fs};
 
 use heck::{ToSnakeCase, ToUpperCamelCase};
-use prost_reflect::{DescriptorPool, MessageDescriptor, MethodDescriptor};
+use prost_reflect::{DescriptorPool, MessageDescriptor, MethodDescriptor, ServiceDescriptor};
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
@@ -24,7 +25,7 @@ fn main() {
     fs::write(out.join("calls.rs"), calls(&ours, &official)).expect("OUT_DIR can be written to");
 }
 
-/// `&[Pair::of::<ours, theirs>(name), ..]`
+/// Generates `&[Pair::of::<ours, theirs>(name), ..]`.
 fn pairs(ours: &DescriptorPool, official: &DescriptorPool) -> String {
     let mut table = "&[\n".to_owned();
     for message in ours.all_messages().filter(|m| !m.is_map_entry()) {
@@ -37,8 +38,8 @@ fn pairs(ours: &DescriptorPool, official: &DescriptorPool) -> String {
     table + "]\n"
 }
 
-/// For each service a stub of ours that answers each call with the method's name, and a function
-/// that calls it with the official client and collects the answers.
+/// Generates, for each service, a stub that answers each call with the method's name. Also
+/// generates a function that calls all methods with the official client and collects the answers.
 fn calls(ours: &DescriptorPool, official: &DescriptorPool) -> String {
     let mut stubs = "/// Answers every call with the name of the method that was reached.\n\
          struct Stub;\n"
@@ -47,7 +48,10 @@ fn calls(ours: &DescriptorPool, official: &DescriptorPool) -> String {
          pub async fn call_all() -> Vec<(&'static str, Option<official::tonic::Status>)> {\n\
          let mut answers = Vec::new();\n"
         .to_owned();
-    for service in ours.services() {
+    // `tests/go_clients.rs` calls the services of other packages.
+    let common =
+        |service: &ServiceDescriptor| official.get_service_by_name(service.full_name()).is_some();
+    for service in ours.services().filter(common) {
         let package = service.package_name();
         let (snake, camel) = (service.name().to_snake_case(), service.name().to_upper_camel_case());
         writeln!(
@@ -126,7 +130,7 @@ fn call(code: &mut String, method: &MethodDescriptor) {
     .unwrap();
 }
 
-/// Where prost puts a message: packages and outer messages are modules.
+/// Returns the Rust path of a message. For prost, packages and outer messages are modules.
 fn rust_path(message: &MessageDescriptor) -> String {
     let mut path = message.name().to_upper_camel_case();
     let mut outer = message.parent_message();

@@ -1,8 +1,9 @@
-//! The anchors that a chapter's headings have in the built book, so that a dead one is found before it is.
+//! Computes the anchors that a chapter's headings have in the built book, so that
+//! `cargo grade check` can find dead links.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The anchors of a chapter, as mdBook (and GitHub) make them from headings.
+/// Returns the anchors of a chapter. The rules are those of mdBook and GitHub.
 pub fn anchors(text: &str) -> BTreeSet<String> {
     let mut anchors = BTreeSet::new();
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
@@ -37,7 +38,7 @@ fn slug(heading: &str) -> String {
     let mut in_target = false;
     let mut before = ' ';
     for c in heading.chars() {
-        // Of a link only the text counts.
+        // Of a link, only the text becomes part of the anchor.
         match (before, c) {
             (']', '(') => in_target = true,
             (_, ')') if in_target => in_target = false,

@@ -1,8 +1,9 @@
-//! `grader/base.json`: what was handed out, kept in the starter itself.
+//! `grader/base.json`: a record of the files that were handed out, stored in the starter itself.
 //!
-//! Two commands have to know how a file looked before the student wrote in it: `grade reset` puts a cut body back,
-//! and `grade upgrade` tells the student's changes from the course's. Of the files that students write in the whole
-//! text is kept; of all others a checksum, which is enough to see whether somebody touched them.
+//! Two commands need the original state of a file. `grade reset` restores the body of a hole, and
+//! `grade upgrade` separates the student's changes from the course's. The record contains the full
+//! text of files that students write in, and a checksum of every other file. A checksum is enough
+//! to see whether the file was changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,35 +15,35 @@ use crate::holes;
 use crate::tree::{self, Files};
 use crate::workspace::Workspace;
 
-/// Where it is, from the root.
+/// The path of the record, relative to the root.
 pub const BASE: &str = "grader/base.json";
 
-/// What was handed out.
+/// The files that were handed out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Base {
     /// The version of the course.
     pub course: String,
     /// The sources of the student packages.
     pub sources: BTreeMap<String, String>,
-    /// The checksums of all other files.
+    /// The checksums (CRC-32) of all other files.
     pub others: BTreeMap<String, u32>,
 }
 
-/// A function whose body was cut.
+/// A function whose body was cut out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CutBody {
-    /// Its file.
+    /// The file that contains it.
     pub file: String,
     /// `Type::name` or `name`.
     pub path: String,
-    /// Which one of that path in its file, from 0.
+    /// Its position among the functions with the same path in the file, from 0.
     pub nth: usize,
-    /// What stands between its braces.
+    /// The text between its braces.
     pub body: String,
 }
 
 impl Base {
-    /// What these files are; `folders` are those of the student packages.
+    /// Creates the record of these files. `folders` are the folders of the student packages.
     pub fn of(course: &str, files: &Files, folders: &BTreeSet<String>) -> Self {
         let mut base =
             Base { course: course.to_owned(), sources: BTreeMap::new(), others: BTreeMap::new() };
@@ -61,23 +62,24 @@ impl Base {
         base
     }
 
-    /// Reads a workspace's own.
+    /// Reads the record of a workspace.
     ///
     /// # Errors
-    /// There is none, or it is damaged.
+    /// The record does not exist or is damaged.
     pub fn read(workspace: &Workspace) -> Result<Self> {
         let text = workspace.read(BASE).context(
-            "this workspace does not know what was handed out: it is the reference, or older than this command",
+            "this workspace has no record of the original files, because it is the reference or older than this command",
         )?;
         serde_json::from_str(&text).with_context(|| format!("{BASE} is damaged"))
     }
 
-    /// The text of the file.
+    /// The record as JSON.
     pub fn json(&self) -> String {
         serde_json::to_string_pretty(self).unwrap_or_default() + "\n"
     }
 
-    /// The functions whose body is this hole. (Helpers, fields and imports that went with it leave no trace.)
+    /// The functions whose body is this hole. Helpers, fields and imports that belonged to the hole
+    /// are not recorded.
     pub fn bodies(&self, id: &str) -> Vec<CutBody> {
         let mut bodies = Vec::new();
         for (file, text) in &self.sources {

@@ -1,12 +1,12 @@
-//! Builds the programs through cargo, and keeps apart what cargo says in one stream: programs,
-//! compiler errors, progress.
+//! Builds the programs with cargo, and separates cargo's output into programs, compiler errors and
+//! progress.
 //!
-//! Graded programs are built without default features: those are the edge (servers, gRPC, the command
-//! lines), which takes longer to compile than all that is graded.
+//! Graded programs are built without default features. Those features are the servers, gRPC and the
+//! command lines, which take longer to compile than all graded code.
 //!
-//! One call builds everything that the asked stages need, so that features are unified once and cargo
-//! schedules all of it. `--keep-going` makes a package that does not compile cost only the stages that
-//! stand on it; those fail with the compiler's text, the first error first.
+//! One call builds everything that the selected stages need. So cargo unifies the features once and
+//! schedules all the work. With `--keep-going`, a package that does not compile only affects the
+//! stages that depend on it. Those stages fail with the compiler's text, first error first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Read};
@@ -22,38 +22,38 @@ use crate::process;
 use crate::report::progress::Progress;
 use crate::workspace::Workspace;
 
-/// What to build.
+/// The programs to build.
 #[derive(Debug, Default, Clone)]
 pub struct Wanted {
-    /// Packages whose test program `main` is wanted.
+    /// Packages whose test program `main` is needed.
     pub tests: BTreeSet<String>,
-    /// Judges: package and binary.
+    /// Judges, as package and binary.
     pub judges: BTreeSet<(String, String)>,
-    /// Packages to build with the names of variables, for a debugger.
+    /// Packages to build with variable names, for a debugger.
     pub debug: BTreeSet<String>,
 }
 
-/// What came out.
+/// The result of a build.
 #[derive(Debug, Default)]
 pub struct Built {
     tests: BTreeMap<PathBuf, PathBuf>,
     binaries: BTreeMap<String, PathBuf>,
-    /// The compiler's errors, in the order in which they came.
+    /// The compiler's errors, in the order of cargo's output.
     pub errors: Vec<Diagnostic>,
-    /// Its warnings.
+    /// The compiler's warnings.
     pub warnings: Vec<Diagnostic>,
-    /// The build did not come to its own end: it took too long, or something killed it.
+    /// True if the build was ended early, because it took too long or was killed.
     pub cut_short: bool,
 }
 
-/// What the compiler had to say, rendered for people.
+/// A message of the compiler, as readable text.
 #[derive(Debug, Clone)]
 pub struct Diagnostic {
-    /// The manifest of the package that it is about.
+    /// The manifest of the package that the message is about.
     pub manifest: PathBuf,
-    /// The text.
+    /// The full text.
     pub text: String,
-    /// The same in a line, with its place.
+    /// The message in one line, with its file and line.
     pub brief: String,
 }
 
@@ -63,7 +63,7 @@ enum Message {
     #[serde(rename = "compiler-artifact")]
     Artifact { manifest_path: PathBuf, target: Target, executable: Option<PathBuf> },
     #[serde(rename = "compiler-message")]
-    Diagnostic { manifest_path: PathBuf, message: Said },
+    Diagnostic { manifest_path: PathBuf, message: CompilerMessage },
     #[serde(other)]
     Other,
 }
@@ -75,7 +75,7 @@ struct Target {
 }
 
 #[derive(Deserialize)]
-struct Said {
+struct CompilerMessage {
     level: String,
     rendered: Option<String>,
     spans: Vec<Span>,
@@ -89,7 +89,7 @@ struct Span {
     is_primary: bool,
 }
 
-impl Said {
+impl CompilerMessage {
     fn brief(&self) -> String {
         match self.spans.iter().find(|span| span.is_primary) {
             Some(span) => format!("{}:{}: {}", span.file_name, span.line_start, self.message),
@@ -99,27 +99,27 @@ impl Said {
 }
 
 impl Built {
-    /// The test program of the package in this folder.
+    /// Returns the test program of the package in this folder.
     pub fn test_program(&self, folder: &Path) -> Option<&Path> {
         self.tests.get(&folder.join("Cargo.toml")).map(PathBuf::as_path)
     }
 
-    /// A judge's program.
+    /// Returns the program of a judge.
     pub fn judge(&self, binary: &str) -> Option<&Path> {
         self.binaries.get(binary).map(PathBuf::as_path)
     }
 
-    /// The compiler's text for a package that did not build: its own errors, or, if it has none,
-    /// those of what it stands on.
+    /// The compiler's text for a package that did not build. If the package has no errors of its
+    /// own, they come from its dependencies.
     pub fn errors_for(&self, folder: &Path) -> String {
         let manifest = folder.join("Cargo.toml");
         let own: Vec<_> = self.errors.iter().filter(|e| e.manifest == manifest).collect();
         let errors = if own.is_empty() { self.errors.iter().collect() } else { own };
         let Some(first) = errors.first() else {
             if self.cut_short {
-                return "the build took too long, and was ended\n".into();
+                return "the build took too long and was ended\n".into();
             }
-            return "cargo built everything but this, and did not say why\n".into();
+            return "cargo did not build this package and gave no reason\n".into();
         };
         let mut text = first.text.trim_end().to_owned() + "\n";
         match errors.len() - 1 {
@@ -131,11 +131,12 @@ impl Built {
     }
 }
 
-/// Builds.
+/// Builds the programs.
 ///
 /// # Errors
-/// Cargo cannot be started, or fails before any compiler was asked (a manifest, the lock file, the
-/// network). What does not compile is no error here: it is missing from the result.
+/// Cargo cannot be started, or it fails before it runs the compiler, for example because of a
+/// manifest, the lock file or the network. Code that does not compile is not an error here: its
+/// programs are missing from the result.
 pub fn build(
     workspace: &Workspace,
     wanted: &Wanted,
@@ -143,17 +144,17 @@ pub fn build(
     progress: &Progress,
 ) -> Result<Built> {
     let mut command = command(&workspace.root);
-    if let Some(target) = &workspace.shared_target {
-        command.env("CARGO_TARGET_DIR", target);
+    if workspace.shared_target.is_some() {
+        workspace.build_folders().set(&mut command);
     }
     build_with(command, wanted, colours, None, progress)
 }
 
-/// Builds with a command that stands for cargo: one in a sandbox, for instance. A build that takes longer than
-/// `backstop` is ended, with all its processes.
+/// Builds with the given command instead of cargo, for example one that runs in a sandbox. A build
+/// that takes longer than `backstop` is ended, with all its processes.
 ///
 /// # Errors
-/// As [`build`].
+/// See [`build`].
 pub fn build_with(
     mut command: Command,
     wanted: &Wanted,
@@ -208,7 +209,8 @@ pub fn build_with(
         return Ok(built);
     };
     if !status.success() && built.errors.is_empty() && backstop.is_some() {
-        // Sources can make a compiler run out of what it may use; it is not the end of the class.
+        // A submission can make the compiler exceed its limits. That must not end the grading of
+        // the class.
         let text = format!("the build ended with {status}:\n{}", told.trim_end());
         let brief = text.lines().next().unwrap_or_default().to_owned();
         built.errors.push(Diagnostic { manifest: PathBuf::new(), text, brief });
@@ -220,7 +222,8 @@ pub fn build_with(
     Ok(built)
 }
 
-/// A cargo that is not confused by the cargo that started us.
+/// Creates a cargo command for this folder. Under `cargo grade`, the outer cargo has set variables
+/// that would confuse the new one, so they are removed.
 pub fn command(root: &Path) -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.current_dir(root);
@@ -246,7 +249,7 @@ pub fn rustc_version(root: &Path) -> String {
 fn read_messages(stdout: impl Read) -> Built {
     let mut built = Built::default();
     for line in BufReader::new(stdout).split(b'\n').map_while(Result::ok) {
-        // What is not JSON was printed by a build script or a macro.
+        // Lines that are not JSON come from a build script or a macro.
         let Ok(message) = serde_json::from_slice::<Message>(&line) else { continue };
         match message {
             Message::Artifact { manifest_path, target, executable: Some(program) } => {
@@ -260,7 +263,8 @@ fn read_messages(stdout: impl Read) -> Built {
                 let brief = message.brief();
                 let text = message.rendered.unwrap_or(message.message);
                 let diagnostic = Diagnostic { manifest: manifest_path, text, brief };
-                // Without a place it is the sum: "aborting due to 3 errors", "2 warnings emitted".
+                // A message without a place is a summary: "aborting due to 3 errors", "2 warnings
+                // emitted".
                 match message.level.as_str() {
                     "error" if !message.spans.is_empty() => built.errors.push(diagnostic),
                     "error" if !diagnostic.text.contains("aborting due to") => {
@@ -276,7 +280,8 @@ fn read_messages(stdout: impl Read) -> Built {
     built
 }
 
-/// Shows what cargo compiles and keeps the rest: it matters when no compiler was asked.
+/// Shows which crates cargo compiles, and returns the last other lines. They explain why cargo
+/// failed before it ran the compiler.
 fn follow(stderr: impl Read, progress: &Progress) -> String {
     const KEPT: usize = 60;
     let mut told = Vec::new();

@@ -1,10 +1,11 @@
-//! `cargo grade check`: the author's spelling checker for the course.
+//! `cargo grade check`: finds mistakes in the course before students do.
 //!
-//! Everything that a student would stumble over later is a complaint here, one line each: the place,
-//! what is wrong, how to mend it. The file, the markers in the source, the book and the suites have to
-//! tell the same story: each hole has a marker and a test, each test a rule, each anchor a heading.
-//! In a starter there are no markers; there the calls `hole(..)` are held against the file instead.
+//! Each mistake is one line: the place, the problem, and how to fix it. The course file, the
+//! markers in the source, the book and the test suites must agree: each hole has a marker and a
+//! test, each test has a rule, and each anchor has a heading. A starter has no markers, so its
+//! calls of `hole(..)` are checked instead.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -19,18 +20,20 @@ use crate::holes::{Holes, Spot};
 use crate::markers;
 use crate::report::progress::Progress;
 use crate::suggest::did_you_mean;
+use crate::suites::{self, Found};
 use crate::tree;
+use crate::upgrade::carried;
 use crate::workspace::{COURSE, Workspace};
 use crate::zoo;
 
-/// Something to mend.
+/// A mistake in the course.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Complaint {
-    /// Where.
+    /// The file and line.
     pub spot: Spot,
-    /// What is wrong.
+    /// The problem.
     pub what: String,
-    /// What to do about it.
+    /// The way to fix it.
     pub mend: String,
 }
 
@@ -40,12 +43,13 @@ impl fmt::Display for Complaint {
     }
 }
 
-/// Checks everything that can be checked without building.
+/// Runs all checks that need no build.
 ///
 /// # Errors
-/// The course cannot be read at all.
+/// The course cannot be read.
 pub fn check(workspace: &Workspace) -> Result<Vec<Complaint>> {
-    let course = workspace.course()?;
+    let mut course = Course::parse(&workspace.read(COURSE)?)?;
+    let strays = suites::add(workspace, &mut course)?;
     let text = workspace.read(COURSE)?;
     let mut checker = Checker {
         workspace,
@@ -60,15 +64,20 @@ pub fn check(workspace: &Workspace) -> Result<Vec<Complaint>> {
     }
     checker.packages();
     checker.markers();
+    // A starter with only some stages still has the suites of all stages, so tests without a stage
+    // are normal there.
+    if !Holes::find(workspace, &course)?.is_starter() {
+        checker.strays(strays);
+    }
     let mut complaints = checker.complaints;
     complaints.extend(zoo::check(workspace)?);
     Ok(complaints)
 }
 
-/// Compares the tests in the file with those that the programs have; builds them.
+/// Builds the test programs and compares their tests with the course file.
 ///
 /// # Errors
-/// Something does not build.
+/// A program does not build.
 pub fn check_programs(
     workspace: &Workspace,
     course: &Course,
@@ -82,7 +91,7 @@ pub fn check_programs(
     }
     let built = cargo_build::build(workspace, &wanted(&stages, true), false, progress)?;
     let folders = workspace.student_folders(course)?;
-    // A package's program holds the tests of all its stages.
+    // One program contains the tests of all stages of its package.
     let mut listed: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for stage in &stages {
         let names = stage.tests.iter().map(|t| t.name.as_str());
@@ -110,7 +119,7 @@ pub fn check_programs(
             complaints.push(Complaint {
                 spot: spot(&text, "package", package),
                 what: format!(
-                    "the suite has a test `{test}` that is not listed, so it never counts"
+                    "the suite has a test `{test}` that is not in the course file, so it is never graded"
                 ),
                 mend: "add a [[stage.test]] for it, or remove it".into(),
             });
@@ -119,7 +128,7 @@ pub fn check_programs(
     Ok(complaints)
 }
 
-/// The line of `key = "value"` in the file; the first line if it is not there in that form.
+/// The line of `key = "value"` in the course file, or line 1 if there is none in this form.
 fn spot(text: &str, key: &str, value: &str) -> Spot {
     let quoted = format!("\"{value}\"");
     let line = text.lines().position(|line| {
@@ -135,7 +144,7 @@ struct Checker<'a> {
     course: &'a Course,
     text: &'a str,
     complaints: Vec<Complaint>,
-    /// Chapters that were missed already: once is enough for all the tests that cite them.
+    /// Missing chapters that were reported already. Several tests may cite the same one.
     missed: BTreeSet<String>,
 }
 
@@ -148,6 +157,13 @@ impl Checker<'_> {
         spot(self.text, key, value)
     }
 
+    /// The line `"name" = weight`.
+    fn weight_of(&self, name: &str) -> Spot {
+        let quoted = format!("\"{name}\"");
+        let line = self.text.lines().position(|line| line.trim_start().starts_with(&quoted));
+        Spot { file: COURSE.into(), line: line.map_or(1, |at| at + 1) }
+    }
+
     fn unique_names(&mut self) {
         let course = self.course;
         let stages = course.stages.iter().map(|s| ("stage", "id", s.id.as_str()));
@@ -158,7 +174,7 @@ impl Checker<'_> {
         for (kind, key, name) in stages.chain(holes).chain(tests) {
             if !seen.insert((kind, name.to_lowercase())) {
                 let spot = self.at(key, name);
-                self.complain(spot, format!("two {kind}s are called `{name}`"), "rename one");
+                self.complain(spot, format!("two {kind}s have the name `{name}`"), "rename one");
             }
         }
     }
@@ -175,7 +191,7 @@ impl Checker<'_> {
                 self.complain(
                     at_stage.clone(),
                     format!("stage {} has no {what}", stage.id),
-                    "add them",
+                    "add it to grader/course.toml",
                 );
             }
         }
@@ -186,8 +202,8 @@ impl Checker<'_> {
                 self.complain(at_stage.clone(), what, "correct the path");
             }
             if file.ends_with("src/lib.rs") {
-                let what = format!("{file} is given, and no student can add a module there");
-                self.complain(at_stage.clone(), what, "take it off the list");
+                let what = format!("{file} is a given file, so students cannot add a module to it");
+                self.complain(at_stage.clone(), what, "remove it from `given`");
             }
         }
         for hole in &stage.holes {
@@ -197,7 +213,7 @@ impl Checker<'_> {
                 self.complain(
                     spot.clone(),
                     what,
-                    "write three: a question, where to look, an outline",
+                    "write three hints: a question, where to look, an outline",
                 );
             }
             if hole.hints.iter().any(|hint| hint.trim().is_empty()) {
@@ -208,12 +224,11 @@ impl Checker<'_> {
                 );
             }
             if hole.minutes == 0 {
-                let what = format!("hole {} takes no time", hole.id);
-                self.complain(spot.clone(), what, "estimate the minutes");
+                let what = format!("hole {} has no estimate of its minutes", hole.id);
+                self.complain(spot.clone(), what, "set `minutes`");
             }
             if !stage.tests.iter().any(|t| t.after == hole.id) {
-                let what =
-                    format!("no test of stage {} turns green with hole {}", stage.id, hole.id);
+                let what = format!("no test of stage {} depends on hole {}", stage.id, hole.id);
                 self.complain(
                     spot.clone(),
                     what,
@@ -224,36 +239,72 @@ impl Checker<'_> {
                 self.complain(spot, format!("{} does not exist", hole.file), "correct the path");
             }
         }
+        for name in stage.weights.keys() {
+            if !stage.tests.iter().any(|test| test.name == *name) {
+                let known = did_you_mean(name, stage.tests.iter().map(|t| t.name.as_str()));
+                let what = format!(
+                    "stage {} has a weight for `{name}`, which is not its test{known}",
+                    stage.id
+                );
+                self.complain(self.weight_of(name), what, "correct the name, or remove the line");
+            }
+        }
         let order: Vec<&str> = self.course.holes().map(|(_, h)| h.id.as_str()).collect();
         let last = stage.holes.last().and_then(|h| order.iter().position(|id| *id == h.id));
         for test in &stage.tests {
-            let spot = self.at("name", &test.name);
+            let spot = test.spot.clone().unwrap_or_else(|| self.at("name", &test.name));
             if test.rule.trim().is_empty() {
                 let what = format!("test {} has no rule", test.name);
-                self.complain(spot.clone(), what, "say in a sentence which rule it checks");
+                self.complain(spot.clone(), what, "describe the rule in one sentence");
             }
             if test.weight == 0 || test.seeds == 0 {
-                let what = format!("test {} has no weight or no seeds", test.name);
-                self.complain(spot.clone(), what, "give it at least 1 of each");
+                let what = format!("test {} has weight 0 or 0 seeds", test.name);
+                self.complain(spot.clone(), what, "set both to 1 or more");
             }
             match order.iter().position(|id| *id == test.after) {
                 None => {
                     let known = did_you_mean(&test.after, order.iter().copied());
-                    let what = format!("`after` names no hole: `{}`{known}", test.after);
+                    let what =
+                        format!("`after` names `{}`, which is not a hole{known}", test.after);
                     self.complain(spot.clone(), what, "name the last hole that the test needs");
                 }
                 at if at > last => {
-                    let what = format!(
-                        "test {} waits for {}, a hole of a later stage",
-                        test.name, test.after
-                    );
-                    self.complain(spot.clone(), what, "move the test there");
+                    let what =
+                        format!("test {} needs {}, a hole of a later stage", test.name, test.after);
+                    self.complain(spot.clone(), what, "move the test to that stage");
                 }
                 _ => {}
             }
             if let Some(chapter) = &test.chapter {
                 self.reading(&spot, chapter);
             }
+            if let Some(since) = &test.since
+                && carried::compare(since, &self.course.version) == Ordering::Greater
+            {
+                let version = &self.course.version;
+                let what = format!(
+                    "test {} has `since` {since}, which is newer than this course ({version})",
+                    test.name
+                );
+                self.complain(
+                    spot,
+                    what,
+                    "correct `since`, or raise `version` at the top of the file",
+                );
+            }
+        }
+    }
+
+    fn strays(&mut self, strays: Vec<Found>) {
+        let course = self.course;
+        for Found { stage, test } in strays {
+            let known = did_you_mean(&stage, course.stages.iter().map(|s| s.id.as_str()));
+            let what = format!(
+                "test {} names `{stage}`, which is not a stage of its suite{known}",
+                test.name
+            );
+            let spot = test.spot.unwrap_or_else(|| self.at("version", &course.version));
+            self.complain(spot, what, "correct the stage");
         }
     }
 
@@ -279,7 +330,7 @@ impl Checker<'_> {
             Ok(packages) => packages,
             Err(e) => {
                 let spot = Spot { file: "Cargo.toml".into(), line: 1 };
-                return self.complain(spot, format!("{e:#}"), "mend the manifest");
+                return self.complain(spot, format!("{e:#}"), "fix the manifest");
             }
         };
         for stage in &self.course.stages {
@@ -308,7 +359,7 @@ impl Checker<'_> {
         for file in files {
             let Ok(text) = self.workspace.read(&file) else {
                 let spot = Spot { file, line: 1 };
-                self.complain(spot, "this file cannot be read as text", "mend it");
+                self.complain(spot, "this file is not valid UTF-8 text", "fix its encoding");
                 continue;
             };
             let blocks = match cut::places(&text) {
@@ -319,10 +370,10 @@ impl Checker<'_> {
                         self.complain(
                             spot,
                             error.what,
-                            "see grader/src/cut.rs for what a block may be",
+                            "grader/src/cut.rs describes the blocks that are allowed",
                         );
                     }
-                    // What pairs still counts as marked.
+                    // The blocks that do parse still count as marked.
                     markers::blocks(&text).unwrap_or_default()
                 }
             };
@@ -335,7 +386,7 @@ impl Checker<'_> {
                         self.complain(spot, what, "add it there, or correct the marker");
                     }
                     Some(other) if *other != file => {
-                        let what = format!("hole {} belongs into {other}", block.id);
+                        let what = format!("hole {} belongs in {other}", block.id);
                         self.complain(
                             spot,
                             what,
@@ -343,8 +394,8 @@ impl Checker<'_> {
                         );
                     }
                     Some(_) if given.contains(&file) => {
-                        let what = "this file is given, so no student will write this hole";
-                        self.complain(spot, what, "take it out of `given`, or move the hole");
+                        let what = "this is a given file, so students cannot write this hole";
+                        self.complain(spot, what, "remove the file from `given`, or move the hole");
                     }
                     Some(_) => {}
                 }
@@ -363,7 +414,7 @@ impl Checker<'_> {
                 self.complain(spot.clone(), what, "correct the call");
             }
         }
-        // In a starter, a hole without a call is one that was written.
+        // In a starter, a hole without a call has been written by the student.
         if !holes.is_starter() {
             for (_, hole) in self.course.holes().filter(|(_, h)| !marked.contains(&h.id)) {
                 let what = format!("hole {} has no marker in {}", hole.id, hole.file);

@@ -1,8 +1,8 @@
-//! `cargo grade class ...`: hands over to the crate `grader/class`.
+//! `cargo grade class ...`: starts the program of the crate `grader/class`.
 //!
-//! Reading archives, sandboxes and reports are an instructor's business, and their libraries would stand between a
-//! student and the first verdict. So they are a program of its own, which is built when it is first asked for, and which
-//! a starter does not have.
+//! Only instructors need archives, sandboxes and class reports. Their libraries would make a
+//! student's first build longer. So they are in a separate program, which is built when it is first
+//! used and is not part of a starter.
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -13,33 +13,35 @@ use clap::Args;
 use crate::cargo_build;
 use crate::cli::App;
 
-/// For instructors: grade many submissions, in a sandbox
+/// For instructors: grade many submissions in a sandbox
 #[derive(Debug, Args)]
 #[command(disable_help_flag = true)]
 pub struct Class {
-    /// A folder of submissions, and where reports go; --help tells more
+    /// The arguments of the class program, such as a folder of submissions; see --help
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     arguments: Vec<OsString>,
 }
 
 impl Class {
-    /// Hands over.
+    /// Runs the command.
     ///
     /// # Errors
-    /// As [`hand_over`].
+    /// See [`hand_over`].
     pub fn run(self, app: &App) -> Result<ExitCode> {
         hand_over(app, &self.arguments)
     }
 }
 
-/// Builds the program, and lets it do what is asked.
+/// Builds the class program and runs it with these arguments.
 ///
 /// # Errors
-/// This is a starter, or cargo cannot be started.
+/// The workspace is a starter, or cargo cannot be started.
 pub fn hand_over(app: &App, arguments: &[OsString]) -> Result<ExitCode> {
     let root = &app.workspace.root;
     if !root.join("grader/class/Cargo.toml").is_file() {
-        bail!("a class is graded with the whole course; this is a starter, or a part of one");
+        bail!(
+            "this workspace cannot grade a class, because it is a starter; use a clone of the whole course"
+        );
     }
     let status = cargo_build::command(&app.here)
         .args(["run", "--quiet", "--package", "class", "--bin", "grade-class", "--manifest-path"])

@@ -1,26 +1,28 @@
-//! The course as `grader/course.toml` describes it: stages, their holes, their tests.
+//! The course as `grader/course.toml` describes it: stages, their holes, and their tests.
 //!
-//! The file is the only place that knows which tests exist, what they weigh and which hole a test
-//! waits for. Order means something: stages and holes stand in the order in which a student meets
-//! them, and the [ladder](crate::ladder) climbs in that order.
+//! The file defines the weights of the tests. Order matters: stages and holes are in the order in
+//! which a student meets them, and the [ladder](crate::ladder) fills them in this order.
 //!
-//! Reading is strict about spelling (an unknown field is an error, with its line) and says nothing about
-//! sense: whether a hint is empty or an anchor dead is [`check`](crate::check)'s business, so that
-//! half a course can already be graded.
+//! The parser is strict about form: an unknown field is an error, reported with its line. It does
+//! not check the content. Empty hints and dead anchors are found by [`check`](crate::check), so
+//! that an unfinished course can already be graded.
+
+use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail};
 use serde::Deserialize;
 
 use crate::cli;
+use crate::holes::Spot;
 use crate::suggest::did_you_mean;
 
 /// All stages, in course order.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Course {
-    /// Version of the course; stands in every report.
+    /// The version of the course. Every report contains it.
     pub version: String,
-    /// What a test may use.
+    /// The resources that a test may use.
     #[serde(default)]
     pub limits: Limits,
     /// The stages.
@@ -28,20 +30,22 @@ pub struct Course {
     pub stages: Vec<Stage>,
 }
 
-/// What one test process may use. Memory decides (a fail); time does not (undecided).
+/// The resources that one test process may use. A test that exceeds the memory limit fails. A test
+/// that exceeds the time limit is undecided.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Limits {
-    /// Address space of each process, in MiB.
+    /// The address space of each process, in MiB.
     pub memory_mib: u64,
-    /// Wall-clock backstop of one test, in seconds: a multiple of what the reference needs.
+    /// The time limit of one test, in seconds of wall-clock time. It is a multiple of the time that
+    /// the reference needs.
     pub backstop_seconds: u64,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        // The address space holds thread stacks and allocator arenas that are never touched, so the
-        // number is larger than the memory it stands for.
+        // The address space includes thread stacks and allocator arenas that are never used. So the
+        // limit is higher than the memory that a test needs.
         Limits { memory_mib: 2048, backstop_seconds: 30 }
     }
 }
@@ -50,46 +54,53 @@ impl Default for Limits {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Stage {
-    /// As the student types it (`2ab`, in any case).
+    /// The id, such as `2AB`. Students may type it in upper or lower case.
     pub id: String,
-    /// One line.
+    /// The title, in one line.
     pub title: String,
-    /// The package whose holes these are; its test program `main` is built.
+    /// The package that contains the holes. Its test program `main` is built.
     pub package: String,
-    /// The package of the suite.
+    /// The package of the test suite.
     pub suite: String,
-    /// The judge's binary, in the package of the suite.
+    /// The name of the judge's binary, in the package of the suite.
     pub judge: String,
-    /// What the stage is worth; nothing, if it is a warm-up.
+    /// The points that the stage is worth. A warm-up has 0.
     pub points: u32,
-    /// Extra credit: its points stand outside the hundred, and whoever leaves it out is not held up. A warm-up is of
-    /// this kind, too.
+    /// True if the stage is extra credit. Its points do not count towards the 100 points of the
+    /// course, and students can skip it. A warm-up is extra credit, too.
     #[serde(default)]
     pub extra: bool,
-    /// The chapter, below `docs/src`.
+    /// The chapter, relative to `docs/src`.
     pub chapter: String,
-    /// Files that are ours: a submission's version of them is not used.
+    /// Files that the course provides. The grader ignores a submission's versions of them.
     #[serde(default)]
     pub given: Vec<String>,
-    /// The holes, in the order in which they are to be filled.
+    /// The holes, in the order in which students fill them.
     #[serde(default, rename = "hole")]
     pub holes: Vec<Hole>,
-    /// The tests, in the order in which they turn green.
+    /// The weight of each test that is not in `weights`.
+    #[serde(default = "usual", rename = "weight")]
+    pub usual_weight: u32,
+    /// The weights of individual tests, by name.
+    #[serde(default)]
+    pub weights: BTreeMap<String, u32>,
+    /// The tests, in the order in which they start to pass. The tests of the
+    /// [suites](crate::suites) are added when a workspace reads its course.
     #[serde(default, rename = "test")]
     pub tests: Vec<Test>,
 }
 
-/// One part that the student writes.
+/// A part of the code that the student writes.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Hole {
-    /// Unique in the course; stands in the markers.
+    /// The id, unique in the course. The markers contain it.
     pub id: String,
-    /// The file that has it in the reference; a student may move it.
+    /// The file that contains the hole in the reference. A student may move the code.
     pub file: String,
-    /// How long it takes, about.
+    /// The estimated time, in minutes.
     pub minutes: u32,
-    /// A question, where to look, an outline.
+    /// Three hints: a question, where to look, and an outline.
     #[serde(default)]
     pub hints: Vec<String>,
 }
@@ -98,45 +109,59 @@ pub struct Hole {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Test {
-    /// `stage1::raw_get::an_absent_key_is_not_found`.
+    /// The name, such as `stage1::raw_get::an_absent_key_is_not_found`.
     pub name: String,
-    /// With this hole filled, and all before it in course order, the test is green.
+    /// The last hole, in course order, that the test needs. The test passes when this hole and all
+    /// before it are filled.
     pub after: String,
-    /// Its share of the stage's points.
+    /// The weight of the test within its stage.
     pub weight: u32,
-    /// The rule it checks, in a sentence.
+    /// The rule that the test checks, in one sentence.
     #[serde(default)]
     pub rule: String,
-    /// Where to read, below `docs/src`; the stage's chapter if absent.
+    /// The chapter to read, relative to `docs/src` (default: the stage's chapter).
     pub chapter: Option<String>,
-    /// How many public seeds: 1 to this.
+    /// The number of public seeds. The test runs with the seeds from 1 to this number.
     #[serde(default = "one")]
     pub seeds: u64,
+    /// The release that added the test, if solutions for an earlier release may fail it. Such
+    /// solutions keep the test's points: see [`carried`](crate::upgrade::carried).
+    pub since: Option<String>,
+    /// The full description for students who fail the test: why the rule matters, and a hint.
+    #[serde(default)]
+    pub doc: String,
+    /// The place in the suite that describes the test, if there is one.
+    #[serde(skip)]
+    pub spot: Option<Spot>,
 }
 
 fn one() -> u64 {
     1
 }
 
+fn usual() -> u32 {
+    1
+}
+
 impl Course {
-    /// Reads the text of a `course.toml`.
+    /// Parses the text of a `course.toml`.
     ///
     /// # Errors
-    /// What is wrong, and in which line.
+    /// The text is not valid. The error names the problem and its line.
     pub fn parse(text: &str) -> Result<Self> {
         toml_edit::de::from_str(text)
             .map_err(|e| anyhow::anyhow!("{}", e.to_string().trim_end()))
             .context("grader/course.toml cannot be read")
     }
 
-    /// The stages that were asked for, in course order; all of them if none was. `2` means all whose
-    /// name begins with 2.
+    /// Returns the selected stages in course order, or all stages if `asked` is empty. `2` selects
+    /// all stages whose id begins with 2.
     ///
     /// # Errors
-    /// A name that fits no stage.
+    /// A name matches no stage.
     pub fn select(&self, asked: &[String]) -> Result<Vec<&Stage>> {
         if self.stages.is_empty() {
-            bail!("the course has no stages yet: grader/course.toml is where they go");
+            bail!("the course has no stages yet; add them to grader/course.toml");
         }
         let mut wanted = vec![asked.is_empty(); self.stages.len()];
         for name in asked {
@@ -170,10 +195,10 @@ impl Course {
         Ok(found)
     }
 
-    /// A test by its name, or by a part of it that fits only one.
+    /// Finds a test by its name, or by a part of it that matches no other test.
     ///
     /// # Errors
-    /// A name that fits none, or several.
+    /// The name matches no test, or several.
     pub fn test(&self, name: &str) -> Result<(&Stage, &Test)> {
         let all = || self.stages.iter().flat_map(|s| s.tests.iter().map(move |t| (s, t)));
         if let Some(exact) = all().find(|(_, t)| t.name == name) {
@@ -187,17 +212,17 @@ impl Course {
                 did_you_mean(name, all().map(|(_, t)| t.name.as_str()))
             ),
             [..] => bail!(
-                "`{name}` fits {} tests:\n{}\nGive enough of the name to choose one.",
+                "`{name}` fits {} tests:\n{}\nType more of the name, so that it fits only one.",
                 near.len(),
                 near.iter().map(|(_, t)| format!("  {}", t.name)).collect::<Vec<_>>().join("\n")
             ),
         }
     }
 
-    /// A hole by its id, in any case.
+    /// Finds a hole by its id, in upper or lower case.
     ///
     /// # Errors
-    /// An id that fits none.
+    /// The id matches no hole.
     pub fn hole(&self, id: &str) -> Result<(&Stage, &Hole)> {
         let fits = |hole: &Hole| hole.id.eq_ignore_ascii_case(id);
         self.holes().find(|(_, hole)| fits(hole)).with_context(|| {
@@ -213,7 +238,7 @@ impl Course {
         self.stages.iter().flat_map(|s| s.holes.iter().map(move |h| (s, h)))
     }
 
-    /// The packages that students write in, in course order, each once.
+    /// The packages that students write in, in course order and without duplicates.
     pub fn packages(&self) -> Vec<&str> {
         let mut packages: Vec<&str> = Vec::new();
         for stage in &self.stages {
@@ -226,12 +251,12 @@ impl Course {
 }
 
 impl Stage {
-    /// Where a test's rule is explained: `docs/src/chapter-1.md#anchor`.
+    /// The place that explains a test's rule: `docs/src/chapter-1.md#anchor`.
     pub fn reading(&self, test: &Test) -> String {
         format!("docs/src/{}", test.chapter.as_ref().unwrap_or(&self.chapter))
     }
 
-    /// `8 points`, `4 points of extra credit`, `no points`.
+    /// The value of the stage: `8 points`, `4 points of extra credit` or `no points`.
     pub fn worth(&self) -> String {
         match (self.points, self.extra) {
             (0, _) => "no points".into(),
@@ -240,7 +265,7 @@ impl Stage {
         }
     }
 
-    /// The sum of all weights.
+    /// The sum of the weights of all tests.
     pub fn weight(&self) -> u32 {
         self.tests.iter().map(|t| t.weight).sum()
     }

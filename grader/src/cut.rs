@@ -1,41 +1,42 @@
-//! From the reference to a starter: what stands between two markers, and what takes its place.
+//! Removes the solutions from a source file: finds the code between two markers and replaces it.
 //!
-//! A block is one of two things, and the language decides which, not the author:
+//! There are two kinds of blocks. The kind follows from the code, not from the marker:
 //!
-//! - **the whole body of a function**: the starter has a call in its place, which takes all parameters
-//!   (so that none is unused) and never returns: `crate::hole("1.raw_get", (self, req))`;
-//! - **whole items** (functions, imports, constants, struct fields): the starter has nothing in their
-//!   place.
+//! - **the whole body of a function**: the starter has a call in its place, such as
+//!   `crate::hole("1.raw_get", (self, req))`. The call takes all parameters, so that none is
+//!   unused, and never returns;
+//! - **whole items** (functions, imports, constants, struct fields): the starter has nothing in
+//!   their place.
 //!
-//! The file is parsed by `syn`, whose spans tell lines. What a block is not (half a body, two thirds of
-//! an item) is refused with its line. Cutting itself works on lines, so that everything outside of a
-//! block reaches the starter byte for byte.
+//! The file is parsed by `syn`, whose spans contain the lines. Any other block, such as half a
+//! body, is refused with its line. The cut itself works on lines, so all code outside of blocks
+//! reaches the starter byte for byte.
 
 use proc_macro2::{LineColumn, Span};
 use syn::{FnArg, ImplItem, Item, Pat, ReturnType, Signature, TraitItem, Type};
 
 use crate::markers::{self, Block, Unpaired};
 
-/// A function with a body, as the source has it.
+/// A function with a body.
 #[derive(Debug, Clone)]
 pub struct Function {
-    /// `Type::name` in an `impl` or a trait, else `name`.
+    /// `Type::name` in an `impl` or a trait, otherwise `name`.
     pub path: String,
     /// The line of the body's opening brace.
     pub open: usize,
-    /// The byte just behind that brace.
+    /// The byte position after that brace.
     pub body: usize,
     /// The line of the closing brace.
     pub close: usize,
-    /// The byte of that brace.
+    /// The byte position of the closing brace.
     pub end: usize,
-    /// What the parameters are called, `self` included.
+    /// The names of the parameters, `self` included.
     pub parameters: Vec<String>,
     returns_impl: bool,
     is_const: bool,
 }
 
-/// What a block is.
+/// The kind of code that a block contains.
 #[derive(Debug, Clone)]
 pub enum Place {
     /// The whole body of a function.
@@ -44,23 +45,24 @@ pub enum Place {
     Items,
 }
 
-/// What to put in the place of blocks.
+/// The replacement for blocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cut {
-    /// A call of `hole` for a body, nothing for items: the starter.
+    /// Replaces a body with a call of `hole`, and removes items. Used for the starter.
     Starter,
-    /// The solution stays, behind a gate that can be shut from outside: the ladder.
+    /// Keeps the solution, but puts a gate in front of it that an environment variable can close.
+    /// Used for the ladder.
     Gate,
 }
 
-/// All functions of a source file that stand in modules, `impl` blocks and traits.
+/// Returns all functions of a source file that are in modules, `impl` blocks and traits.
 ///
 /// # Errors
-/// It is not Rust.
+/// The file is not valid Rust.
 pub fn functions(text: &str) -> Result<Vec<Function>, Unpaired> {
     let file = syn::parse_file(text).map_err(|e| Unpaired {
         line: e.span().start().line,
-        what: format!("this is not Rust: {e}"),
+        what: format!("this is not valid Rust: {e}"),
     })?;
     let mut found = Vec::new();
     let starts: Vec<usize> =
@@ -70,10 +72,10 @@ pub fn functions(text: &str) -> Result<Vec<Function>, Unpaired> {
     Ok(found)
 }
 
-/// What each block of a file is.
+/// Returns each block of a file with its kind.
 ///
 /// # Errors
-/// Every marker that does not pair, and every block that is neither a body nor items.
+/// A list of all markers without a partner and of all blocks that are neither a body nor items.
 pub fn places(text: &str) -> Result<Vec<(Block, Place)>, Vec<Unpaired>> {
     let blocks = markers::blocks(text)?;
     if blocks.is_empty() {
@@ -91,30 +93,31 @@ pub fn places(text: &str) -> Result<Vec<(Block, Place)>, Vec<Unpaired>> {
     if !wrong.is_empty() {
         return Err(wrong);
     }
-    // What is left has to be Rust, or some block tore an item apart.
+    // The remaining code must be valid Rust. Otherwise a block contains only a part of an item.
     if let Err(e) = syn::parse_file(&render(text, &places, Cut::Starter)) {
         return Err(vec![Unpaired {
             line: places[0].0.begin,
             what: format!(
-                "without its blocks this file is not Rust ({e}): a block tears an item apart"
+                "without its blocks this file is not valid Rust ({e}): a block contains only a part of an item"
             ),
         }]);
     }
     Ok(places)
 }
 
-/// The file with its blocks replaced.
+/// Returns the file with all its blocks replaced.
 ///
 /// # Errors
-/// As [`places`].
+/// See [`places`].
 pub fn cut(text: &str, how: Cut) -> Result<String, Vec<Unpaired>> {
     cut_some(text, how, &|_| true)
 }
 
-/// The file with the blocks of some holes replaced. The others stay as they are, markers and all.
+/// Returns the file with the blocks of some holes replaced. Other blocks stay unchanged, with their
+/// markers.
 ///
 /// # Errors
-/// As [`places`].
+/// See [`places`].
 pub fn cut_some(
     text: &str,
     how: Cut,
@@ -126,7 +129,7 @@ pub fn cut_some(
 }
 
 fn place(block: &Block, functions: &[Function], lines: &[&str]) -> Result<Place, String> {
-    // Functions in the list do not nest, so at most one is round the block.
+    // Functions in the list are not nested, so at most one surrounds the block.
     let round = functions.iter().find(|f| f.open < block.begin && block.end < f.close);
     let Some(function) = round else {
         let inside = lines[block.begin..block.end - 1].join("\n");
@@ -140,22 +143,23 @@ fn place(block: &Block, functions: &[Function], lines: &[&str]) -> Result<Place,
     let silent = |range: &[&str]| {
         range.iter().all(|line| line.trim().is_empty() || line.trim_start().starts_with("//"))
     };
-    // Lines count from 1, `lines` from 0: the range begins behind the line of the brace.
+    // Line numbers start at 1, and the indexes of `lines` at 0. So the range starts after the line
+    // of the brace.
     if !silent(&lines[function.open..block.begin - 1])
         || !silent(&lines[block.end..function.close - 1])
         || !lines[function.close - 1].trim_start().starts_with('}')
     {
         return Err(format!(
-            "this is not the whole body of `{path}`: some of its code stands outside"
+            "this is not the whole body of `{path}`: some of its code is outside the markers"
         ));
     }
     if function.returns_impl {
         return Err(format!(
-            "`{path}` returns `impl ..`, and a call that never returns is no such thing: name the type, or box it"
+            "`{path}` returns `impl ..`, which a call of `hole` cannot replace: name the type, or box it"
         ));
     }
     if function.is_const {
-        return Err(format!("`{path}` is const, and cannot call `hole`"));
+        return Err(format!("`{path}` is const, so it cannot call `hole`"));
     }
     Ok(Place::Body(function.clone()))
 }
@@ -171,7 +175,7 @@ fn is_items(text: &str) -> bool {
 fn render(text: &str, places: &[(Block, Place)], how: Cut) -> String {
     let mut out = String::with_capacity(text.len());
     let mut blocks = places.iter().peekable();
-    // Items leave without a trace: of the blank lines round them, one is enough.
+    // Of the blank lines around removed items, keep only one.
     let mut items_left = false;
     for (number, line) in (1..).zip(text.split_inclusive('\n')) {
         let Some((block, place)) = blocks.peek().filter(|(block, _)| number >= block.begin) else {
@@ -193,7 +197,7 @@ fn render(text: &str, places: &[(Block, Place)], how: Cut) -> String {
             }
             out.push('\n');
         }
-        // The gate leaves the solution, without its markers.
+        // With a gate, the solution stays, without its markers.
         if how == Cut::Gate && number != block.begin && number != block.end {
             out += line;
         }
@@ -214,7 +218,7 @@ fn call(id: &str, parameters: &[String]) -> String {
 
 struct Collector<'a> {
     text: &'a str,
-    /// The byte at which each line starts.
+    /// The byte position at which each line starts.
     starts: &'a [usize],
     found: &'a mut Vec<Function>,
 }
@@ -278,7 +282,7 @@ impl Collector<'_> {
     fn byte(&self, at: LineColumn) -> usize {
         let start = self.starts.get(at.line - 1).copied().unwrap_or(self.text.len());
         let line = &self.text[start..];
-        // Columns count characters.
+        // The column counts characters, not bytes.
         start + line.char_indices().nth(at.column).map_or(line.len(), |(byte, _)| byte)
     }
 }
@@ -293,7 +297,7 @@ fn type_name(of: &Type) -> String {
     }
 }
 
-/// The names that a pattern binds.
+/// Collects the names that a pattern binds.
 fn names(pattern: &Pat, into: &mut Vec<String>) {
     match pattern {
         Pat::Ident(ident) => into.push(ident.ident.to_string()),

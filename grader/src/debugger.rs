@@ -1,8 +1,10 @@
-//! `cargo grade replay TEST --seed N --debugger`: the one process to look into, and how to start it.
+//! `cargo grade replay TEST --seed N --debugger`: builds a test for a debugger and prints the
+//! commands that start it.
 //!
-//! A test with its world is one ordinary program with arguments: no threads, no child, no clock that runs on while
-//! somebody thinks. So a breakpoint may stand for an hour. What is missing in a usual build are the names of variables
-//! (the workspace builds with line tables only, which is quicker); here the student's crate is built with all of them.
+//! A simulated test is one ordinary process with arguments. It has no threads, no child processes
+//! and no real clock, so it can stop at a breakpoint for as long as you like. The workspace is
+//! normally built with line tables only, because that is faster. Here the student's crate is built
+//! with variable names too.
 
 use std::path::Path;
 
@@ -18,10 +20,10 @@ use crate::report::progress::Progress;
 use crate::run::arguments;
 use crate::workspace::Workspace;
 
-/// Builds the test, and tells how to run it in a debugger.
+/// Builds the test and returns the commands that run it in a debugger.
 ///
 /// # Errors
-/// No such test, or it does not build.
+/// There is no such test, or it does not build.
 pub fn commands(
     workspace: &Workspace,
     course: &Course,
@@ -74,7 +76,8 @@ fn launch(root: &Path, program: &Path, arguments: &[String]) -> String {
     text.lines().map(|line| format!("  {line}")).collect::<Vec<_>>().join("\n")
 }
 
-/// Where the code of a hole begins: in the first line behind the brace of each of its functions.
+/// The places where the code of a hole begins: the first line after the opening brace of each of
+/// its functions.
 fn spots(workspace: &Workspace, course: &Course, hole: &Hole) -> Result<Vec<Spot>> {
     let mut spots = Vec::new();
     for body in Base::read(workspace).map(|base| base.bodies(&hole.id)).unwrap_or_default() {
@@ -84,7 +87,7 @@ fn spots(workspace: &Workspace, course: &Course, hole: &Hole) -> Result<Vec<Spot
             spots.push(Spot { file: body.file, line: f.open + 1 });
         }
     }
-    // In the reference the marker stands there.
+    // The reference has no record of cut bodies, so use the marker instead.
     if spots.is_empty() {
         let marker = Holes::find(workspace, course)?.spot(&hole.id).cloned();
         spots.extend(marker.map(|spot| Spot { line: spot.line + 1, ..spot }));

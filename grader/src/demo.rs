@@ -1,6 +1,6 @@
-//! `cargo grade demo`: a famous mistake, made on purpose, so that a reader sees what a failure looks like before
-//! there is anything to write. The broken code is the simulator's own toy, in `grader/sim/examples/figure8`: a
-//! starter can play it, too.
+//! `cargo grade demo`: shows a famous bug, so that students see a failure before they write any
+//! code. The broken code is the simulator's own example in `grader/sim/examples/figure8`, which is
+//! also part of a starter.
 
 use std::process::ExitCode;
 
@@ -9,13 +9,13 @@ use anyhow::{Context, Result, bail};
 use crate::cargo_build;
 use crate::workspace::Workspace;
 
-/// Where the demo is, from the root.
+/// The path of the demo, relative to the root.
 const DEMO: &str = "grader/sim/examples/figure8/main.rs";
 
-/// Builds the demo and plays it in the foreground.
+/// Builds the demo and runs it in the foreground.
 ///
 /// # Errors
-/// It is not there, or cargo cannot be started.
+/// The demo does not exist, or cargo cannot be started.
 pub fn demo(workspace: &Workspace, seed: Option<u64>) -> Result<ExitCode> {
     if !workspace.root.join(DEMO).is_file() {
         bail!("this course has no demo: {DEMO} is missing");

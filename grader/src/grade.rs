@@ -1,12 +1,13 @@
-//! `cargo grade`: builds, runs the stages one after the other, and reports.
+//! `cargo grade`: builds the programs, runs the stages one after the other, and reports the
+//! results.
 //!
-//! Stages run in course order, and by default the run stops after the first one that does not pass: what
-//! comes later stands on it, and a beginner with eleven empty stages has one next task, not eleven.
-//! Within a stage everything runs, since points are for each test.
+//! Stages run in course order. By default, the run stops after the first stage that does not pass,
+//! because later stages depend on it. So a beginner sees one task, not one for each empty stage.
+//! Within a stage all tests run, because each test earns points.
 //!
-//! Under `--judge` the program that runs a test is the suite's judge, which starts the test program as
-//! its subject behind a pipe. The same tests, the same seeds; but nothing in the student's process can
-//! touch the verdict.
+//! Under `--judge`, the suite's judge runs each test and starts the test program as its subject,
+//! connected by a pipe. The tests and seeds are the same, but code in the student's process cannot
+//! change the verdict.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -25,42 +26,43 @@ use crate::report::{Report, StageReport, TestReport};
 use crate::results::Results;
 use crate::run::{Job, Runner};
 use crate::suggest::did_you_mean;
+use crate::upgrade::carried::Carried;
 use crate::verdict::{Outcome, Status, World};
 use crate::workspace::Workspace;
 
-/// What to grade and how.
+/// The options of a run.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
-    /// Stages as typed; all if empty.
+    /// The selected stages, as typed (empty: all).
     pub stages: Vec<String>,
-    /// Only tests whose name contains this.
+    /// Run only tests whose name contains this text.
     pub test: Option<String>,
-    /// Only tests that turn green with this hole.
+    /// Run only tests whose last needed hole is this one.
     pub hole: Option<String>,
-    /// One seed in place of the public ones.
+    /// A seed that replaces the public ones.
     pub seed: Option<u64>,
-    /// How many tests at once; all cores if absent.
+    /// The number of tests to run at once (default: one per core).
     pub jobs: Option<usize>,
-    /// Go on after a stage that did not pass.
+    /// Continue after a stage that does not pass.
     pub no_fail_fast: bool,
-    /// Let the judge decide.
+    /// Let the judge give the verdicts.
     pub judge: bool,
-    /// The wall-clock backstop in place of the course's.
+    /// The time limit of a test in seconds, instead of the course's.
     pub backstop: Option<u64>,
-    /// Where the trace of a replay goes.
+    /// The file for the trace of a replay.
     pub trace: Option<PathBuf>,
-    /// Colours in the compiler's text.
+    /// Print the compiler's text in colour.
     pub colours: bool,
 }
 
-/// A finished run.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Graded {
-    /// What it found.
+    /// The report.
     pub report: Report,
-    /// The long forms of the tests in the first stage that did not pass.
+    /// The full descriptions of the tests in the first stage that did not pass.
     pub docs: BTreeMap<String, String>,
-    /// The compiler's warnings, a line each.
+    /// The compiler's warnings, one line each.
     pub warnings: Vec<String>,
 }
 
@@ -69,15 +71,15 @@ pub struct Graded {
 pub struct Programs {
     /// The test program of the student's package.
     pub test: PathBuf,
-    /// The judge, when it decides.
+    /// The judge, if it gives the verdicts.
     pub judge: Option<PathBuf>,
 }
 
 impl Programs {
-    /// Picks them out of what was built, or says why they are not there.
+    /// Finds the programs of a stage in the result of a build.
     ///
     /// # Errors
-    /// The compiler's text.
+    /// A program is missing. The error is the compiler's text.
     pub fn of(stage: &Stage, folder: &Path, built: &Built, judge: bool) -> Result<Self, String> {
         let errors = || built.errors_for(folder);
         let test = built.test_program(folder).ok_or_else(errors)?.to_owned();
@@ -88,7 +90,7 @@ impl Programs {
         Ok(Programs { test, judge })
     }
 
-    /// A job for one test.
+    /// Creates a job for one test.
     pub fn job(&self, test: &str, seeds: Vec<u64>) -> Job {
         let (program, subject) = match &self.judge {
             Some(judge) => (judge.clone(), Some(self.test.clone())),
@@ -107,17 +109,17 @@ impl Programs {
         }
     }
 
-    /// The program that knows the tests.
+    /// The program that lists the tests.
     pub fn speaker(&self) -> &Path {
         self.judge.as_ref().unwrap_or(&self.test)
     }
 }
 
-/// Grades.
+/// Runs the selected tests and returns the report.
 ///
 /// # Errors
-/// An unknown stage, a workspace that cargo does not understand. What is wrong with the student's code
-/// is in the report.
+/// A stage is unknown, or cargo cannot read the workspace. Problems in the student's code are in
+/// the report instead.
 pub fn grade(
     workspace: &Workspace,
     course: &Course,
@@ -140,10 +142,14 @@ pub fn grade(
         warnings: built.warnings.len(),
         stages: Vec::new(),
     };
+    let carried = Carried::read(workspace)?;
     let mut speakers = BTreeMap::new();
     let mut stopped = false;
     for (stage, tests) in &selected {
         let mut found = StageReport::new(stage, tests);
+        for (report, test) in found.tests.iter_mut().zip(tests) {
+            report.carried_from = carried.older_than(test).map(str::to_owned);
+        }
         if !stopped {
             let folder = workspace.root.join(&folders[&stage.package]);
             match Programs::of(stage, &folder, &built, options.judge) {
@@ -157,9 +163,13 @@ pub fn grade(
         }
         report.stages.push(found);
     }
-    let speaker = report.first_open().and_then(|open| speakers.get(&open.id));
+    // The sources of a suite describe its tests. For tests without such a source, ask the program.
+    let told = |stage: &&&Stage| stage.tests.iter().all(|test| test.spot.is_some());
+    let open = report.first_open().map(|open| open.id.as_str());
+    let asked = stages.iter().find(|stage| Some(stage.id.as_str()) == open && !told(stage));
+    let speaker = asked.and_then(|stage| speakers.get(&stage.id));
     let docs = speaker.and_then(|program| long_forms(program).ok()).unwrap_or_default();
-    // A scratch copy is somebody else's work.
+    // Do not save results from a scratch copy, because they are not the student's own.
     if workspace.shared_target.is_none() {
         Results::add(workspace, course, &report)?;
     }
@@ -189,8 +199,10 @@ fn run_stage(
     found.seconds = started.elapsed().as_secs_f64();
 }
 
-/// The failure that will be explained runs once more, to find its shortest plan and whether it repeats. The verdict stays what it
-/// was, but what is told of it is what `cargo grade replay` will tell: how the shortest plan breaks the rule.
+/// Repeats the failed test that the report will explain. This finds the shortest schedule that
+/// fails, and shows whether the run is deterministic. The verdict stays the same. The explanation
+/// is replaced by the one that `cargo grade replay` would show: how the shortest schedule breaks
+/// the rule.
 fn in_full(found: &mut StageReport, programs: &Programs, runner: &Runner, progress: &Progress) {
     let Some(told) = found.first_failure().map(|test| test.name.clone()) else { return };
     let failed = |t: &&mut TestReport| t.name == told && t.outcome.status == Status::Fail;
@@ -209,17 +221,18 @@ fn in_full(found: &mut StageReport, programs: &Programs, runner: &Runner, progre
     }
 }
 
-/// At the judge each step of a test goes through a pipe and back: so many times the course's backstop.
-const JUDGE_PATIENCE: u64 = 3;
+/// Multiplies the course's time limit under the judge, because each step of a test then goes
+/// through a pipe and back.
+const JUDGE_TIMEOUT_FACTOR: u64 = 3;
 
-/// The runner that these options ask for.
+/// Creates the runner for these options.
 ///
 /// # Errors
-/// This program cannot find itself.
+/// The path of this program cannot be found.
 pub fn runner(course: &Course, options: &Options) -> Result<Runner> {
     let mut limits = course.limits;
-    let patience = if options.judge { JUDGE_PATIENCE } else { 1 };
-    limits.backstop_seconds = options.backstop.unwrap_or(limits.backstop_seconds * patience);
+    let factor = if options.judge { JUDGE_TIMEOUT_FACTOR } else { 1 };
+    limits.backstop_seconds = options.backstop.unwrap_or(limits.backstop_seconds * factor);
     Ok(Runner {
         helper: limits::helper()?,
         limits,
@@ -233,7 +246,7 @@ fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// The programs that these stages need.
+/// Returns the programs that these stages need.
 pub fn wanted(stages: &[&Stage], judge: bool) -> Wanted {
     Wanted {
         tests: stages.iter().map(|s| s.package.clone()).collect(),
@@ -246,7 +259,7 @@ pub fn wanted(stages: &[&Stage], judge: bool) -> Wanted {
     }
 }
 
-/// The seeds of a test: the public ones, or the one that was asked for.
+/// Returns the seeds of a test: the public ones, or only the given one.
 pub fn seeds(test: &Test, only: Option<u64>) -> Vec<u64> {
     match only {
         Some(seed) => vec![seed],
@@ -267,7 +280,7 @@ fn select_tests<'a>(stages: &[&'a Stage], options: &Options) -> Result<Selected<
     if some.is_empty() {
         let names = stages.iter().flat_map(|s| s.tests.iter().map(|t| t.name.as_str()));
         anyhow::bail!(
-            "no test of these stages has `{part}` in its name{}\n`cargo grade list` shows all tests.",
+            "no test of these stages contains `{part}` in its name{}\n`cargo grade list` shows all tests.",
             did_you_mean(part, names)
         );
     }
@@ -281,10 +294,10 @@ struct Listed {
     doc: String,
 }
 
-/// Asks a program which tests it has; the name and the long form of each.
+/// Asks a program for its tests. Returns the name and the full description of each.
 ///
 /// # Errors
-/// It cannot be run, or does not answer in the agreed form.
+/// The program cannot be run, or its answer has the wrong format.
 pub fn long_forms(program: &Path) -> Result<BTreeMap<String, String>> {
     let mut command = Command::new(program);
     command.arg("tests");

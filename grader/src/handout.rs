@@ -1,21 +1,22 @@
-//! `cargo grade handout DIR`: makes the starter, the workspace that a student gets.
+//! `cargo grade handout DIR`: makes a starter, the workspace that students get.
 //!
-//! The starter is computed in memory from the reference (same input, same bytes), checked, and only
-//! then written. What happens to a file:
+//! The starter is created in memory from the reference, checked, and only then written. The same
+//! input gives the same bytes. These are the rules for each file:
 //!
-//! - sources of student packages: blocks are [cut]; the crate's root gets the function
-//!   `hole` and the few `allow`s that cut code needs;
-//! - what only authors need is left out, and so are projects without a graded stage; the workspace's manifest
-//!   and lock file are made to fit;
-//! - `README.md` and `AGENTS.md` are the student's own; `grader/base.json` says what was handed out (see [`crate::base`]);
-//!   everything else is copied byte for byte.
+//! - Sources of student packages: the solutions are [cut]. The crate's root gets the function
+//!   `hole` and the few `allow`s that cut code needs.
+//! - Files that only authors need are left out, and so are projects without a graded stage. The
+//!   workspace's manifest, its lock file and the book's summary are changed accordingly.
+//! - `README.md` and `AGENTS.md` are written for the student. `grader/base.json` records the files
+//!   (see [`crate::base`]). All other files are copied byte for byte.
 //!
-//! A [`Scope`] makes smaller ones: fewer stages, or a *checkpoint*, whose earlier stages come solved. There the
-//! markers stay in the source, so that `grade solution` finds in it what it shows.
+//! A [`Scope`] makes smaller starters: with fewer stages, or as a *checkpoint*, whose earlier
+//! stages are already solved. A checkpoint keeps the markers in its solved sources, so that
+//! `grade solution` can find the solutions.
 //!
-//! The last check does not trust the cutting: it takes the lines between markers as plain text, and
-//! looks for each in every byte of the result. A line that also stands outside of markers in some source
-//! is no secret; any other is a leak, and nothing is written.
+//! The last check does not rely on the cutting. It takes the lines between the markers as plain
+//! text, and searches the whole result for each of them. A line that also appears outside of
+//! markers in some source is not a secret. Any other line is a leak, and then nothing is written.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -36,41 +37,45 @@ use crate::tree::{self, Files};
 use crate::workspace::{COURSE, Workspace};
 use crate::zoo;
 
-/// What cut code needs: its imports and helpers have lost their users. `grade tidy` takes it away.
+/// Attributes for cut code, whose imports and helpers may be unused. `grade tidy` removes them.
 pub const ALLOW: &str = "#![allow(dead_code, unused_imports)] // until the holes are written";
 
-/// How the crate's root names the function. It stays when nobody calls it any more: `grade reset` may bring a call
-/// back.
+/// The lines that make `hole` available in the crate's root. They stay when no call is left,
+/// because `grade reset` may restore one.
 const HOLE_MODULE: &str = "mod hole;\n#[allow(unused_imports)]\npub(crate) use hole::hole;\n";
 
 const HOLE: &str = include_str!("templates/hole.rs");
 const README: &str = include_str!("templates/README.md");
 
-/// Lines shorter than this are nobody's invention.
+/// The book's table of contents.
+const SUMMARY: &str = "docs/src/SUMMARY.md";
+
+/// Lines up to this length (in characters) are too common to identify a solution.
 const TELLING: usize = 24;
 
-/// Which part of the course is handed out. The default is all of it.
+/// The part of the course to hand out. The default is all of it.
 #[derive(Debug, Clone, Default)]
 pub struct Scope {
-    /// Only the stages up to this one.
+    /// Include only the stages up to this one.
     pub until: Option<String>,
-    /// Only these stages; all if empty.
+    /// Include only these stages (empty: all).
     pub stages: Vec<String>,
-    /// The stages before this one come solved, with their part of the zoo.
+    /// Solve the stages before this one, and include their part of the zoo.
     pub checkpoint: Option<String>,
-    /// What a coding assistant is asked to do.
+    /// The rules for coding assistants.
     pub assistant: Assistant,
 }
 
-/// What a coding assistant is asked to do in the starter (`AGENTS.md`); the book's page on assistants says why.
+/// The rules for coding assistants in the starter's `AGENTS.md`. The book's page on assistants
+/// explains them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
 pub enum Assistant {
-    /// Ask and explain; write no hole.
+    /// Asks and explains, but writes no hole
     #[default]
     Tutor,
-    /// Nothing.
+    /// Does nothing
     Off,
-    /// Write code with the student.
+    /// Writes code with the student
     Allowed,
 }
 
@@ -85,10 +90,10 @@ impl Assistant {
 }
 
 impl Scope {
-    /// The stages that stand in the starter's course.
+    /// The stages in the starter's course.
     ///
     /// # Errors
-    /// A name that fits no stage.
+    /// A name matches no stage.
     pub fn graded<'a>(&self, course: &'a Course) -> Result<Vec<&'a Stage>> {
         let mut stages = course.select(&self.stages)?;
         if let Some(until) = &self.until {
@@ -102,10 +107,10 @@ impl Scope {
         Ok(stages)
     }
 
-    /// The stages that come solved: those before the checkpoint.
+    /// The stages that are already solved: those before the checkpoint.
     ///
     /// # Errors
-    /// A name that fits no stage.
+    /// A name matches no stage.
     pub fn solved<'a>(&self, course: &'a Course) -> Result<&'a [Stage]> {
         let Some(checkpoint) = &self.checkpoint else { return Ok(&[]) };
         let first = course.select(std::slice::from_ref(checkpoint))?;
@@ -114,11 +119,11 @@ impl Scope {
         Ok(&course.stages[..at.unwrap_or(0)])
     }
 
-    /// The stages before the last graded one that are neither graded nor solved. What stands on them stays red until
-    /// the student brings them along.
+    /// The stages before the last graded one that are neither graded nor solved. Tests that need
+    /// their code fail until the student adds it.
     ///
     /// # Errors
-    /// A name that fits no stage.
+    /// A name matches no stage.
     pub fn missing<'a>(&self, course: &'a Course) -> Result<Vec<&'a str>> {
         let graded: BTreeSet<&str> = self.graded(course)?.iter().map(|s| s.id.as_str()).collect();
         let solved = self.solved(course)?.len();
@@ -135,8 +140,8 @@ impl Scope {
 /// Makes a starter and writes it to `folder`.
 ///
 /// # Errors
-/// The folder is not empty, the workspace is no reference, some marker is wrong, or a solution would
-/// leak. Then nothing is written.
+/// The folder is not empty, the workspace is not a reference, a marker is wrong, or a solution
+/// would leak. Nothing is written in these cases.
 pub fn handout(
     workspace: &Workspace,
     course: &Course,
@@ -149,16 +154,16 @@ pub fn handout(
     Ok(files.len())
 }
 
-/// Says so if there is something in a folder that is to be filled.
+/// Checks that a folder is empty or does not exist yet.
 ///
 /// # Errors
-/// There is, or it cannot be told.
+/// The folder contains files or cannot be read.
 pub fn refuse_occupied(folder: &Path) -> Result<()> {
     match fs::read_dir(folder) {
         Ok(mut entries) => {
             if entries.next().is_some() {
                 bail!(
-                    "{} is not empty, and a starter must not overwrite anybody's work\nName a new folder, or empty this one yourself.",
+                    "{} is not empty, and existing files are never overwritten\nName a new folder, or empty this one yourself.",
                     folder.display()
                 );
             }
@@ -169,10 +174,10 @@ pub fn refuse_occupied(folder: &Path) -> Result<()> {
     }
 }
 
-/// The files of a starter.
+/// Returns the files of a starter.
 ///
 /// # Errors
-/// As [`handout`].
+/// See [`handout`].
 pub fn starter(workspace: &Workspace, course: &Course, scope: &Scope) -> Result<Files> {
     let original = tree::read_course(&workspace.root)?;
     let mut files = original.clone();
@@ -185,12 +190,13 @@ pub fn starter(workspace: &Workspace, course: &Course, scope: &Scope) -> Result<
     }
     if blocks == 0 {
         bail!(
-            "there is nothing to cut: no source has a `BEGIN SOLUTION` marker. This is a starter already; starters are made from the reference."
+            "no source has a `BEGIN SOLUTION` marker, so there is nothing to cut. This workspace is a starter; make starters from the reference."
         );
     }
     leave_out_authors_parts(&mut files)?;
     leave_out_ungraded_projects(&mut files, folders.values().map(String::as_str))?;
     let course = keep_stages(&mut files, course, &scope.graded(course)?)?;
+    trim_summary(&mut files)?;
     files.insert("README.md".into(), readme(&course).into());
     files.insert("AGENTS.md".into(), scope.assistant.text().into());
     settle_lock(workspace, &mut files)?;
@@ -198,7 +204,7 @@ pub fn starter(workspace: &Workspace, course: &Course, scope: &Scope) -> Result<
     let leaks = leaks(&original, &files, &sources, &is_cut)?;
     if !leaks.is_empty() {
         bail!(
-            "the starter would give solutions away, so it was not written:\n{}",
+            "the starter would contain these lines of solutions, so it was not written:\n{}",
             leaks.join("\n")
         );
     }
@@ -208,18 +214,18 @@ pub fn starter(workspace: &Workspace, course: &Course, scope: &Scope) -> Result<
     Ok(files)
 }
 
-/// The patches of the zoo for stages that come solved: what `grade bughunt` plants.
+/// The zoo's patches for the solved stages. `grade bughunt` plants them.
 fn zoo_of(workspace: &Workspace, solved: &[Stage]) -> Result<Files> {
     let (bugs, _) = zoo::load(workspace)?;
     let bugs = bugs.iter().filter(|bug| solved.iter().any(|stage| stage.id == bug.stage));
     bugs.map(|bug| Ok((bug.file.clone(), workspace.read(&bug.file)?.into()))).collect()
 }
 
-/// Cuts the `wanted` holes out of the sources of one package. Returns how many blocks they had; a package
-/// without any is left as it is.
+/// Cuts the `wanted` holes out of the sources of one package. Returns the number of their blocks.
+/// If it is 0, the package stays unchanged.
 ///
 /// # Errors
-/// Markers that are wrong, all of them.
+/// Some markers are wrong. The error lists all of them.
 pub fn cut_package(
     files: &mut Files,
     folder: &str,
@@ -261,7 +267,7 @@ pub fn cut_package(
     Ok(blocks)
 }
 
-/// Puts lines behind the crate's inner documentation and attributes, where items begin.
+/// Inserts lines after the crate's inner documentation and attributes, where its items begin.
 fn with_prelude(text: &str, prelude: &str) -> String {
     let (mut at, mut end, mut in_attribute) = (0, 0, false);
     for line in text.split_inclusive('\n') {
@@ -281,18 +287,18 @@ fn with_prelude(text: &str, prelude: &str) -> String {
     format!("{head}{gap}{prelude}{tail}")
 }
 
-/// Makes the manifest fit a tree without the authors' packages.
+/// Removes the authors' packages from the workspace's manifest.
 ///
 /// # Errors
-/// It cannot be read.
+/// The manifest cannot be read.
 pub fn leave_out_authors_parts(files: &mut Files) -> Result<()> {
     let manifest = manifest::without_members(tree::text(files, "Cargo.toml")?, tree::authors_only)?;
     files.insert("Cargo.toml".into(), manifest.into());
     Ok(())
 }
 
-/// Leaves out projects that the course does not grade yet: nobody could tell a student whether an answer is
-/// right, and their solutions would lie about uncut.
+/// Removes projects without a graded stage. There are no tests for them, and their solutions would
+/// be visible.
 fn leave_out_ungraded_projects<'a>(
     files: &mut Files,
     graded: impl Iterator<Item = &'a str>,
@@ -309,16 +315,40 @@ fn leave_out_ungraded_projects<'a>(
         .filter_map(|path| manifest::package_name(tree::text(files, path).ok()?))
         .collect();
     files.retain(|path, _| !left_out(path));
-    // A member's own path may be the top folder itself.
+    // A member's own path may be the top-level folder itself.
     let manifest = manifest::without_members(&manifest, |m| left_out(&format!("{m}/")))?;
     let manifest = manifest::without_profiles(&manifest, &packages)?;
     files.insert("Cargo.toml".into(), manifest.into());
     Ok(())
 }
 
-/// Makes the lock file fit, so that a starter builds with `--locked`. Which packages stay depends on the
-/// features that the remaining members ask for, and only cargo can say; offline, since nothing new is
-/// needed.
+/// Removes pages that are not in the starter from the book's summary, and then parts without a
+/// page.
+fn trim_summary(files: &mut Files) -> Result<()> {
+    if !files.contains_key(SUMMARY) {
+        return Ok(());
+    }
+    let summary = tree::text(files, SUMMARY)?;
+    let page = |line: &str| {
+        let (_, rest) = line.split_once("](")?;
+        rest.split_once(')').map(|(page, _)| format!("docs/src/{page}"))
+    };
+    let mut parts = Vec::new();
+    for part in summary.split("\n# ") {
+        let lines = part.lines().filter(|line| page(line).is_none_or(|p| files.contains_key(&p)));
+        let lines: Vec<&str> = lines.collect();
+        if parts.is_empty() || lines.iter().any(|line| page(line).is_some()) {
+            parts.push(lines.join("\n").trim_end().to_owned());
+        }
+    }
+    let summary = parts.join("\n\n# ") + "\n";
+    files.insert(SUMMARY.into(), summary.into());
+    Ok(())
+}
+
+/// Updates the lock file, so that the starter builds with `--locked`. Cargo itself must find the
+/// packages that the remaining members need with their features. It runs offline, because nothing
+/// new is needed.
 fn settle_lock(workspace: &Workspace, files: &mut Files) -> Result<()> {
     const LOCK: &str = "Cargo.lock";
     if !files.contains_key(LOCK) {
@@ -332,14 +362,14 @@ fn settle_lock(workspace: &Workspace, files: &mut Files) -> Result<()> {
         .context("cargo cannot be started; is it on the PATH?")?;
     if !output.status.success() {
         let told = String::from_utf8_lossy(&output.stderr);
-        bail!("cargo could not make the starter's lock file:\n{}", told.trim_end());
+        bail!("cargo could not update the starter's lock file:\n{}", told.trim_end());
     }
     let lock = fs::read(folder.join(LOCK)).context("the starter's lock file is gone")?;
     files.insert(LOCK.into(), lock);
     Ok(())
 }
 
-/// Takes all stages but these out of the course's description. Their code stays as it is.
+/// Removes all other stages from the course file. Their code stays as it is.
 fn keep_stages(files: &mut Files, course: &Course, keep: &[&Stage]) -> Result<Course> {
     if keep.len() == course.stages.len() {
         return Ok(course.clone());
@@ -349,10 +379,9 @@ fn keep_stages(files: &mut Files, course: &Course, keep: &[&Stage]) -> Result<Co
         let id = |stage: &Table| stage.get("id").and_then(Item::as_str).map(str::to_owned);
         stages.retain(|stage| id(stage).is_some_and(|id| keep.iter().any(|s| s.id == id)));
     }
-    let text = text.to_string();
-    let course = Course::parse(&text)?;
-    files.insert(COURSE.into(), text.into());
-    Ok(course)
+    files.insert(COURSE.into(), text.to_string().into());
+    let stages = keep.iter().map(|stage| (*stage).clone()).collect();
+    Ok(Course { stages, ..course.clone() })
 }
 
 fn readme(course: &Course) -> String {
@@ -364,7 +393,7 @@ fn readme(course: &Course) -> String {
     README.replace("{version}", &course.version).replace("{stages}", &stages.join("\n"))
 }
 
-/// Lines of solutions that the result gives away.
+/// Returns the lines of the result that contain parts of solutions.
 fn leaks(
     original: &Files,
     result: &Files,
@@ -377,7 +406,7 @@ fn leaks(
         if Path::new(path).extension().is_none_or(|e| e != "rs") {
             continue;
         }
-        // Elsewhere the words of a marker are only words: the grader's own sources have them.
+        // In other packages, a marker is ordinary text. The grader's own sources contain it.
         let of_student =
             folders.iter().any(|folder| tree::is_source(path, &format!("{folder}/src/")));
         let (inside, outside) = if of_student {
@@ -389,9 +418,10 @@ fn leaks(
         public.extend(outside);
     }
     let secrets: Vec<&str> = secrets.into_iter().collect();
-    // All of them at once: a solution has thousands of lines, and the course a hundred thousand.
+    // Search for all lines at once: there are thousands of them, and the course has a hundred
+    // thousand lines.
     let finder = AhoCorasick::new(&secrets).context("the solutions' lines cannot be searched")?;
-    // What stands elsewhere in the open, be it as a part of a line, is no secret.
+    // Text that appears outside of solutions, even as a part of a line, is not a secret.
     let open: BTreeSet<PatternID> =
         finder.find_overlapping_iter(&public.join("\n")).map(|found| found.pattern()).collect();
     let mut leaks = Vec::new();

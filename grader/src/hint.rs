@@ -1,7 +1,7 @@
-//! `cargo grade hint HOLE`: the next hint each time, from a question to an outline.
+//! `cargo grade hint HOLE`: shows one more hint each time, from a question to an outline.
 //!
-//! Who asks once gets a question, which is often enough. How many were shown is kept in
-//! `target/grade/hints.json`; losing it costs nothing.
+//! The first hint is a question, which is often enough. The number of hints shown is kept in
+//! `target/grade/hints.json`. If that file is lost, the hints start again.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,13 +14,13 @@ use crate::report::explain::wrap;
 use crate::report::paint::Paint;
 use crate::workspace::Workspace;
 
-/// The names of the tiers.
+/// The names of the three levels of hints.
 const TIERS: [&str; 3] = ["a question", "where to look", "an outline"];
 
-/// The text of the next hint for a hole; for the next unwritten one if none is named.
+/// The text of the next hint for a hole. Without an id, takes the next unwritten hole.
 ///
 /// # Errors
-/// No such hole, or nothing left to write.
+/// There is no such hole, it has no hints, or every hole is written and no id was given.
 pub fn next(
     workspace: &Workspace,
     course: &Course,
@@ -30,9 +30,9 @@ pub fn next(
 ) -> Result<String> {
     let (stage, hole) = match id {
         Some(id) => course.hole(id)?,
-        None => holes
-            .next(course)
-            .context("every hole is written; say which one you mean: cargo grade hint HOLE")?,
+        None => holes.next(course).context(
+            "every hole is written, so there is no next one; name a hole: cargo grade hint HOLE",
+        )?,
     };
     if hole.hints.is_empty() {
         bail!("there is no hint for {} yet; read docs/src/{}", hole.id, stage.chapter);
@@ -55,13 +55,13 @@ pub fn next(
         }
     }
     text += &if now < hole.hints.len() {
-        format!("\n  One more: cargo grade hint {}\n", hole.id)
+        format!("\n  Next hint: cargo grade hint {}\n", hole.id)
     } else {
-        format!("\n  That was the last hint; the chapter is docs/src/{}\n", stage.chapter)
+        format!("\n  That was the last hint. Read docs/src/{} next.\n", stage.chapter)
     };
 
     if let (Some(folder), Ok(json)) = (file.parent(), serde_json::to_vec(&shown)) {
-        // A hint that cannot be counted is still a hint.
+        // The hint is useful even if the count cannot be saved.
         let _ = fs::create_dir_all(folder).and_then(|()| fs::write(&file, json));
     }
     Ok(text)

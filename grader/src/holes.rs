@@ -1,9 +1,9 @@
-//! Finds the holes in the source: which are written, which are not, and in which line.
+//! Finds the holes in the source, with their state and their line.
 //!
-//! In a starter an unwritten hole is the call `hole("1.write", ...)`; in the reference it is the marker
-//! `BEGIN SOLUTION 1.write`; where neither stands, the student has written it. All files of all student
-//! packages are searched, since a student may move a function. The search is plain text, so that it
-//! works on a file that does not parse.
+//! In a starter, an unwritten hole is the call `hole("1.write", ...)`. In the reference, it is the
+//! marker `BEGIN SOLUTION 1.write`. If neither exists, the student has written the hole. A student
+//! may move a function, so all files of all student packages are searched. The search works on
+//! plain text, so a file may have syntax errors.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +14,10 @@ use crate::markers;
 use crate::tree;
 use crate::workspace::Workspace;
 
-/// Where something stands.
+/// A place in a source file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Spot {
-    /// The file, from the root.
+    /// The file, relative to the root.
     pub file: String,
     /// The line, from 1.
     pub line: usize,
@@ -29,18 +29,18 @@ impl std::fmt::Display for Spot {
     }
 }
 
-/// What became of a hole.
+/// The state of a hole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// The call `hole(..)` stands there.
+    /// The call `hole(..)` is still there.
     Unwritten,
-    /// It does not.
+    /// The call is gone.
     Written,
-    /// This is the reference: the solution stands between its markers.
+    /// This is the reference: the solution is between its markers.
     Reference,
 }
 
-/// All holes that were found.
+/// The holes of a source tree.
 #[derive(Debug, Default)]
 pub struct Holes {
     unwritten: BTreeMap<String, Vec<Spot>>,
@@ -52,13 +52,13 @@ impl Holes {
     /// Searches the student packages.
     ///
     /// # Errors
-    /// A folder that cannot be listed.
+    /// A folder cannot be listed.
     pub fn find(workspace: &Workspace, course: &Course) -> Result<Self> {
         let mut holes = Holes::default();
         for folder in workspace.student_folders(course)?.values() {
             holes.starter |= workspace.root.join(folder).join("src/hole.rs").is_file();
             for file in tree::rust_files(&workspace.root, &format!("{folder}/src"))? {
-                // What is no text has no holes; the compiler will say so.
+                // Skip files that are not text. The compiler reports them.
                 if let Ok(text) = workspace.read(&file) {
                     holes.search(&file, &text);
                 }
@@ -79,7 +79,7 @@ impl Holes {
         }
     }
 
-    /// What became of a hole.
+    /// Returns the state of a hole.
     pub fn state(&self, id: &str) -> State {
         if self.unwritten.contains_key(id) {
             State::Unwritten
@@ -90,36 +90,38 @@ impl Holes {
         }
     }
 
-    /// Where it stands, if it can still be seen.
+    /// Returns the place of a hole, if its call or marker is still there.
     pub fn spot(&self, id: &str) -> Option<&Spot> {
         self.unwritten.get(id).or_else(|| self.reference.get(id)).and_then(|spots| spots.first())
     }
 
-    /// The calls of unwritten holes.
+    /// Iterates over the calls of unwritten holes.
     pub fn unwritten(&self) -> impl Iterator<Item = (&str, &Spot)> {
         self.unwritten.iter().flat_map(|(id, spots)| spots.iter().map(move |s| (id.as_str(), s)))
     }
 
-    /// The next one to write, in course order. A warm-up counts once somebody has begun it.
+    /// Returns the next unwritten hole in course order. A warm-up only counts once the student has
+    /// started it.
     pub fn next<'a>(&self, course: &'a Course) -> Option<(&'a Stage, &'a Hole)> {
         let open = |hole: &Hole| self.state(&hole.id) == State::Unwritten;
         let left_out = |stage: &Stage| stage.points == 0 && stage.holes.iter().all(open);
         course.holes().find(|(stage, hole)| open(hole) && !left_out(stage))
     }
 
-    /// `hole 1.write in file:line (about 15 minutes)`.
+    /// Describes a hole: `hole 1.write in file:line (about 15 minutes)`.
     pub fn describe(&self, hole: &Hole) -> String {
         let place = self.spot(&hole.id).map_or_else(|| hole.file.clone(), Spot::to_string);
         format!("hole {} in {place} (about {} minutes)", hole.id, hole.minutes)
     }
 
-    /// Whether this tree came from `grade handout`: it has the file that the handout adds.
+    /// Returns true if this tree is a starter. A starter contains the file `hole.rs`, which the
+    /// handout adds.
     pub fn is_starter(&self) -> bool {
         self.starter
     }
 }
 
-/// The calls `hole("id"`, with their lines; a formatter may have put a line break into them.
+/// Finds the calls `hole("id"` and their lines. A formatter may have inserted a line break.
 pub fn calls(text: &str) -> Vec<(String, usize)> {
     let mut found = Vec::new();
     for (at, _) in text.match_indices("hole(") {

@@ -1,18 +1,19 @@
-//! `cargo grade check --ladder`: proves that the course can be climbed, and that every hole matters.
+//! `cargo grade check --ladder`: checks that the holes can be filled in order, and that each one is
+//! needed.
 //!
-//! Two claims, for each stage:
+//! It checks two claims for each stage:
 //!
-//! 1. **Each rung holds.** With the holes filled up to one of them (in course order) and the rest cut,
-//!    every test that `course.toml` places at or before that hole is green. So a student who works in
-//!    order never meets a red test that needs something later.
-//!    With none of the stage filled, nothing is green: nobody gets points for what was given.
-//! 2. **Each hole is missed.** With one hole cut from the reference, some test of its stage is red. So
-//!    none can be left out.
+//! 1. **The tests pass in order.** Fill the holes up to one of them in course order, and cut the
+//!    rest. Then every test whose `after` names this hole or an earlier one must pass. So a student
+//!    who works in order never sees a test fail because of a later hole. With no hole of the stage
+//!    filled, no test may pass, so that the given code earns no points.
+//! 2. **Each hole is needed.** Cut a single hole from the reference. Then some test of its stage
+//!    must fail.
 //!
-//! Building once for every rung would take hours. Instead one copy of the reference is built in which
-//! each body starts with a *gate*, a line that panics as the hole would when a variable in the
-//! environment says so. A test of an earlier stage runs on its own stage's rungs only: those already
-//! cut everything later.
+//! A build for every combination would take hours. Instead, one copy of the reference is built in
+//! which each body starts with a *gate*. The gate panics like a hole if an environment variable
+//! names the hole. The first claim is checked only with tests of the hole's own stage, because
+//! earlier stages were already checked with all later holes cut.
 
 use anyhow::Result;
 
@@ -28,36 +29,36 @@ use crate::tree;
 use crate::verdict::{Outcome, Status};
 use crate::workspace::Workspace;
 
-/// How many of a test's seeds a rung runs. Which holes a test needs hardly depends on the seed; whether it always holds
-/// is for the sweep.
+/// The number of seeds that each test runs with. The holes that a test needs hardly depend on the
+/// seed. `sweep` checks whether a test always passes.
 const SEEDS: usize = 2;
 
-/// What was found at one hole.
+/// The result for one hole.
 #[derive(Debug)]
 pub struct Rung {
     /// The hole.
     pub hole: String,
-    /// How many tests should be green with the holes filled up to here.
+    /// The number of tests that must pass with the holes filled up to this one.
     pub due: usize,
-    /// How many were.
+    /// The number of these tests that do pass.
     pub green: usize,
-    /// How many tests of the stage are red with this hole alone cut.
+    /// The number of tests of the stage that fail if only this hole is cut.
     pub missed_by: usize,
 }
 
-/// The ladder, climbed.
+/// The result for all selected stages.
 #[derive(Debug, Default)]
 pub struct Climbed {
-    /// Every hole of the asked stages.
+    /// The result for each hole of the selected stages.
     pub rungs: Vec<Rung>,
-    /// What is wrong, in plain words.
+    /// Descriptions of the problems.
     pub complaints: Vec<String>,
 }
 
-/// Climbs.
+/// Checks the ladder of the selected stages.
 ///
 /// # Errors
-/// The copy cannot be made or built.
+/// The copy cannot be created or built.
 pub fn climb(
     workspace: &Workspace,
     course: &Course,
@@ -94,7 +95,7 @@ pub fn climb(
 struct Climber<'a> {
     stage: &'a Stage,
     programs: &'a Programs,
-    /// All holes of the course.
+    /// The ids of all holes of the course.
     order: &'a [&'a str],
     runner: &'a Runner,
     options: &'a Options,
@@ -105,7 +106,7 @@ impl Climber<'_> {
         self.order.iter().position(|hole| *hole == id)
     }
 
-    /// Where a student of this stage starts.
+    /// Checks that no test passes before the stage's first hole is filled.
     fn ground(&self, climbed: &mut Climbed, progress: &Progress) {
         let Some(first) = self.stage.holes.first() else { return };
         let all: Vec<&Test> = self.stage.tests.iter().collect();
@@ -114,7 +115,7 @@ impl Climber<'_> {
         let outcomes = self.run(&all, &self.order[from..], progress);
         for (test, _) in all.iter().zip(outcomes).filter(|(_, o)| o.status == Status::Pass) {
             climbed.complaints.push(format!(
-                "test {}: green with no hole of stage {} filled, so its points are a gift; make it need a hole",
+                "test {}: passes although no hole of stage {} is filled, so it gives points for no work; change it so that it needs a hole",
                 test.name, self.stage.id
             ));
         }
@@ -146,7 +147,7 @@ impl Climber<'_> {
         let missed_by = outcomes.iter().filter(|o| o.status != Status::Pass).count();
         if missed_by == 0 {
             climbed.complaints.push(format!(
-                "hole {id}: cut alone, all {} tests of stage {} are green, so nobody would miss it; it needs a test of its own",
+                "hole {id}: if only this hole is cut, all {} tests of stage {} are still green; add a test that needs it",
                 all.len(),
                 self.stage.id
             ));
@@ -186,7 +187,7 @@ impl Climber<'_> {
     }
 }
 
-/// The table, and below it what is wrong.
+/// Renders a table of the holes, followed by the problems.
 pub fn render(climbed: &Climbed, paint: Paint) -> String {
     let width = climbed.rungs.iter().map(|r| r.hole.len()).max().unwrap_or(0).max(4);
     let mut text = paint.dim(format!("{:<width$}  filled up to here  cut alone", "hole")) + "\n";

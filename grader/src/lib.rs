@@ -1,40 +1,44 @@
-//! `cargo grade`: builds the student's crates, runs every test in a process of its own, and explains
-//! the first failure.
+//! `cargo grade`: builds the student's crates, runs every test in its own process, and explains the
+//! first failure.
 //!
-//! A grader has three jobs, and each has a corner here:
+//! The modules have four tasks:
 //!
-//! - **To say what the course is.** [`course`] reads `grader/course.toml`, the only source about
-//!   stages, holes and tests; [`workspace`] knows where things lie; [`holes`] finds what is written
-//!   and what is not; [`check`] is the author's spelling checker for all of it.
-//! - **To find the truth and to say it well.** [`cargo_build`] makes programs, [`process`] runs one of
-//!   them under [`limits`], [`verdict`] reads what it said or failed to say, [`run`] does that for
-//!   many at once, [`grade`] puts a stage together, and [`report`] tells it: a table for the eye, an
-//!   explanation for the mind, JSON for machines. [`hint`], [`replay`], [`list`], [`watch`] are the
-//!   student's other four questions; [`results`] remembers what runs found, [`view`] shows
-//!   one ([`viewer`]), [`debugger`] looks into it.
-//! - **To help between two runs.** [`solution`], [`reset`] and [`tidy`] are about one hole or crate, [`bughunt`] turns
-//!   the course round, [`upgrade`] brings a newer release; [`base`] is what they know about the hand-out.
-//! - **To keep one source.** The reference is the only text; [`markers`] and [`cut`] take the
-//!   solutions out of it, [`handout`] makes the starter, [`ladder`] proves that it can be climbed,
-//!   [`zoo`] that the suites catch mistakes, [`sweep`] that they accept what is right,
-//!   [`submission`] puts a student's files into a clean copy. [`tree`] copies, [`manifest`] edits what
-//!   cargo reads, [`anchors`] knows the book's headings.
+//! - **Describe the course.** [`course`] reads `grader/course.toml`, which defines the stages,
+//!   holes and weights. [`workspace`] finds files and packages, and [`build_folders`] finds cargo's
+//!   output. [`holes`] finds the holes and whether they are written. [`check`] finds mistakes in
+//!   the course.
+//! - **Run the tests and report the results.** [`cargo_build`] builds the programs. [`process`]
+//!   runs one of them under [`limits`], and [`verdict`] interprets its output. [`run`] runs many at
+//!   once, [`grade`] combines them into stages, and [`report`] prints the table, the explanation
+//!   and the JSON file. [`hint`], [`replay`], [`list`] and [`watch`] are commands of the same loop.
+//!   [`results`] stores the results, [`view`] and [`viewer`] show a run as a page, and [`debugger`]
+//!   prepares a run for a debugger.
+//! - **Help between two runs.** [`solution`], [`reset`] and [`tidy`] work on one hole or crate.
+//!   [`bughunt`] plants a bug in working code, and [`upgrade`] installs a newer release. [`base`]
+//!   stores the original files for these commands.
+//! - **Derive everything from one source.** The reference contains the solutions. [`markers`] and
+//!   [`cut`] remove them, and [`handout`] makes the starter. [`ladder`] checks that the holes can
+//!   be filled in order, [`zoo`] that the suites catch mistakes, and [`sweep`] that they accept
+//!   correct code. [`submission`] puts a student's files into a clean copy. [`tree`] copies files,
+//!   [`manifest`] edits manifests, and [`anchors`] reads the book's headings.
 //!
-//! What holds throughout:
+//! Rules for the whole crate:
 //!
-//! - No project crate is linked here: a student who breaks one can still ask why.
-//! - *Undecided* is never *pass* and never silently *fail*: a wall clock decides nothing ([`verdict`]).
-//! - Nothing that a submission prints is believed under `--judge`: there the judge's standard output
-//!   is the only evidence, and no student code can reach it through an ordinary door.
-//! - The grader leaves nothing behind outside `target/`.
+//! - It links no project crate, so it still works when a student's crate does not compile.
+//! - *Undecided* is never reported as *pass* or *fail*, and a time limit alone never fails a test
+//!   ([`verdict`]).
+//! - Under `--judge`, only the judge's standard output counts as evidence. Student code has no
+//!   normal way to write to it.
+//! - The grader writes no files outside `target/`, except where a command's purpose is to write.
 //!
-//! A whole class is a crate of its own, `grader/class`: [`class`] hands over to it.
+//! The crate `grader/class` grades whole classes. [`class`] starts it.
 
 #![deny(missing_docs)]
 
 pub mod anchors;
 pub mod base;
 pub mod bughunt;
+pub mod build_folders;
 pub mod cargo_build;
 pub mod check;
 pub mod class;
@@ -63,6 +67,7 @@ pub mod similar;
 pub mod solution;
 pub mod submission;
 pub mod suggest;
+pub mod suites;
 pub mod sweep;
 pub mod tidy;
 pub mod tree;

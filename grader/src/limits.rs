@@ -1,17 +1,18 @@
-//! Limits on a test's process, set by the grader itself, without `unsafe`.
+//! Resource limits for a test's process, set without `unsafe`.
 //!
-//! A limit has to be set in the new process, after it was forked and before it runs the test. Rust
-//! offers a hook for that moment, which is `unsafe`; so the grader starts *itself* with the hidden
-//! command `__limited`, sets the limits there, and then becomes the test program (`exec`).
+//! A limit must be set in the new process, after the fork and before the test starts. Rust's hook
+//! for that moment is `unsafe`. Instead, the grader starts *itself* with the hidden command
+//! `__limited`, sets the limits there, and then replaces itself with the test program (`exec`).
 //!
-//! - Memory (`RLIMIT_AS`) decides: the allocation fails, Rust aborts, and the verdict is a fail that
-//!   names the limit.
-//! - Processor time (`RLIMIT_CPU`) does not: it ends a loop that has lost its way, also one that
-//!   escaped from its process group, and the verdict is *undecided*.
-//! - No core files; no file above 256 MiB, so that a test cannot fill the disk.
-//! - On Linux the process dies with the grader: Ctrl-C leaves nothing running.
+//! - Memory (`RLIMIT_AS`): beyond the limit, the allocation fails and Rust aborts. The verdict is a
+//!   fail that names the limit.
+//! - Processor time (`RLIMIT_CPU`): the limit ends endless loops, even in a process that has left
+//!   its process group. The verdict is *undecided*.
+//! - Files: no core files, and no file above 256 MiB, so that a test cannot fill the disk.
+//! - On Linux, the process is killed when the grader ends, so Ctrl-C leaves nothing running.
 //!
-//! On systems without these calls the command runs plainly; the wall-clock backstop is all there is.
+//! Systems without these calls run the command without limits. Only the time limit of the grader
+//! applies there.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -19,32 +20,33 @@ use std::process::{Command, ExitCode};
 
 use anyhow::{Context, Result};
 
-/// Name of the hidden command.
+/// The name of the hidden command.
 pub const COMMAND: &str = "__limited";
 
-/// What a process may use.
+/// The resources that a process may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// Address space, in MiB.
+    /// The address space, in MiB.
     pub memory_mib: u64,
-    /// Processor time, in seconds.
+    /// The processor time, in seconds.
     pub cpu_seconds: u64,
 }
 
-/// The program that knows `__limited`: this one.
+/// Returns the path of this program, which has the command `__limited`.
 ///
 /// # Errors
-/// The system does not tell the path of this program.
+/// The system does not provide the path of this program.
 pub fn helper() -> Result<PathBuf> {
     if cfg!(target_os = "linux") {
-        // Still this program when cargo has replaced the file meanwhile, as it does under --watch.
+        // This link still leads to the running program if cargo has replaced the file, as it does
+        // under --watch.
         return Ok(PathBuf::from("/proc/self/exe"));
     }
     std::env::current_exe().context("the grader cannot find its own program")
 }
 
 impl Limits {
-    /// A command that runs `program` under these limits.
+    /// Creates a command that runs `program` under these limits.
     pub fn command(self, helper: &Path, program: &Path) -> Command {
         let mut command = Command::new(helper);
         command
@@ -57,10 +59,10 @@ impl Limits {
         command
     }
 
-    /// Sets the limits on this process and becomes `command`. Comes back only if that fails.
+    /// Sets the limits on this process and replaces it with `command`. Returns only if that fails.
     pub fn exec(self, parent: u32, command: &[OsString]) -> ExitCode {
         let Some((program, arguments)) = command.split_first() else {
-            eprintln!("{COMMAND}: nothing to run");
+            eprintln!("{COMMAND}: no program to run");
             return ExitCode::from(3);
         };
         if let Err(e) = self.set(parent) {
@@ -91,17 +93,18 @@ impl Limits {
         {
             use rustix::process::{Signal, getppid, set_parent_process_death_signal};
             set_parent_process_death_signal(Some(Signal::KILL))?;
-            // The parent may have died before the line above.
+            // The parent may have ended before the line above.
             let alive = getppid().map(|pid| pid.as_raw_nonzero().get().unsigned_abs());
             if alive != Some(parent) {
-                return Err(std::io::Error::other("the grader is gone"));
+                return Err(std::io::Error::other("the grader has ended"));
             }
         }
         lower(Resource::Core, 0, 0)?;
         lower(Resource::Fsize, 256 << 20, 0)?;
-        // A second of grace between the signal that can be told from others and the one that cannot.
+        // The first signal, SIGXCPU, can be recognized. The second one, SIGKILL, cannot, so it
+        // comes a second later.
         lower(Resource::Cpu, self.cpu_seconds, 1)?;
-        // Apple's kernels refuse this one; there the backstop has to do.
+        // Apple's kernels refuse this limit. There, only the time limit applies.
         let memory = lower(Resource::As, self.memory_mib << 20, 0);
         if cfg!(target_os = "linux") { memory.map_err(Into::into) } else { Ok(()) }
     }

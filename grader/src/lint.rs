@@ -1,27 +1,28 @@
-//! Where to look when code is not deterministic: lines of the student's sources that use what differs from run to
-//! run. A guess from words, for a warning; nothing is scored by it.
+//! Searches the student's sources for lines that may make the code non-deterministic. The search is
+//! a guess by keywords. It only adds to a warning and has no effect on points.
 
 use crate::course::{Course, Stage};
 use crate::report::Report;
 use crate::tree;
 use crate::workspace::Workspace;
 
-/// The words, and what is wrong with each.
+/// The keywords, each with an explanation.
 const WORDS: &[(&str, &str)] = &[
-    ("HashMap", "its order is another one in each process; BTreeMap has one order"),
-    ("HashSet", "its order is another one in each process; BTreeSet has one order"),
-    ("Instant::now", "a wall clock; time comes in as an argument, or as ticks"),
-    ("SystemTime", "a wall clock; time comes in as an argument, or as ticks"),
-    ("thread::", "threads run in an order that nobody knows"),
+    ("HashMap", "its order differs in each process; use BTreeMap"),
+    ("HashSet", "its order differs in each process; use BTreeSet"),
+    ("Instant::now", "a wall clock; use the time from the arguments, or count ticks"),
+    ("SystemTime", "a wall clock; use the time from the arguments, or count ticks"),
+    ("thread::", "threads run in a different order each time"),
     ("thread_rng", "randomness without a seed; use the generator that you were given"),
     ("rand::rng", "randomness without a seed; use the generator that you were given"),
     ("rand::random", "randomness without a seed; use the generator that you were given"),
 ];
 
-/// A warning is no place for a list.
+/// The number of places that the warning shows.
 const SHOWN: usize = 3;
 
-/// The most likely places, if a second run of the failure that is explained went another way; else none.
+/// Returns the most likely causes if the explained failure behaved differently in its second run.
+/// Otherwise returns nothing.
 pub fn of_report(workspace: &Workspace, course: &Course, report: &Report) -> Vec<String> {
     let open = report.first_open();
     let differs = open
@@ -34,13 +35,13 @@ pub fn of_report(workspace: &Workspace, course: &Course, report: &Report) -> Vec
     }
 }
 
-/// The most likely places in the package of this stage: `file:line: word: why`.
+/// Returns the most likely places in the package of this stage, in the form `file:line: word: why`.
 pub fn suspects(workspace: &Workspace, course: &Course, stage: &Stage) -> Vec<String> {
     let folders = workspace.student_folders(course).unwrap_or_default();
     let Some(folder) = folders.get(&stage.package) else { return Vec::new() };
     let mut found = Vec::new();
     for path in tree::rust_files(&workspace.root, &format!("{folder}/src")).unwrap_or_default() {
-        // Servers and programs are the edge: there, clocks and threads belong.
+        // Skip servers and programs. They may use clocks and threads.
         let edge = ["/server", "/bin/", "/main.rs"].iter().any(|part| path.contains(part));
         let given = course.stages.iter().any(|s| s.given.contains(&path));
         if edge || given {

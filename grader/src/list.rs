@@ -1,4 +1,4 @@
-//! `cargo grade list`: what there is to do, and what is done. Runs nothing.
+//! `cargo grade list`: shows the stages, their holes and the student's progress. Runs no tests.
 
 use std::collections::BTreeSet;
 
@@ -7,18 +7,18 @@ use crate::holes::{Holes, State};
 use crate::report::paint::Paint;
 use crate::results::{Progress, Results};
 
-/// What is known of the holes.
+/// The known state of the holes.
 #[derive(Debug)]
 pub struct Known<'a> {
-    /// The source tree.
+    /// The holes in the source tree.
     pub holes: &'a Holes,
-    /// What the last runs found.
+    /// The results of the last runs.
     pub results: &'a Results,
-    /// Holes whose solution was looked up before its time.
+    /// Holes whose solution was shown before their tests passed.
     pub given_up: &'a BTreeSet<String>,
 }
 
-/// The stages with their holes and tests as text.
+/// Renders the stages with their holes and tests.
 pub fn render(course: &Course, stages: &[&Stage], known: &Known<'_>, paint: Paint) -> String {
     let holes = known.holes;
     let mut text = String::new();
@@ -52,19 +52,19 @@ pub fn render(course: &Course, stages: &[&Stage], known: &Known<'_>, paint: Pain
         }
         let loose = stage.tests.iter().filter(|t| !stage.holes.iter().any(|h| h.id == t.after));
         for (at, test) in loose.enumerate() {
-            text += if at == 0 { "\n  tests of no hole here\n" } else { "" };
+            text += if at == 0 { "\n  tests that wait for no hole of this stage\n" } else { "" };
             text += &format!("    {:>2}  {}\n", test.weight, test.name);
         }
         text.push('\n');
     }
     text += &paint.dim(format!(
-        "Below each hole stand the tests that turn green with it, and their weights; `red` are those that the last run left so. Course {}.\n",
+        "Each hole lists the tests that it turns green, with their weights. `red` marks tests that failed in the last run. Course {}.\n",
         course.version
     ));
     text
 }
 
-/// How far a hole is: written, compiles, rules green.
+/// The progress of a hole: written, compiles, and how many of its tests pass.
 fn state(stage: &Stage, hole: &Hole, known: &Known<'_>, paint: Paint) -> String {
     let mut text = match (known.holes.state(&hole.id), known.results.of(stage, hole)) {
         (State::Unwritten, _) => paint.open("not written yet"),
@@ -78,12 +78,12 @@ fn state(stage: &Stage, hole: &Hole, known: &Known<'_>, paint: Paint) -> String 
         }
     };
     if known.given_up.contains(&hole.id) {
-        text += &paint.dim(", looked up");
+        text += &paint.dim(", solution shown");
     }
     text
 }
 
-/// `1 hole`, `2 holes`.
+/// Formats a number with its noun: `1 hole`, `2 holes`.
 pub fn count(number: usize, of: &str) -> String {
     format!("{number} {of}{}", if number == 1 { "" } else { "s" })
 }

@@ -1,4 +1,4 @@
-//! The program `grade`; everything it does is in the library.
+//! The program `grade`. All of its code is in the library.
 
 fn main() -> std::process::ExitCode {
     grader::cli::main()

@@ -1,12 +1,12 @@
-//! What cargo reads: the members of a workspace, and the names and versions of packages.
+//! Reads and edits cargo's manifests: workspace members, package names and versions.
 
 use anyhow::{Context, Result};
 use toml_edit::{DocumentMut, Item};
 
-/// The members of a workspace's manifest. Globs are not used here.
+/// Returns the members of a workspace's manifest. The course uses no globs there.
 ///
 /// # Errors
-/// The manifest is no TOML, or has no list of members.
+/// The manifest is not valid TOML, or has no list of members.
 pub fn members(manifest: &str) -> Result<Vec<String>> {
     let manifest: DocumentMut = manifest.parse().context("Cargo.toml cannot be read")?;
     let members = manifest.get("workspace").and_then(|w| w.get("members")).and_then(Item::as_array);
@@ -14,13 +14,14 @@ pub fn members(manifest: &str) -> Result<Vec<String>> {
     Ok(members.iter().filter_map(|m| m.as_str()).map(str::to_owned).collect())
 }
 
-/// The name of the package that a manifest describes.
+/// Returns the name of the package that a manifest describes.
 pub fn package_name(manifest: &str) -> Option<String> {
     let manifest: DocumentMut = manifest.parse().ok()?;
     Some(manifest.get("package")?.get("name")?.as_str()?.to_owned())
 }
 
-/// What a package needs, tests and build scripts included: the names in its tables of dependencies.
+/// Returns the names of all dependencies of a package, including those of its tests and build
+/// scripts.
 pub fn needs(manifest: &str) -> Vec<String> {
     let manifest: DocumentMut = manifest.parse().unwrap_or_default();
     let tables = ["dependencies", "dev-dependencies", "build-dependencies"];
@@ -28,10 +29,10 @@ pub fn needs(manifest: &str) -> Vec<String> {
     tables.flat_map(|table| table.iter().map(|(name, _)| name.to_owned())).collect()
 }
 
-/// The manifest of the workspace without the members that `leave_out` names.
+/// Returns the workspace's manifest without the members for which `leave_out` returns true.
 ///
 /// # Errors
-/// As [`members`].
+/// See [`members`].
 pub fn without_members(manifest: &str, leave_out: impl Fn(&str) -> bool) -> Result<String> {
     let mut manifest: DocumentMut = manifest.parse().context("Cargo.toml cannot be read")?;
     let workspace = manifest.get_mut("workspace").context("Cargo.toml has no workspace")?;
@@ -43,11 +44,11 @@ pub fn without_members(manifest: &str, leave_out: impl Fn(&str) -> bool) -> Resu
     Ok(manifest.to_string())
 }
 
-/// The manifest of the workspace without what its development profile says of these packages: cargo warns of those
-/// that it does not find.
+/// Returns the workspace's manifest without the development profiles of these packages. Cargo warns
+/// about profiles of packages that it cannot find.
 ///
 /// # Errors
-/// It is no TOML.
+/// The manifest is not valid TOML.
 pub fn without_profiles(manifest: &str, packages: &[String]) -> Result<String> {
     let mut manifest: DocumentMut = manifest.parse().context("Cargo.toml cannot be read")?;
     let profiles = manifest
@@ -63,10 +64,11 @@ pub fn without_profiles(manifest: &str, packages: &[String]) -> Result<String> {
     Ok(manifest.to_string())
 }
 
-/// A manifest whose version carries a mark; unchanged if it has no version of its own.
+/// Adds a mark to the version in a manifest. A manifest without a version of its own stays
+/// unchanged.
 ///
 /// # Errors
-/// It is no TOML.
+/// The manifest is not valid TOML.
 pub fn with_mark(manifest: &str, mark: &str) -> Result<String> {
     let mut manifest: DocumentMut = manifest.parse().context("Cargo.toml cannot be read")?;
     let workspace = |m: &mut DocumentMut| -> Option<String> {

@@ -1,10 +1,10 @@
 //! The markers of the reference: `// BEGIN SOLUTION 1.raw_get` and `// END SOLUTION`.
 //!
-//! This module reads lines and nothing else; what a marked block means in the language is
-//! [`cut`](crate::cut)'s business. The two are apart on purpose: the handout's last check compares
-//! what was written with what these lines say, without the machinery that did the cutting.
+//! This module only reads lines. [`cut`](crate::cut) finds out which code a block contains. The two
+//! are separate on purpose: the handout's last check compares its result with these lines, and must
+//! not depend on the code that did the cutting.
 
-/// A marked block. Lines count from 1.
+/// A marked block. Line numbers start at 1.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Block {
     /// The hole.
@@ -15,21 +15,21 @@ pub struct Block {
     pub end: usize,
 }
 
-/// A marker that does not pair.
+/// A marker that has no partner, or another mistake in a marked file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unpaired {
-    /// Its line.
+    /// The line of the marker.
     pub line: usize,
-    /// What is wrong.
+    /// The problem.
     pub what: String,
 }
 
-/// The id that an opening marker names.
+/// Returns the hole's id if the line is an opening marker.
 pub fn begin(line: &str) -> Option<&str> {
     comment(line)?.strip_prefix("BEGIN SOLUTION").map(str::trim)
 }
 
-/// Whether a line is a closing marker.
+/// Returns true if the line is a closing marker.
 pub fn end(line: &str) -> bool {
     comment(line).is_some_and(|text| text.starts_with("END SOLUTION"))
 }
@@ -38,10 +38,10 @@ fn comment(line: &str) -> Option<&str> {
     line.trim_start().strip_prefix("//").map(str::trim)
 }
 
-/// The blocks of a file, in order.
+/// Returns the blocks of a file, in order.
 ///
 /// # Errors
-/// All markers that do not pair.
+/// A list of all markers without a partner or without an id.
 pub fn blocks(text: &str) -> Result<Vec<Block>, Vec<Unpaired>> {
     let (mut blocks, mut wrong) = (Vec::new(), Vec::new());
     let mut open: Option<(String, usize)> = None;
@@ -52,12 +52,13 @@ pub fn blocks(text: &str) -> Result<Vec<Block>, Vec<Unpaired>> {
                     .push(Unpaired { line: at, what: format!("the block of {before} has no end") });
             }
             if id.is_empty() || id.contains(char::is_whitespace) {
-                wrong.push(Unpaired { line, what: "the marker names no hole".into() });
+                wrong.push(Unpaired { line, what: "the marker has no valid hole id".into() });
             }
         } else if end(content) {
             match open.take() {
                 Some((id, begin)) => blocks.push(Block { id, begin, end: line }),
-                None => wrong.push(Unpaired { line, what: "an end without a beginning".into() }),
+                None => wrong
+                    .push(Unpaired { line, what: "this end marker has no begin marker".into() }),
             }
         }
     }
@@ -67,8 +68,9 @@ pub fn blocks(text: &str) -> Result<Vec<Block>, Vec<Unpaired>> {
     if wrong.is_empty() { Ok(blocks) } else { Err(wrong) }
 }
 
-/// The lines inside blocks of `secret` holes (first) and all others (second), trimmed; markers belong to neither.
-/// Never fails: what an unpaired marker opens counts as inside to the end of the file.
+/// Returns the trimmed lines inside the blocks of `secret` holes, and then all others. The markers
+/// are in neither list. The function never fails: after an opening marker without a partner, all
+/// lines up to the end of the file count as inside.
 pub fn inside_and_outside<'a>(
     text: &'a str,
     secret: &dyn Fn(&str) -> bool,

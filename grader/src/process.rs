@@ -1,9 +1,10 @@
-//! Runs one process to its end, or to the backstop, and keeps the head and tail of what it says.
+//! Runs one process until it ends or reaches its time limit, and keeps the beginning and the end of
+//! its output.
 //!
-//! The process gets a group of its own, and at the end the whole group is killed: a test that leaves
-//! a child behind would otherwise keep the pipes open and the grader waiting. What it prints is read
-//! as it comes and bounded, so that an endless `println!` costs neither memory nor the verdict, which
-//! stands in the last line.
+//! Each process gets its own process group, which is killed at the end. Otherwise a child of the
+//! test could keep the pipes open, and the grader would wait for it. The output is read while the
+//! process runs, and only a bounded part of it is kept. So an endless `println!` uses little
+//! memory, and the verdict in the last line is never lost.
 
 use std::io::{self, Read};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -11,28 +12,28 @@ use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// How much of a stream's head is kept, and how much of its tail.
+/// The number of bytes that are kept from the beginning of a stream, and again from its end.
 const KEPT: usize = 128 << 10;
 
 /// A process that has ended.
 #[derive(Debug)]
 pub struct Finished {
-    /// How it ended.
+    /// The exit status.
     pub status: ExitStatus,
-    /// The backstop ended it.
+    /// True if the process was ended at its time limit.
     pub timed_out: bool,
-    /// What it wrote to standard output.
+    /// The text that it wrote to standard output.
     pub stdout: String,
-    /// What it wrote to standard error.
+    /// The text that it wrote to standard error.
     pub stderr: String,
-    /// How long it ran.
+    /// The time that it ran.
     pub took: Duration,
 }
 
-/// Runs a command with nothing on its standard input.
+/// Runs a command with an empty standard input.
 ///
 /// # Errors
-/// It cannot be started, or not waited for.
+/// The command cannot be started, or the system cannot wait for it.
 pub fn run(mut command: Command, backstop: Duration) -> io::Result<Finished> {
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     own_group(&mut command);
@@ -50,8 +51,9 @@ pub fn run(mut command: Command, backstop: Duration) -> io::Result<Finished> {
     Ok(Finished { status, timed_out, stdout: receive(&stdout), stderr: receive(&stderr), took })
 }
 
-/// Starts a command. A program that was copied a moment ago may still be open for writing in a process that another thread
-/// has forked meanwhile, until that one becomes what it is to be; so a busy program is asked for again.
+/// Starts a command, and tries again if its program is busy. A program that was just copied may
+/// still be open for writing in a process that another thread has forked. The forked process closes
+/// the file when it executes its own program.
 fn start(command: &mut Command) -> io::Result<Child> {
     for _ in 0..100 {
         match command.spawn() {
@@ -73,7 +75,7 @@ pub(crate) fn wait(child: &mut Child, deadline: Instant) -> io::Result<Option<Ex
         if Instant::now() >= deadline {
             return Ok(None);
         }
-        // Short tests end within milliseconds, long ones need no haste.
+        // Short tests end within milliseconds. For long tests, a longer pause is good enough.
         thread::sleep(pause);
         pause = (pause * 2).min(Duration::from_millis(10));
     }
@@ -88,7 +90,8 @@ pub(crate) fn own_group(command: &mut Command) {
 #[cfg(unix)]
 pub(crate) fn kill_group(child: &mut Child) {
     use rustix::process::{Pid, Signal, kill_process_group};
-    // The group exists as long as one of its processes does; if none is left there is nothing to kill.
+    // The group exists as long as one of its processes does. If none is left, there is nothing to
+    // kill.
     if let Some(group) = i32::try_from(child.id()).ok().and_then(Pid::from_raw) {
         let _ = kill_process_group(group, Signal::KILL);
     }
@@ -122,8 +125,8 @@ fn collect(stream: Option<impl Read + Send + 'static>) -> Receiver<String> {
 }
 
 fn receive(stream: &Receiver<String>) -> String {
-    // The end of the stream follows the end of the group at once, unless a process has left the group
-    // and kept the pipe. Then what it says is not worth waiting for.
+    // The stream ends as soon as the group is killed, unless a process has left the group and kept
+    // the pipe open. Do not wait for such a process.
     stream.recv_timeout(Duration::from_secs(2)).unwrap_or_default()
 }
 
@@ -161,8 +164,9 @@ impl Bounded {
     }
 }
 
-/// Keeps this thread and what it starts on its own core, if each core has one such `worker`. A judge and its subject work in
-/// turns: on one core a turn is a switch, on two it wakes a core that sleeps, which takes longer than the turn.
+/// Binds this thread and its child processes to one core, if there are as many cores as workers. A
+/// judge and its subject take turns. On one core, a turn is a task switch. On two cores, each turn
+/// must wake a sleeping core, which takes longer than the turn itself.
 #[cfg(target_os = "linux")]
 pub fn stay_on_core(worker: usize, workers: usize) {
     use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
@@ -171,11 +175,11 @@ pub fn stay_on_core(worker: usize, workers: usize) {
     if let Some(core) = cores.get(worker).filter(|_| cores.len() == workers) {
         let mut own = CpuSet::new();
         own.set(*core);
-        // It is only slower without.
+        // Ignore errors: without the binding, tests are only slower.
         let _ = sched_setaffinity(None, &own);
     }
 }
 
-/// Elsewhere the system knows best.
+/// Does nothing on other systems.
 #[cfg(not(target_os = "linux"))]
 pub fn stay_on_core(_: usize, _: usize) {}

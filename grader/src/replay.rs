@@ -1,8 +1,8 @@
-//! `cargo grade replay TEST --seed N`: one test in the foreground, its output as it comes; and
-//! `cargo grade explain TEST`, which runs nothing.
+//! `cargo grade replay TEST --seed N`: runs one test in the foreground and shows its output as it
+//! comes. `cargo grade explain TEST` also uses this module.
 //!
-//! The memory limit holds here too; the backstop does not, since a person is watching, perhaps with
-//! a debugger. Only the verdict line is held back, and told as an explanation at the end.
+//! The memory limit applies, but the time limit does not, because a person is watching and may use
+//! a debugger. The verdict line is not printed. At the end, the explanation is printed instead.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -20,13 +20,13 @@ use crate::process::Finished;
 use crate::report::progress::Progress;
 use crate::report::{Report, StageReport};
 use crate::run::arguments;
-use crate::verdict::{self, Asked, LINE, Status};
+use crate::verdict::{self, LINE, RunRequest, Status};
 use crate::workspace::Workspace;
 
 /// Runs one test in the foreground.
 ///
 /// # Errors
-/// It does not build, or cannot be run.
+/// The test does not build or cannot be run.
 pub fn replay(
     workspace: &Workspace,
     course: &Course,
@@ -41,7 +41,7 @@ pub fn replay(
     job.trace.clone_from(&options.trace);
     let runner = runner(course, options)?;
     let memory_mib = runner.limits.memory_mib;
-    // A day: the debugger decides.
+    // Allow a day of processor time, because the test may run in a debugger.
     let limits = Limits { memory_mib, cpu_seconds: 24 * 60 * 60 };
     let mut command = limits.command(&runner.helper, &job.program);
     let started = Instant::now();
@@ -70,7 +70,7 @@ pub fn replay(
         stderr: String::new(),
         took: started.elapsed(),
     };
-    let asked = Asked {
+    let asked = RunRequest {
         test: &test.name,
         seeds: 1,
         judge: options.judge,
@@ -91,7 +91,7 @@ pub fn replay(
     Ok((report, long_forms(programs.speaker()).unwrap_or_default()))
 }
 
-/// How a replay ended, in a sentence.
+/// Describes a passed replay in one sentence. Empty if the test did not pass.
 pub fn sentence(report: &Report) -> String {
     let Some(test) = report.stages.first().and_then(|s| s.tests.first()) else {
         return String::new();
@@ -107,10 +107,10 @@ pub fn sentence(report: &Report) -> String {
     }
 }
 
-/// The programs of a stage, built.
+/// Builds the programs of a stage.
 ///
 /// # Errors
-/// They do not build.
+/// A program does not build.
 pub fn programs(
     workspace: &Workspace,
     course: &Course,
@@ -124,8 +124,9 @@ pub fn programs(
     Programs::of(stage, &folder, &built, options.judge).map_err(anyhow::Error::msg)
 }
 
-/// The long form of a test's text. It is compiled into the suite; the student's own program has it, and
-/// where that does not compile the judge does, which links no student code.
+/// Returns the full description of a test, which is compiled into the suite. It comes from the
+/// student's test program. If that does not compile, it comes from the judge, which contains no
+/// student code.
 pub fn long_form(
     workspace: &Workspace,
     course: &Course,

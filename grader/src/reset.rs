@@ -1,8 +1,9 @@
-//! `cargo grade reset HOLE`: puts the cut body back, for who wants to begin again.
+//! `cargo grade reset HOLE`: restores the original body of a hole.
 //!
-//! What was handed out stands in `grader/base.json`; the function is found by its path, wherever the student has moved
-//! it. Only bodies are put back: helpers, fields and imports stay, since other code may use them by now. The old text
-//! is kept in `target/grade/reset`, a file each time; `cargo clean` takes it away.
+//! The original bodies are in `grader/base.json`. A function is found by its path, even if the
+//! student moved it to another file. Only bodies are restored. Helpers, fields and imports stay,
+//! because other code may use them by now. The student's text is kept in `target/grade/reset`, in a
+//! new file each time, until `cargo clean`.
 
 use std::fs;
 
@@ -14,16 +15,20 @@ use crate::cut;
 use crate::tree::{self, Files};
 use crate::workspace::Workspace;
 
-/// Puts the cut bodies of a hole back. Returns what to say.
+/// Restores the original bodies of a hole. Returns the message for the student.
 ///
 /// # Errors
-/// No such hole, a function that cannot be found, a file that cannot be written. Then nothing has changed.
+/// There is no such hole, a function cannot be found, or a file cannot be written. In all these
+/// cases, no source has changed.
 pub fn reset(workspace: &Workspace, course: &Course, id: &str) -> Result<String> {
     let (_, hole) = course.hole(id)?;
     let base = Base::read(workspace)?;
     let bodies = base.bodies(&hole.id);
     if bodies.is_empty() {
-        bail!("{} was handed out solved, so there is nothing to put back", hole.id);
+        bail!(
+            "hole {} was already solved in the starter, so there is no original body to restore",
+            hole.id
+        );
     }
     let (mut changed, mut kept) = (Files::new(), String::new());
     for cut_body in &bodies {
@@ -33,7 +38,10 @@ pub fn reset(workspace: &Workspace, course: &Course, id: &str) -> Result<String>
             None => workspace.read(&file)?,
         };
         let Some((from, to)) = range(&text, cut_body) else {
-            bail!("{file} holds no function `{}` any more", cut_body.path);
+            bail!(
+                "{file} no longer has the function `{}`; write its signature again, then repeat the reset",
+                cut_body.path
+            );
         };
         if text[from..to] == cut_body.body {
             continue;
@@ -43,19 +51,19 @@ pub fn reset(workspace: &Workspace, course: &Course, id: &str) -> Result<String>
         changed.insert(file, text.into());
     }
     if changed.is_empty() {
-        return Ok(format!("{} is as it was handed out; nothing to do.\n", hole.id));
+        return Ok(format!("hole {} was not reset: it still has its original body.\n", hole.id));
     }
     let backup = backup(workspace, &hole.id, &kept)?;
     tree::write(&workspace.root, &changed)?;
     let files: Vec<&str> = changed.keys().map(String::as_str).collect();
     Ok(format!(
-        "{} is a hole again, in {}.\nWhat you had is kept in {backup} (until cargo clean). Helpers, fields and imports that you added are still there.\n",
+        "hole {} has its original body again, in {}.\nYour code is kept in {backup} until you run cargo clean. Your own helpers, fields and imports are unchanged.\n",
         hole.id,
         files.join(", ")
     ))
 }
 
-/// The file that holds the function now.
+/// Finds the file that contains the function now.
 fn place(workspace: &Workspace, course: &Course, of: &CutBody) -> Result<String> {
     let holds = |file: &str| workspace.read(file).is_ok_and(|text| range(&text, of).is_some());
     if holds(&of.file) {
@@ -72,15 +80,19 @@ fn place(workspace: &Workspace, course: &Course, of: &CutBody) -> Result<String>
     match &found[..] {
         [only] => Ok(only.clone()),
         [] => bail!(
-            "the function `{}` is nowhere in its crate any more (or its file does not parse), so its body cannot be put back\nIt stood in {}; write its head again, and try again.",
+            "the function `{}` was not found in its crate, so its body cannot be restored; it is missing, or its file does not parse\nIt was in {}. Write its signature there again, then repeat the reset.",
             of.path,
             of.file
         ),
-        several => bail!("`{}` is in several files: {}", of.path, several.join(", ")),
+        several => bail!(
+            "the function `{}` is in several files: {}; rename the extra ones, then repeat the reset",
+            of.path,
+            several.join(", ")
+        ),
     }
 }
 
-/// The bytes of the body.
+/// The byte range of the function's body.
 fn range(text: &str, of: &CutBody) -> Option<(usize, usize)> {
     let functions = cut::functions(text).ok()?;
     let same: Vec<_> = functions.iter().filter(|f| f.path == of.path).collect();
@@ -92,7 +104,9 @@ fn backup(workspace: &Workspace, id: &str, text: &str) -> Result<String> {
     let folder = workspace.scratch().join("reset");
     fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
     let names = (1..).map(|number| folder.join(format!("{id}-{number}.rs")));
-    let file = names.take(9999).find(|file| !file.exists()).context("too many backups")?;
+    let file = names.take(9999).find(|file| !file.exists()).context(
+        "there are 9999 backups of this hole already; delete some in target/grade/reset",
+    )?;
     fs::write(&file, text).with_context(|| format!("cannot write {}", file.display()))?;
     Ok(file.strip_prefix(&workspace.root).unwrap_or(&file).display().to_string())
 }

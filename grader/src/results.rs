@@ -1,8 +1,9 @@
-//! What the last runs found, for `grade list`: which tests were green, which crates did not compile.
+//! The results of the last runs, for `grade list`: which tests passed, and which crates did not
+//! compile.
 //!
-//! Every `cargo grade` of the workspace itself adds to `target/grade/results.json`. With each result stands a
-//! checksum of the sources as they were, so that a result that is older than the code says so. Losing the file
-//! costs a run.
+//! Every `cargo grade` in the workspace updates `target/grade/results.json`. Each result has a
+//! checksum of the sources that it was made with, so that outdated results can be recognized. If
+//! the file is lost, the next run creates it again.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,15 +19,15 @@ use crate::workspace::Workspace;
 
 const FILE: &str = "results.json";
 
-/// What is known from earlier runs.
+/// The results of earlier runs.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Results {
     #[serde(default)]
     tests: BTreeMap<String, Found>,
-    /// Packages that did not compile.
+    /// Packages that did not compile, with the checksum of their sources.
     #[serde(default)]
     broken: BTreeMap<String, u32>,
-    /// Of the sources as they are now.
+    /// The checksum of the current sources.
     #[serde(skip)]
     now: u32,
 }
@@ -34,45 +35,46 @@ pub struct Results {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 struct Found {
     green: bool,
-    /// Of the sources at that time.
+    /// The checksum of the sources that the test ran with.
     sources: u32,
 }
 
-/// How far a hole is.
+/// The progress of a hole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
-    /// No run has reached its tests.
+    /// No run has included its tests.
     Unknown,
     /// Its crate does not compile.
     Broken,
-    /// So many of its rules hold.
+    /// The number of its tests that pass.
     Rules {
-        /// Green tests.
+        /// The number of tests that passed.
         green: usize,
-        /// All its tests.
+        /// The number of all its tests.
         of: usize,
-        /// The sources have changed since.
+        /// True if the sources have changed since the run.
         old: bool,
     },
 }
 
 impl Results {
-    /// What is known about this workspace.
+    /// Reads the results of this workspace.
     ///
     /// # Errors
-    /// Its sources cannot be read.
+    /// The sources cannot be read.
     pub fn load(workspace: &Workspace, course: &Course) -> Result<Self> {
         let text = fs::read(workspace.scratch().join(FILE)).ok();
         let known = text.and_then(|text| serde_json::from_slice::<Results>(&text).ok());
         Ok(Results { now: checksum(workspace, course)?, ..known.unwrap_or_default() })
     }
 
-    /// Adds what a run found, and keeps it.
+    /// Adds the results of a run and saves them.
     ///
     /// # Errors
-    /// The sources cannot be read. A file that cannot be written is no error: the next run tries again.
+    /// The sources cannot be read. If the results cannot be saved, that is not an error: the next
+    /// run tries again.
     pub fn add(workspace: &Workspace, course: &Course, report: &Report) -> Result<()> {
-        // One seed of the student's choice is not what is graded.
+        // A run with a chosen seed differs from the graded one.
         if report.seed.is_some() {
             return Ok(());
         }
@@ -95,12 +97,12 @@ impl Results {
         Ok(())
     }
 
-    /// Whether a test was red when it last ran.
+    /// Returns true if the test did not pass in its last run.
     pub fn is_red(&self, test: &str) -> bool {
         self.tests.get(test).is_some_and(|found| !found.green)
     }
 
-    /// How far a hole is.
+    /// Returns the progress of a hole.
     pub fn of(&self, stage: &Stage, hole: &Hole) -> Progress {
         if self.broken.get(&stage.package) == Some(&self.now) {
             return Progress::Broken;
@@ -118,7 +120,7 @@ impl Results {
     }
 }
 
-/// Of everything that students write.
+/// Computes a checksum of all files that students write.
 fn checksum(workspace: &Workspace, course: &Course) -> Result<u32> {
     let mut hasher = crc32fast::Hasher::new();
     for folder in workspace.student_folders(course)?.values() {

@@ -1,4 +1,4 @@
-//! Runs many tests at once, each in a process of its own, and asks twice before it says *undecided*.
+//! Runs many tests at once, each in its own process. A test that is undecided runs a second time.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -10,59 +10,62 @@ use crate::course;
 use crate::limits::Limits;
 use crate::process;
 use crate::report::progress::Progress;
-use crate::verdict::{self, Asked, Outcome, Status};
+use crate::verdict::{self, Outcome, RunRequest, Status};
 
-/// One test to run.
+/// A test to run.
 #[derive(Debug, Clone)]
 pub struct Job {
-    /// The program to call: the test program, or the judge.
+    /// The program to start: the test program or the judge.
     pub program: PathBuf,
-    /// The subject, when the program is a judge.
+    /// The test program that the judge examines, if the program is a judge.
     pub subject: Option<PathBuf>,
-    /// The test.
+    /// The name of the test.
     pub test: String,
     /// Its seeds.
     pub seeds: Vec<u64>,
-    /// Leave out what only people read: the second run of a failed seed, the shortest schedule.
+    /// Leave out details for readers: the second run of a failed seed, and the shortest schedule.
     pub brief: bool,
-    /// Where the trace of the last seed goes.
+    /// The file for the trace of the last seed.
     pub trace: Option<PathBuf>,
-    /// Variables for its environment.
+    /// Additional environment variables.
     pub env: Vec<(String, String)>,
-    /// Tell the judge its seeds where other users of the machine cannot read them: not on its command line.
+    /// Pass the seeds to the judge in an environment variable. Other users of the machine can read
+    /// the command line.
     pub secret: bool,
-    /// Let the judge throw away all answers of the subject: a world in which nothing can be right.
+    /// Let the judge discard all answers of the subject, so that no test can pass.
     pub mute: bool,
 }
 
-/// How to run tests.
+/// The settings for running tests.
 #[derive(Debug, Clone)]
 pub struct Runner {
     /// The program that sets limits (see [`limits`](crate::limits)).
     pub helper: PathBuf,
-    /// What a process may use.
+    /// The resources that a process may use.
     pub limits: course::Limits,
-    /// How many at once.
+    /// The number of tests to run at once.
     pub jobs: usize,
-    /// Leave the rest out when several have run into the backstop: a student who waits for twenty
-    /// endless loops learns nothing from the last sixteen.
+    /// Skip the remaining tests after [`HANGING`] tests have reached the time limit. Waiting for
+    /// many endless loops teaches a student nothing new.
     pub give_up: bool,
-    /// Begin no further test when one is red: who asks whether *any* is has the answer.
+    /// Start no more tests after the first failure, for callers that only ask whether any test
+    /// fails.
     pub stop_at_red: bool,
 }
 
-/// So many tests at the backstop, and the others are left out.
+/// The number of timed-out tests after which the others are skipped.
 pub const HANGING: usize = 4;
 
 impl Runner {
-    /// Runs all jobs; the outcomes stand in the order of the jobs.
+    /// Runs all jobs. The outcomes are in the order of the jobs.
     pub fn run(&self, jobs: &[Job], progress: &Progress) -> Vec<Outcome> {
         let next = AtomicUsize::new(0);
         let hanging = AtomicUsize::new(0);
         let red = AtomicBool::new(false);
         let outcomes: Vec<Mutex<Option<Outcome>>> = jobs.iter().map(|_| Mutex::new(None)).collect();
         let take_turns = jobs.iter().all(|job| job.subject.is_some());
-        // Long tests come first, so that no core waits for another one's last; but in course order where some may be left out.
+        // Start long tests first, so that all cores finish at about the same time. If tests may be
+        // skipped, keep the course order.
         let mut order: Vec<usize> = (0..jobs.len()).collect();
         if !self.give_up && !self.stop_at_red {
             order.sort_by_key(|&at| std::cmp::Reverse(jobs[at].seeds.len()));
@@ -111,8 +114,9 @@ impl Runner {
         outcomes
     }
 
-    /// A machine under load makes backstops fire. So whatever is undecided runs again, alone, and what was left out
-    /// because of it runs too; if that changes nothing, the second of two such runs has answered for the others.
+    /// Runs undecided tests again, one at a time, because a busy machine can make tests reach their
+    /// time limit. Also runs the tests that were skipped because of them. If two of these runs are
+    /// undecided again, the remaining ones are not repeated.
     fn again_alone(&self, jobs: &[Job], outcomes: &mut [Outcome], progress: &Progress) {
         let mut in_vain = 0;
         for (job, outcome) in jobs.iter().zip(outcomes) {
@@ -133,15 +137,16 @@ impl Runner {
     pub fn one(&self, job: &Job) -> Outcome {
         let backstop = Duration::from_secs(self.limits.backstop_seconds.max(1));
         let mut command = self.limits().command(&self.helper, &job.program);
-        // A backtrace would push what matters out of the lines that are shown; replay has it.
+        // A backtrace would hide the relevant lines, because only the last lines are shown.
+        // `replay` shows it.
         command
             .args(arguments(job))
             .env("RUST_BACKTRACE", "0")
             .envs(job.env.iter().map(|(k, v)| (k, v)));
-        if let Some(whispered) = whispered(job) {
-            command.env(WHISPERED, whispered);
+        if let Some(secret_args) = secret_args(job) {
+            command.env(SECRET_ARGS, secret_args);
         }
-        let asked = Asked {
+        let asked = RunRequest {
             test: &job.test,
             seeds: job.seeds.len(),
             judge: job.subject.is_some(),
@@ -152,13 +157,13 @@ impl Runner {
             Ok(finished) => verdict::read(&finished, asked),
             Err(e) => Outcome::without_line(
                 Status::Undecided,
-                format!("the grader could not run {}: {e}", shown(&job.program)),
+                format!("the grader could not start {}: {e}", shown(&job.program)),
             ),
         }
     }
 
-    /// The limits of each process: less time on the processor than on the wall, so that a loop is told
-    /// from a wait.
+    /// Returns the limits of each process. The processor time is shorter than the wall-clock time,
+    /// so that an endless loop can be distinguished from a process that waits.
     pub fn limits(&self) -> Limits {
         Limits {
             memory_mib: self.limits.memory_mib,
@@ -167,7 +172,7 @@ impl Runner {
     }
 }
 
-/// The command line of the test program or the judge.
+/// Returns the arguments for the test program or the judge.
 pub fn arguments(job: &Job) -> Vec<std::ffi::OsString> {
     let mut arguments: Vec<std::ffi::OsString> = vec!["grade".into(), (&job.test).into()];
     if !job.secret {
@@ -187,11 +192,11 @@ pub fn arguments(job: &Job) -> Vec<std::ffi::OsString> {
     arguments
 }
 
-/// The variable in which a judge finds more of its command line. The environment of a process is its user's own
-/// business; its command line is everybody's.
-const WHISPERED: &str = "TINYKV_JUDGE";
+/// The environment variable that contains more arguments for a judge. Other users cannot read the
+/// environment of a process, but they can read its command line.
+const SECRET_ARGS: &str = "TINYKV_JUDGE";
 
-fn whispered(job: &Job) -> Option<String> {
+fn secret_args(job: &Job) -> Option<String> {
     let mut words = Vec::new();
     if job.secret {
         words.push(format!("--seeds {}", seeds(job)));

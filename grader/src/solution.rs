@@ -1,11 +1,11 @@
-//! `cargo grade solution HOLE`: how the reference wrote it, for who is done, or gives up.
+//! `cargo grade solution HOLE`: shows the reference's code for a hole.
 //!
-//! The solutions are public; whoever wants to copy one can. What stands between is a question: the command shows a
-//! solution once the hole's own tests are green, so that it is a second opinion and not a first. `--give-up` shows
-//! it before, and writes that down in `target/grade/given-up.json`, which nobody but the student reads.
+//! The solutions are public, so this command cannot keep them secret. It shows a solution once the
+//! hole's own tests pass, as a second opinion. `--give-up` shows it earlier and records that in
+//! `target/grade/given-up.json`, a file that only the student sees.
 //!
-//! A starter holds no solution. So one comes from a clone of the course, or from a checkpoint that the instructor
-//! released, named with `--reference`.
+//! A starter contains no solutions. They come from a clone of the course, or from a checkpoint that
+//! the instructor released, named with `--reference`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -24,13 +24,13 @@ use crate::tree;
 use crate::verdict::Status;
 use crate::workspace::Workspace;
 
-/// The file that remembers, below the scratch folder.
+/// The file in the scratch folder that records solutions shown early.
 const GIVEN_UP: &str = "given-up.json";
 
 /// Shows the solution of a hole.
 ///
 /// # Errors
-/// No such hole, none that may be seen yet, or nowhere to read it.
+/// There is no such hole, its tests do not pass yet, or no solution can be found.
 pub fn show(
     workspace: &Workspace,
     course: &Course,
@@ -45,18 +45,16 @@ pub fn show(
     drop(progress);
     let mut text = String::new();
     match earned {
-        Ok(green) => {
-            text += &paint.good(format!("{green}, so here is how the reference does it.\n"))
-        }
+        Ok(green) => text += &paint.good(format!("{green}. This is the reference's solution:\n")),
         Err(_) if give_up => {
             remember(workspace, &hole.id);
             text += &format!(
-                "Noted that you looked up {}. Close it, and write it from memory.\n",
+                "Recorded that you looked at the solution of {}. Read it, close it, and write your own from memory.\n",
                 hole.id
             );
         }
         Err(why) => bail!(
-            "{why}, and a solution is worth most afterwards\n`cargo grade hint {0}` helps. `cargo grade solution {0} --give-up` shows it all the same, and notes that.",
+            "{why}, so the solution is not shown yet\nFor help, run `cargo grade hint {0}`. To see the solution now, run `cargo grade solution {0} --give-up`; this is recorded.",
             hole.id
         ),
     }
@@ -67,7 +65,7 @@ pub fn show(
     Ok(text)
 }
 
-/// The holes whose solution was looked up before it was earned.
+/// The holes whose solution was shown before their tests passed.
 pub fn given_up(workspace: &Workspace) -> BTreeSet<String> {
     let text = fs::read(workspace.scratch().join(GIVEN_UP)).ok();
     text.and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
@@ -81,7 +79,7 @@ fn remember(workspace: &Workspace, id: &str) {
     let _ = fs::create_dir_all(&folder).and_then(|()| fs::write(folder.join(GIVEN_UP), text));
 }
 
-/// The tests of a hole, in a sentence; or what is missing.
+/// Runs the tests of a hole. Returns a sentence about the result: `Ok` if all pass, `Err` if not.
 fn is_green(
     workspace: &Workspace,
     course: &Course,
@@ -103,7 +101,7 @@ fn is_green(
     Ok(if green == all { Ok(sentence) } else { Err(sentence) })
 }
 
-/// The marked blocks of a hole in a reference.
+/// The marked blocks of a hole in the reference.
 fn blocks(
     workspace: &Workspace,
     course: &Course,
@@ -127,7 +125,7 @@ fn blocks(
     }
     if found.is_empty() {
         bail!(
-            "{} does not hold the solution of {}: it is a starter, a checkpoint of an earlier stage, or another release",
+            "{} does not contain the solution of {}: it is a starter, a checkpoint for an earlier stage, or another release; name another folder with --reference",
             source.root.display(),
             hole.id
         );
@@ -135,23 +133,23 @@ fn blocks(
     Ok(found)
 }
 
-/// The course that solutions are read from.
+/// Finds the course to read solutions from.
 ///
 /// # Errors
-/// None was named, or there is none.
+/// The named folder is not a course, or this workspace is a starter and no folder was named.
 pub fn source(workspace: &Workspace, reference: Option<&Path>) -> Result<Workspace> {
     match reference {
         Some(folder) => {
-            Workspace::find(folder).context("the reference that was named cannot be used")
+            Workspace::find(folder).context("the folder given with --reference cannot be used")
         }
         None if workspace.root.join(crate::base::BASE).is_file() => bail!(
-            "a starter holds no solution, and no reference was named\nName a clone of the course, or a checkpoint from your instructor: --reference DIR."
+            "a starter contains no solutions\nName a clone of the course, or a checkpoint from your instructor, with --reference DIR."
         ),
         None => Ok(workspace.clone()),
     }
 }
 
-/// Without the indentation that all lines share.
+/// Removes the indentation that all lines share.
 fn outdent(lines: &[&str]) -> Vec<String> {
     let indent = |line: &&str| line.len() - line.trim_start().len();
     let shared = lines.iter().filter(|l| !l.trim().is_empty()).map(indent).min().unwrap_or(0);

@@ -1,14 +1,14 @@
 //! Puts a submission's files into a clean copy of the course.
 //!
-//! A submission is the `src/**/*.rs` of the student packages, but for files that `course.toml` lists
-//! as given. Everything else (tests, suites, manifests, the lock file, build scripts, cargo's
-//! configuration, the grader) comes from this workspace, whatever the submission has there: a student
-//! who edited a test has edited a copy that nobody runs.
+//! A submission consists of the files `src/**/*.rs` of the student packages, except for those that
+//! `course.toml` lists as given. All other files come from this workspace: tests, suites,
+//! manifests, the lock file, build scripts, cargo's configuration and the grader. So changes that a
+//! student made to a test have no effect.
 //!
-//! The source folders are replaced, not merged: the copy holds no line of the reference's solution
-//! that a submission could compile in by leaving a file out. Links are not followed.
+//! The source folders are replaced, not merged. Otherwise a submission could leave out a file and
+//! compile the reference's solution instead. Links are not followed.
 //!
-//! There is no sandbox round the build and the run here: `cargo grade class` has one.
+//! This module uses no sandbox. `cargo grade class` does.
 
 use std::fs;
 use std::path::Path;
@@ -20,13 +20,13 @@ use crate::handout::leave_out_authors_parts;
 use crate::tree;
 use crate::workspace::Workspace;
 
-/// No source file that a person wrote is larger.
+/// The maximum size of a source file, in bytes.
 pub const LARGEST: u64 = 1 << 20;
 
-/// Makes the copy. Returns it, and what the reader should know about how it was made.
+/// Creates the copy. Returns it, with notes for the reader.
 ///
 /// # Errors
-/// The folder holds no source of any student package, or a file cannot be copied.
+/// The folder contains no source of any student package, or a file cannot be copied.
 pub fn prepare(
     workspace: &Workspace,
     course: &Course,
@@ -42,7 +42,9 @@ pub fn prepare(
         let source = format!("{folder}/src");
         let theirs = tree::rust_files(submission, &source)?;
         if theirs.is_empty() {
-            notes.push(format!("the submission has no {source}; {package} is the course's own"));
+            notes.push(format!(
+                "the submission has no {source}, so {package} is the course's version"
+            ));
             continue;
         }
         found += 1;
@@ -56,9 +58,7 @@ pub fn prepare(
             let from = submission.join(&path);
             let size = fs::metadata(&from).with_context(|| format!("cannot read {path}"))?.len();
             if size > LARGEST {
-                bail!(
-                    "{path} of the submission has {size} bytes; a source file has at most {LARGEST}"
-                );
+                bail!("{path} of the submission has {size} bytes; the limit is {LARGEST}");
             }
             let content = fs::read(&from).with_context(|| format!("cannot read {path}"))?;
             files.insert(path, content);
@@ -66,7 +66,7 @@ pub fn prepare(
     }
     if found == 0 {
         bail!(
-            "{} is no submission: it has no source of any project crate\nName the folder that holds `project1-standalone` and its brothers.",
+            "{} is not a submission: it has no source of any project crate\nName the folder that contains the project folders, such as `project1-standalone`.",
             submission.display()
         );
     }

@@ -1,13 +1,14 @@
-//! "Did you mean": the known name that is nearest to what was typed.
+//! "Did you mean": finds the known name that is most similar to the typed one.
 
-/// The nearest of `known` names, if one is near enough to be a slip of the finger or a part of it.
+/// Returns the most similar of the `known` names, if it is similar enough to be a typing mistake or
+/// contains the typed text.
 pub fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let lower = typed.to_lowercase();
     known
         .into_iter()
         .map(|name| {
             let candidate = name.to_lowercase();
-            // A test's path is long: who types the end of it means it.
+            // Test names are long, so students often type only a part.
             let within = if lower.len() >= 3 && candidate.contains(&lower) { 0.9 } else { 0.0 };
             (name, strsim::jaro_winkler(&lower, &candidate).max(within))
         })
@@ -16,7 +17,7 @@ pub fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Opt
         .map(|(name, _)| name)
 }
 
-/// `; did you mean X?`, or nothing.
+/// Returns `; did you mean X?`, or an empty text.
 pub fn did_you_mean<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     nearest(typed, known).map(|name| format!("; did you mean `{name}`?")).unwrap_or_default()
 }

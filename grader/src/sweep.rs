@@ -1,9 +1,9 @@
-//! `cargo grade sweep`: many seeds of every test, in sittings.
+//! `cargo grade sweep`: runs every test with many seeds, and can be interrupted and continued.
 //!
-//! A thousand seeds of everything take about an hour on two cores, so the state is kept in
-//! `target/grade/sweep.json` after every few seeds, and the next call goes on where the last one stopped. It
-//! of a test belongs to the sources that it was made with: another fingerprint of its package starts it over. A failing seed is kept, with the
-//! command that replays it, and the sweep goes on with the next.
+//! A thousand seeds of all tests take about an hour on two cores. So the progress is saved in
+//! `target/grade/sweep.json` after every batch, and the next call continues from there. If the
+//! sources of a package change, its tests start over. A failing seed is recorded, with the command
+//! that replays it, and the sweep continues with the next seed.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -22,38 +22,39 @@ use crate::tree;
 use crate::verdict::{Outcome, Status};
 use crate::workspace::Workspace;
 
-/// So many seeds run in one process; then the state is written.
+/// The number of seeds that one process runs before the progress is saved.
 const BATCH: u64 = 20;
 
-/// Two at a time, unless asked otherwise: who sweeps for an hour wants to work meanwhile.
+/// The default number of tests to run at once. It is low, so that you can work on the machine
+/// during a sweep.
 const JOBS: usize = 2;
 
-/// What is kept between sittings.
+/// The saved progress.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Swept {
-    /// By test.
+    /// The progress of each test, by name.
     pub tests: BTreeMap<String, Seeds>,
 }
 
-/// How far one test is.
+/// The progress of one test.
 #[derive(Debug, Default, Clone, Serialize, Deserialize)]
 pub struct Seeds {
-    /// Of the sources that the test is made of.
+    /// The fingerprint of the sources that the test depends on.
     #[serde(default)]
     fingerprint: u64,
-    /// Seeds 1 to this are done.
+    /// The last seed that is done. Seeds start at 1.
     pub done: u64,
-    /// Seeds that did not pass, and what they said.
+    /// The seeds that did not pass, with their failure texts.
     pub failed: Vec<(u64, String)>,
-    /// What all of them exercised.
+    /// The number of times that each event occurred in all runs.
     #[serde(default)]
     pub coverage: BTreeMap<String, u64>,
 }
 
-/// Sweeps seeds 1 to `seeds` of the stages that `options` asks for.
+/// Runs the seeds from 1 to `seeds` for the stages in `options`.
 ///
 /// # Errors
-/// Something does not build, or the state cannot be written.
+/// A program does not build, or the progress cannot be saved.
 pub fn sweep(
     workspace: &Workspace,
     course: &Course,
@@ -103,7 +104,7 @@ pub fn sweep(
     Ok(swept)
 }
 
-/// The next seeds of each test of a stage that is not done.
+/// Returns a job with the next seeds for each unfinished test of a stage.
 fn batch(stage: &Stage, programs: &Programs, swept: &Swept, seeds: u64) -> Vec<Job> {
     let next = |name: &str| swept.tests.get(name).map_or(0, |seeds| seeds.done) + 1;
     let tests = stage.tests.iter().map(|test| (&test.name, next(&test.name)));
@@ -120,7 +121,7 @@ impl Seeds {
         for (what, times) in outcome.world.coverage {
             *self.coverage.entry(what).or_default() += times;
         }
-        // A process stops at its first failure: the next batch goes on behind it.
+        // A process stops at its first failure, so the next batch continues after that seed.
         self.done = match outcome.status {
             Status::Pass => job.seeds.last().copied().unwrap_or(self.done),
             _ => outcome.seed.unwrap_or(self.done + 1),
@@ -131,7 +132,7 @@ impl Seeds {
     }
 }
 
-/// What was found in these stages, as text; and whether all of it is good.
+/// Renders the results of these stages. Also returns whether all runs passed.
 pub fn render(swept: &Swept, stages: &[&Stage], seeds: u64, paint: Paint) -> (String, bool) {
     let (mut text, mut failures, mut runs) = (String::new(), 0, 0);
     for test in stages.iter().flat_map(|stage| &stage.tests) {

@@ -1,7 +1,8 @@
-//! `cargo grade tidy [STAGE]`: the compiler's lints back on, for a stage that is finished.
+//! `cargo grade tidy [STAGE]`: turns the compiler's lints back on in finished crates.
 //!
-//! Cut code has helpers and imports that nobody uses, so a starter's crates allow them. The line that does so stands
-//! at the root of the crate and covers all its stages; it can go when the last hole of the crate is written.
+//! Cut code leaves unused helpers and imports, so the crates of a starter allow them. The attribute
+//! for this is at the root of the crate and applies to all its stages. It can be removed when the
+//! last hole of the crate is written.
 
 use anyhow::Result;
 
@@ -11,10 +12,10 @@ use crate::holes::{Holes, State};
 use crate::tree::{self, Files};
 use crate::workspace::Workspace;
 
-/// Takes the line away where that is possible. Returns what to say, a line for each crate.
+/// Removes the attribute where possible. Returns a message for each crate.
 ///
 /// # Errors
-/// An unknown stage, a file that cannot be read or written.
+/// A stage is unknown, or a file cannot be read or written.
 pub fn tidy(workspace: &Workspace, course: &Course, stages: &[&Stage]) -> Result<String> {
     let holes = Holes::find(workspace, course)?;
     let folders = workspace.student_folders(course)?;
@@ -32,18 +33,18 @@ pub fn tidy(workspace: &Workspace, course: &Course, stages: &[&Stage]) -> Result
         let source = workspace.read(&root)?;
         let line = [format!("{ALLOW}\n\n"), format!("{ALLOW}\n")];
         let Some(line) = line.iter().find(|line| source.contains(*line)) else {
-            text += &format!("{package}: its lints are on.\n");
+            text += &format!("{package}: its lints are on already.\n");
             continue;
         };
         if let [first, ..] = open[..] {
             text += &format!(
-                "{package}: not yet. {} of its holes are not written, {first} first; unused parts belong to them.\n",
+                "{package}: its lints stay off until all holes are written. Unwritten: {}, next: {first}.\n",
                 open.len()
             );
         } else {
             changed.insert(root.clone(), source.replacen(line, "", 1).into());
             text += &format!(
-                "{package}: lints are on again ({root}); cargo check -p {package} shows what they find.\n"
+                "{package}: its lints are on again ({root}). To see their warnings, run cargo check -p {package}.\n"
             );
         }
     }

@@ -1,7 +1,7 @@
-//! Lists and copies files: always in the same order, only what belongs to the course.
+//! Lists and copies the files of the course, always in the same order.
 //!
-//! Paths are relative to the root and use slashes on every system, since they stand in
-//! `course.toml`, in messages and in golden files.
+//! Paths are relative to the root and contain slashes on every system, because they appear in
+//! `course.toml`, in messages and in snapshot files.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,8 +12,8 @@ use anyhow::{Context, Result, bail};
 
 use crate::manifest;
 
-/// What a workspace of this course has at its top, beside its packages and its licences. Anything else
-/// there belongs to somebody's editor.
+/// The files and folders at the top of a workspace, in addition to its packages and licences.
+/// Others, such as an editor's files, are ignored.
 const TOP: &[&str] = &[
     ".cargo",
     ".editorconfig",
@@ -31,22 +31,34 @@ const TOP: &[&str] = &[
     "rustfmt.toml",
 ];
 
-/// What an author has and a student does not need, or must not have.
-const AUTHORS_ONLY: &[&str] =
-    &["docs/book", "grader/class", "grader/interop", "grader/oracle", "grader/tests", "grader/zoo"];
+/// Files for authors and instructors: their chapters of the book, and the tools that test or use
+/// the solutions. A starter does not contain them.
+const AUTHORS_ONLY: &[&str] = &[
+    "docs/book",
+    "docs/src/extending.md",
+    "docs/src/instructors.md",
+    "docs/src/performance.md",
+    "docs/src/similarity.md",
+    "docs/src/zoo.md",
+    "grader/class",
+    "grader/interop",
+    "grader/oracle",
+    "grader/tests",
+    "grader/zoo",
+];
 
-/// A tree of files in memory: path to content.
+/// A tree of files in memory, from path to content.
 pub type Files = BTreeMap<String, Vec<u8>>;
 
-/// Whether a path (or what lies below it) is left out of starters and scratch copies.
+/// Returns true if a path, or a folder above it, is left out of starters and scratch copies.
 pub fn authors_only(path: &str) -> bool {
     AUTHORS_ONLY.iter().any(|out| path == *out || path.starts_with(&format!("{out}/")))
 }
 
-/// Reads the files of a workspace that a student gets.
+/// Reads the files of a workspace that students get.
 ///
 /// # Errors
-/// A file that cannot be read.
+/// A file cannot be read.
 pub fn read_course(root: &Path) -> Result<Files> {
     let manifest = fs::read_to_string(root.join("Cargo.toml")).context("cannot read Cargo.toml")?;
     let members = manifest::members(&manifest)?;
@@ -72,20 +84,20 @@ pub fn read_course(root: &Path) -> Result<Files> {
     Ok(files)
 }
 
-/// Whether a path is a Rust source below `folder` (which ends with a slash).
+/// Returns true if a path is a Rust source below `folder`, which must end with a slash.
 pub fn is_source(path: &str, folder: &str) -> bool {
     path.starts_with(folder) && Path::new(path).extension().is_some_and(|e| e == "rs")
 }
 
-/// The first part of a path.
+/// Returns the first part of a path.
 pub fn top_of(path: &str) -> &str {
     path.split('/').next().unwrap_or(path)
 }
 
-/// The Rust files below a folder, sorted; none if the folder does not exist.
+/// Returns the Rust files below a folder, sorted. Returns none if the folder does not exist.
 ///
 /// # Errors
-/// A folder that cannot be listed.
+/// A folder cannot be listed.
 pub fn rust_files(root: &Path, folder: &str) -> Result<Vec<String>> {
     let mut files = Vec::new();
     if root.join(folder).is_dir() {
@@ -99,8 +111,8 @@ pub fn rust_files(root: &Path, folder: &str) -> Result<Vec<String>> {
     Ok(files)
 }
 
-/// Calls `visit` for everything below `folder`, sorted; goes down where it says true. Links are not
-/// followed: they are no part of the course, and may lead anywhere.
+/// Calls `visit` for everything below `folder`, in sorted order. Enters a folder only if `visit`
+/// returns true. Links are not followed, because they may lead outside the course.
 fn walk(root: &Path, folder: &str, visit: &mut dyn FnMut(&str) -> bool) -> Result<()> {
     let here = root.join(folder);
     let listed = fs::read_dir(&here).with_context(|| format!("cannot list {}", here.display()))?;
@@ -108,7 +120,7 @@ fn walk(root: &Path, folder: &str, visit: &mut dyn FnMut(&str) -> bool) -> Resul
     for entry in listed {
         let entry = entry.with_context(|| format!("cannot list {}", here.display()))?;
         let kind = entry.file_type().with_context(|| format!("cannot list {}", here.display()))?;
-        // A name that is no text cannot stand in a manifest either.
+        // A name that is not valid text cannot be in a manifest either.
         if let (Ok(name), false) = (entry.file_name().into_string(), kind.is_symlink()) {
             entries.push((name, kind.is_dir()));
         }
@@ -123,12 +135,13 @@ fn walk(root: &Path, folder: &str, visit: &mut dyn FnMut(&str) -> bool) -> Resul
     Ok(())
 }
 
-/// Makes a folder hold exactly these files. A file that has the right content already is not touched,
-/// so that cargo rebuilds only what changed; files that do not belong are removed, but for `target`. A link that stands in the
-/// way is replaced: what it leads to may be anybody's.
+/// Makes a folder contain exactly these files. Files with the right content are not touched, so
+/// that cargo rebuilds only what changed. Other files are removed, except for `target`. If a file
+/// or one of its folders is a link, the link is removed first, so that no file outside is
+/// overwritten.
 ///
 /// # Errors
-/// A file that cannot be written or removed.
+/// A file cannot be written or removed.
 pub fn sync(folder: &Path, files: &Files) -> Result<()> {
     fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
     let mut surplus = Vec::new();
@@ -148,10 +161,10 @@ pub fn sync(folder: &Path, files: &Files) -> Result<()> {
     write(folder, files)
 }
 
-/// Writes files below a folder; those with the right content are left alone.
+/// Writes files below a folder. Files with the right content are not touched.
 ///
 /// # Errors
-/// A file that cannot be written.
+/// A file cannot be written.
 pub fn write(folder: &Path, files: &Files) -> Result<()> {
     for (path, content) in files {
         let to = folder.join(path);
@@ -177,16 +190,16 @@ fn remove_links(folder: &Path, path: &str) -> Result<()> {
     Ok(())
 }
 
-/// The text of a file in a tree.
+/// Returns the text of a file in a tree.
 ///
 /// # Errors
-/// It is not there, or no text.
+/// The file does not exist, or is not valid text.
 pub fn text<'a>(files: &'a Files, path: &str) -> Result<&'a str> {
     let Some(content) = files.get(path) else { bail!("there is no {path}") };
-    std::str::from_utf8(content).with_context(|| format!("{path} is no text"))
+    std::str::from_utf8(content).with_context(|| format!("{path} is not valid UTF-8 text"))
 }
 
-/// A number that is another one for other files, in all likelihood.
+/// Computes a hash of these files. Different files almost certainly have different hashes.
 pub fn fingerprint(files: &Files) -> u64 {
     let mut hasher = DefaultHasher::new();
     files.hash(&mut hasher);

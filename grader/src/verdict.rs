@@ -1,17 +1,18 @@
-//! What a test's process said, and what that is worth.
+//! Reads the output of a test's process and turns it into a verdict.
 //!
-//! A program ends with a line of JSON, the verdict line. The rules here are about everything that
-//! can be wrong with that:
+//! A test program ends with a line of JSON, the verdict line. These are the rules for everything
+//! that can be wrong with it:
 //!
-//! - *No line.* The process ended before the test did: `exit(0)` in a handler, an abort, a signal.
-//!   That is a fail, whatever the exit code says. If its last words are those of an allocator without
-//!   memory, the fail names the limit.
-//! - *A line that does not fit* the test that was asked for, or the exit code, was not written by the
-//!   harness. A fail. Under the judge this cannot happen by ordinary means: standard output is the
-//!   judge's alone.
-//! - *Time ran out*, on the wall or on the processor. A clock decides nothing: undecided. It scores
-//!   nothing either, but says that it is not counted as wrong, and who should look.
-//! - *A hole that is not written yet* is no failure to be explained but the next task.
+//! - *No line.* The process ended before the test did, because of an `exit(0)`, an abort or a
+//!   signal. This is a fail, whatever the exit code is. If the last output is an allocator's error,
+//!   the fail names the memory limit.
+//! - *A line that does not match* the requested test or the exit code was not written by the test
+//!   harness. This is a fail. It cannot normally happen under the judge, because student code
+//!   cannot write to the judge's standard output.
+//! - *Out of time*, by the wall clock or the processor clock. This is undecided, because a clock
+//!   must not decide about correctness. An undecided test earns no points, but does not count as
+//!   wrong.
+//! - *A hole that is not written yet* is not a failure. It is the next task.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -21,85 +22,86 @@ use serde::{Deserialize, Serialize};
 
 use crate::process::Finished;
 
-/// How a test ended.
+/// The result of a test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Status {
-    /// The rule holds on all seeds.
+    /// The rule holds for all seeds.
     Pass,
-    /// It does not.
+    /// The rule does not hold.
     Fail,
-    /// It reached a hole that is not written yet.
+    /// The test reached a hole that is not written yet.
     NotWritten,
-    /// No verdict: a person should look.
+    /// There is no verdict, and a person should look at the test.
     Undecided,
-    /// It was not run.
+    /// The test was not run.
     NotRun,
 }
 
-/// The verdict on one test.
+/// The verdict on one test, with its details.
 #[derive(Debug, Clone, Serialize)]
 pub struct Outcome {
-    /// How it ended.
+    /// The result of the test.
     #[serde(rename = "verdict")]
     pub status: Status,
-    /// What broke, in plain words; empty on a pass.
+    /// The description of the failure. Empty if the test passed.
     pub broke: String,
-    /// The facts that contradict each other.
+    /// Two facts that contradict each other.
     pub facts: Vec<String>,
-    /// The seed it ended with.
+    /// The seed of the last run.
     pub seed: Option<u64>,
-    /// Virtual time at the end.
+    /// The virtual time at the end, in milliseconds.
     pub virtual_ms: u64,
-    /// How many inputs the subject was given.
+    /// The number of inputs that the subject received.
     pub inputs: u64,
     /// The hole that is not written yet.
     pub hole: Option<String>,
-    /// What only simulated worlds find out.
+    /// The findings of a simulated world.
     #[serde(flatten)]
     pub world: World,
-    /// The last lines it printed.
+    /// The last lines of its output.
     pub said: String,
-    /// How long it took, in seconds.
+    /// The time that the test took, in seconds.
     pub seconds: f64,
 }
 
-/// What a simulated world finds out besides the verdict. For people; nothing of it decides.
+/// The findings of a simulated world in addition to the verdict. They are for readers and do not
+/// affect the verdict.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct World {
-    /// What the seeds exercised: how many elections, crashes, ...
+    /// The number of times that each kind of event occurred, such as elections and crashes.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub coverage: BTreeMap<String, u64>,
-    /// Of a failed seed: whether a second run was the same.
+    /// For a failed seed: whether a second run was identical.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deterministic: Option<bool>,
-    /// Where the second run differed.
+    /// The place where the second run differed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub differs: Option<String>,
-    /// The shortest plan that still fails.
+    /// The shortest schedule that still fails.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub schedule: Option<String>,
-    /// Where the trace was written.
+    /// The file that contains the trace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trace: Option<PathBuf>,
-    /// The last lines of the trace that matter.
+    /// The last relevant lines of the trace.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub last: Vec<String>,
 }
 
-/// What was asked of a program.
+/// The request that a process was started with.
 #[derive(Debug, Clone, Copy)]
-pub struct Asked<'a> {
-    /// The test.
+pub struct RunRequest<'a> {
+    /// The name of the test.
     pub test: &'a str,
-    /// How many seeds.
+    /// The number of seeds.
     pub seeds: usize,
-    /// The judge ran it: its standard output is evidence.
+    /// True if the judge ran the test. Its standard output then counts as evidence.
     pub judge: bool,
-    /// Its memory limit.
+    /// The memory limit, in MiB.
     pub memory_mib: u64,
-    /// The wall-clock backstop.
+    /// The wall-clock time limit.
     pub backstop: Duration,
 }
 
@@ -119,19 +121,20 @@ struct Line {
     world: World,
 }
 
-/// How a verdict line begins; a program's other output is told from it by this.
+/// The beginning of a verdict line, which distinguishes it from other output.
 pub const LINE: &str = "{\"tinykv_verdict\":";
 
-/// More inputs than this before a rule broke, and it broke in a storm.
+/// A test with more inputs than this counts as a storm, a test with many random faults.
 const STORM: u64 = 1000;
 
 impl Outcome {
-    /// Whether it took so many inputs that they tell which rule broke, but hardly where.
+    /// Returns true if the test used more than 1000 inputs. Its failure then shows which rule
+    /// broke, but hardly where.
     pub fn came_in_a_storm(&self) -> bool {
         self.inputs > STORM
     }
 
-    /// An outcome that only says why there is none.
+    /// Creates an outcome without a verdict line. `broke` explains why there is none.
     pub fn without_line(status: Status, broke: impl Into<String>) -> Self {
         Outcome {
             status,
@@ -147,36 +150,36 @@ impl Outcome {
         }
     }
 
-    /// The test was left out.
+    /// Creates the outcome of a test that was not run.
     pub fn not_run() -> Self {
         Self::without_line(Status::NotRun, "")
     }
 }
 
-/// Reads what a process left behind.
-pub fn read(finished: &Finished, asked: Asked<'_>) -> Outcome {
+/// Reads the output of a finished process.
+pub fn read(finished: &Finished, asked: RunRequest<'_>) -> Outcome {
     let (line, said) = split(&finished.stdout);
     let mut outcome = match line {
-        // A verdict that was given stands, also when the process then took its time to die.
+        // The verdict counts even if the process then failed to end in time.
         Some(line) => by_line(line, finished, asked),
         None => by_end(finished, asked),
     };
     if matches!(outcome.status, Status::Fail | Status::Undecided) && out_of_memory(finished) {
         outcome.facts.push(format!(
-            "its last words are those of a program without memory; each process may use {} MiB",
+            "its last output is an error of the allocator; the memory limit is {} MiB",
             asked.memory_mib
         ));
     }
-    outcome.said = last_words(if asked.judge { "" } else { said }, &finished.stderr);
+    outcome.said = last_output(if asked.judge { "" } else { said }, &finished.stderr);
     outcome.seconds = finished.took.as_secs_f64();
     outcome
 }
 
-/// The verdict line, if the last line is one, and all that was said before.
+/// Splits the output into the verdict line, if it is the last line, and everything before it.
 fn split(stdout: &str) -> (Option<Line>, &str) {
     let text = stdout.trim_end();
     let last = text.rfind('\n').map_or(0, |at| at + 1);
-    // Student code may have left its own line open.
+    // Student code may have printed text without a line break before the verdict line.
     let parsed = text[last..].find(LINE).and_then(|at| {
         let line = serde_json::from_str::<Line>(&text[last + at..]).ok()?;
         (line.tinykv_verdict == 1).then_some((line, &text[..last + at]))
@@ -187,11 +190,11 @@ fn split(stdout: &str) -> (Option<Line>, &str) {
     }
 }
 
-fn by_line(line: Line, finished: &Finished, asked: Asked<'_>) -> Outcome {
+fn by_line(line: Line, finished: &Finished, asked: RunRequest<'_>) -> Outcome {
     let status = match (line.verdict.as_str(), finished.status.code()) {
         ("pass", Some(0)) if line.seeds_run == asked.seeds => Some(Status::Pass),
         ("fail", Some(1)) if line.hole.is_some() => Some(Status::NotWritten),
-        // Without a code the process was ended by a signal after it had given its verdict.
+        // A process without an exit code was ended by a signal after it had given its verdict.
         ("fail", Some(1) | None) => Some(Status::Fail),
         ("undecided", Some(2)) => Some(Status::Undecided),
         _ => None,
@@ -199,7 +202,7 @@ fn by_line(line: Line, finished: &Finished, asked: Asked<'_>) -> Outcome {
     let Some(status) = status.filter(|_| line.test == asked.test) else {
         let mut outcome = Outcome::without_line(
             Status::Fail,
-            "the verdict line was not written by the test harness: it does not fit the test, its seeds or the exit code",
+            "the verdict line was not written by the test harness: it does not match the test, its seeds or the exit code",
         );
         outcome.facts = vec![
             format!(
@@ -224,27 +227,27 @@ fn by_line(line: Line, finished: &Finished, asked: Asked<'_>) -> Outcome {
     }
 }
 
-fn by_end(finished: &Finished, asked: Asked<'_>) -> Outcome {
+fn by_end(finished: &Finished, asked: RunRequest<'_>) -> Outcome {
     let fail = |broke: String| Outcome::without_line(Status::Fail, broke);
     let undecided = |why: String| Outcome::without_line(Status::Undecided, why);
     let who = if asked.judge { "the judge" } else { "the test process" };
     if finished.timed_out {
         return undecided(format!(
-            "{who} was still running at the backstop of {} s; an endless loop or a deadlock looks like this",
+            "{who} was still running at the time limit of {} s; a likely cause is an endless loop or a deadlock",
             asked.backstop.as_secs()
         ));
     }
     if asked.judge {
-        // No student code runs in there, so whatever ended it is for a person to find out.
+        // The judge runs no student code, so a person must find the reason.
         return undecided(format!(
             "the judge itself ended without a verdict ({}): {}",
             finished.status,
-            finished.stderr.trim_end().lines().last().unwrap_or("it said nothing")
+            finished.stderr.trim_end().lines().last().unwrap_or("it printed nothing")
         ));
     }
     match signal(finished) {
         Some(24) => undecided(
-            "the test process used up its processor time; an endless loop looks like this".into(),
+            "the test process used up its processor time; a likely cause is an endless loop".into(),
         ),
         _ if out_of_memory(finished) => fail(format!(
             "the test process ran out of memory: the limit is {} MiB",
@@ -252,7 +255,7 @@ fn by_end(finished: &Finished, asked: Asked<'_>) -> Outcome {
         )),
         Some(6) => fail("the test process aborted (signal 6) before the test ended".into()),
         Some(11) => fail(
-            "the test process ended by signal 11 before the test did; an endless recursion looks like this"
+            "the test process ended by signal 11 before the test did; a likely cause is an endless recursion"
                 .into(),
         ),
         Some(9) => fail(format!(
@@ -263,11 +266,11 @@ fn by_end(finished: &Finished, asked: Asked<'_>) -> Outcome {
             fail(format!("the test process ended by signal {signal} before the test did"))
         }
         None if finished.status.code() == Some(3) => undecided(format!(
-            "the test program did not understand the grader: {}",
-            finished.stderr.trim_end().lines().last().unwrap_or("it said nothing")
+            "the test program did not accept the grader's arguments: {}",
+            finished.stderr.trim_end().lines().last().unwrap_or("it printed nothing")
         )),
         None => fail(format!(
-            "the test process ended (exit code {}) before the test did; something called exit()",
+            "the test process ended (exit code {}) before the test did; some code called exit()",
             finished.status.code().map_or_else(|| "unknown".into(), |code| code.to_string())
         )),
     }
@@ -288,8 +291,8 @@ fn signal(_: &Finished) -> Option<i32> {
     None
 }
 
-/// The last lines of both streams: what a student printed to find out, and a panic's message.
-fn last_words(stdout: &str, stderr: &str) -> String {
+/// Returns the last lines of both streams, such as a student's debug output or a panic message.
+fn last_output(stdout: &str, stderr: &str) -> String {
     const LINES: usize = 20;
     const WIDTH: usize = 160;
     let lines: Vec<&str> =

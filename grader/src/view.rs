@@ -1,5 +1,5 @@
-//! `cargo grade view TEST --seed N`: runs a test with a trace, makes a page of it, and opens that; `--text` prints it. A file
-//! that holds a trace will do as well.
+//! `cargo grade view TEST --seed N`: runs a test with a trace and opens the trace as a web page.
+//! With `--text`, prints it instead. Also accepts a file that contains a trace.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -18,61 +18,63 @@ use crate::viewer::text::{Wanted, twin};
 use crate::viewer::{Shown, page};
 use crate::workspace::Workspace;
 
-/// See a run in a browser: lanes, messages, logs, what went wrong
+/// Show a run in the browser: messages, logs, and what went wrong
 #[derive(Debug, Args)]
 pub struct View {
-    /// A test (or enough of its name), or a file with a trace; the page made last if absent
+    /// A test (its name, or a part of it), or a file with a trace (default: the newest page)
     #[arg(value_name = "TEST|TRACE")]
     what: Option<String>,
-    /// The seed
+    /// The seed to run the test with
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
-    /// Let the judge run it
+    /// Run the test under the judge
     #[arg(long)]
     judge: bool,
-    /// Where the page goes (default: below target/grade/view)
+    /// The file for the page (default: in target/grade/view)
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Make the page, and open nothing
+    /// Write the page, but do not open it
     #[arg(long)]
     no_open: bool,
-    /// Print the run in place of making a page
+    /// Print the run as text instead of writing a page
     #[arg(long, requires = "what")]
     text: bool,
-    /// With --text: the logs after this event
+    /// With --text: show the logs after this event
     #[arg(long, value_name = "EVENT", requires = "text")]
     at: Option<usize>,
-    /// With --text: only events of this node
+    /// With --text: show only events of this node
     #[arg(long, value_name = "N", requires = "text")]
     node: Option<u64>,
-    /// With --text: only events of this region
+    /// With --text: show only events of this region
     #[arg(long, value_name = "N", requires = "text")]
     region: Option<u64>,
-    /// With --text: only events whose line has this word; give it twice for both
+    /// With --text: show only events whose line contains WORD; if given twice, both words must
+    /// match
     #[arg(long, value_name = "WORD", requires = "text")]
     find: Vec<String>,
-    /// With --text: so many events up to the logs' event, not all
+    /// With --text: show only this many events before the event of the logs
     #[arg(long, value_name = "N", requires = "text")]
     last: Option<usize>,
-    /// For authors: plant this mistake of the zoo first
+    /// For authors: plant this bug of the zoo first
     #[arg(long, requires = "what", conflicts_with = "judge")]
     bug: Option<String>,
-    /// For authors: make the pages of the book's gallery, and their pictures if there is a Chromium
+    /// For authors: write the pages of the book's gallery, and pictures of them if Chromium is
+    /// installed
     #[arg(long, value_name = "DIR", conflicts_with = "what")]
     gallery: Option<PathBuf>,
 }
 
-/// What a run left behind for people to look at.
+/// A recorded run.
 #[derive(Debug)]
 pub struct Recorded {
-    /// How the test ended.
+    /// The result of the test.
     pub outcome: Outcome,
-    /// What happened.
+    /// The trace, prepared for the viewer.
     pub shown: Shown,
 }
 
 impl View {
-    /// Makes the page, or the text. Returns what is to be printed.
+    /// Writes the page, or renders the text. Returns the text to print.
     ///
     /// # Errors
     /// There is no such test or trace, it does not build, or the page cannot be written.
@@ -125,10 +127,10 @@ impl View {
     }
 }
 
-/// Runs a test, and keeps its trace.
+/// Runs a test and records its trace.
 ///
 /// # Errors
-/// It does not build, or it left no trace.
+/// The test does not build, or wrote no trace.
 pub fn record(
     workspace: &Workspace,
     course: &Course,
@@ -146,10 +148,11 @@ pub fn record(
     trace_of(&runner(course, options)?, job, about, &workspace.scratch().join("view"))
 }
 
-/// Runs a job, and reads the trace that it writes into `folder`. `about`: the test's rule, and the command that shows it.
+/// Runs a job and reads the trace that it writes into `folder`. The pair contains the test's rule
+/// and the command that shows the run.
 ///
 /// # Errors
-/// It left no trace.
+/// The test wrote no trace.
 pub fn trace_of(
     runner: &Runner,
     mut job: Job,
@@ -157,15 +160,19 @@ pub fn trace_of(
     folder: &Path,
 ) -> Result<Recorded> {
     std::fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
-    // A name of our own: two calls may be under way.
+    // Use a unique name, because two calls may run at the same time.
     let file = folder.join(format!("{}.{}.jsonl", job.test.replace("::", "."), std::process::id()));
     job.trace = Some(file.clone());
     let outcome = runner.one(&job);
     let json = std::fs::read_to_string(&file);
     let _ = std::fs::remove_file(&file);
     let Ok(json) = json else {
-        let why = if outcome.status == Status::Pass { "it has no world" } else { &outcome.broke };
-        bail!("{} left no trace to look at: {why}", job.test);
+        let why = if outcome.status == Status::Pass {
+            "it does not run in the simulator"
+        } else {
+            &outcome.broke
+        };
+        bail!("{} wrote no trace: {why}", job.test);
     };
     let mut shown = Shown::read(&job.test, &json).map_err(anyhow::Error::msg)?;
     rule.clone_into(&mut shown.about);
@@ -173,10 +180,10 @@ pub fn trace_of(
     Ok(Recorded { outcome, shown })
 }
 
-/// Writes a page, and the folders above it.
+/// Writes a page and creates the folders above it.
 ///
 /// # Errors
-/// The disk says no.
+/// The file cannot be written.
 pub fn write(file: &Path, text: &str) -> Result<()> {
     if let Some(folder) = file.parent() {
         std::fs::create_dir_all(folder)
@@ -190,17 +197,17 @@ fn newest(folder: &Path) -> Result<PathBuf> {
     let pages = pages.filter(|path| path.extension().is_some_and(|e| e == "html"));
     let made = |path: &PathBuf| path.metadata().and_then(|m| m.modified()).ok();
     pages.max_by_key(made).context(
-        "no page was made yet\nName a test: each failure says `see  cargo grade view TEST --seed N`.",
+        "there is no page to open yet\nName a test. Each failure shows its command: `see  cargo grade view TEST --seed N`.",
     )
 }
 
 fn show(page: &Path, no_open: bool) -> Result<String> {
     let opened = !no_open && open(page);
-    let how = if opened { "opened" } else { "open it in a browser" };
+    let how = if opened { "opened" } else { "open this file in a browser" };
     Ok(format!("The run is in {} ({how}).\n", page.display()))
 }
 
-// Whatever opens pages on this machine; false where there is no screen.
+// Opens a page in the default browser. Returns false if there is no screen.
 fn open(page: &Path) -> bool {
     let program = match std::env::consts::OS {
         "macos" => "open",

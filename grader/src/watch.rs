@@ -1,12 +1,12 @@
 //! `cargo grade --watch`: grades again whenever a source file changes.
 //!
-//! Three things can happen (a file changes, the student presses a key, the input ends) and they all
-//! arrive in one channel, so the loop has one place to wait. Saving a file makes several events, and an
-//! editor may write a temporary file first; so the loop waits until it has been quiet for a moment.
-//! Only the stages that stand on what changed run again.
+//! There are three kinds of events: a file changes, the student types a key, or the input ends. All
+//! of them arrive in one channel. Saving a file causes several events, and some editors write a
+//! temporary file first. So the loop waits until no event has arrived for 300 ms. Only the stages
+//! that depend on the changed files run again.
 //!
-//! Keys are lines: `h`, `n` or `q`, then Enter. That works in every terminal and in a pipe, and no
-//! terminal is left in raw mode when the grader is interrupted.
+//! A key is a line: `h`, `n` or `q`, followed by Enter. This works in every terminal and in a pipe.
+//! The terminal never enters raw mode, so an interrupt cannot leave it in that state.
 
 use std::io::{BufRead, Write, stdin};
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ use crate::report::table;
 use crate::verdict::Status;
 use crate::workspace::Workspace;
 
-/// How long it has to be quiet before a change counts as finished.
+/// The time without events after which a change is complete.
 const QUIET: Duration = Duration::from_millis(300);
 
 enum Event {
@@ -37,10 +37,10 @@ enum Event {
     Key(String),
 }
 
-/// Watches until the student quits.
+/// Grades and waits for changes until the student quits.
 ///
 /// # Errors
-/// The course cannot be read at the start, or the system offers no way to watch files.
+/// The course cannot be read at the start, or the system cannot watch files.
 pub fn watch(workspace: &Workspace, options: &Options, plain: bool) -> Result<()> {
     let (sender, events) = channel();
     let _watcher = watcher(workspace, sender.clone())?;
@@ -53,7 +53,7 @@ pub fn watch(workspace: &Workspace, options: &Options, plain: bool) -> Result<()
     loop {
         match next(&events) {
             Event::Changed(paths) => {
-                // A course or a tree that cannot be read right now is being edited.
+                // If the course cannot be read, it is being edited. Keep the old one.
                 if let Ok(fresh) = workspace.course() {
                     course = fresh;
                 }
@@ -72,7 +72,7 @@ pub fn watch(workspace: &Workspace, options: &Options, plain: bool) -> Result<()
                 }
                 "" => graded = round(workspace, &course, options, &asked, plain),
                 other => say(&format!(
-                    "`{other}` is no key here: h hint, n next failure, Enter again, q quit\n"
+                    "`{other}` is not a key. Keys: h hint, n next failure, Enter grade again, q quit\n"
                 )),
             },
         }
@@ -87,8 +87,8 @@ fn watcher(workspace: &Workspace, sender: Sender<Event>) -> Result<impl Watcher>
             let _ = sender.send(Event::Changed(event.paths));
         }
     })
-    .context("this system offers no way to watch files; run `cargo grade` by hand")?;
-    // Not the root: `target` changes all the time.
+    .context("this system cannot watch files; run `cargo grade` after each change instead")?;
+    // Do not watch the root: `target` changes all the time.
     for folder in workspace.packages()?.values() {
         for part in ["src", "tests"] {
             let folder = workspace.root.join(folder).join(part);
@@ -105,7 +105,7 @@ fn watcher(workspace: &Workspace, sender: Sender<Event>) -> Result<impl Watcher>
     Ok(watcher)
 }
 
-/// At the end of the input no more keys come, and watching goes on.
+/// Sends each line of the input as a key. Watching continues after the end of the input.
 fn keys(sender: Sender<Event>) {
     thread::spawn(move || {
         for line in stdin().lock().lines().map_while(Result::ok) {
@@ -116,7 +116,7 @@ fn keys(sender: Sender<Event>) {
     });
 }
 
-/// The next event; changes that follow each other closely are one.
+/// Returns the next event. Combines file changes that follow each other closely.
 fn next(events: &Receiver<Event>) -> Event {
     let mut changed = match events.recv() {
         Ok(Event::Changed(paths)) => paths,
@@ -134,8 +134,9 @@ fn next(events: &Receiver<Event>) -> Event {
     }
 }
 
-/// The asked stages from the first that stands on a changed package; none if nothing of the course
-/// changed. What is no student's source (a suite, the course itself) concerns all.
+/// Returns the selected stages from the first one that depends on a changed package. Returns none
+/// if no file of the course changed. A change outside the students' sources, such as in a suite,
+/// affects all stages.
 fn affected(
     workspace: &Workspace,
     course: &Course,
@@ -188,7 +189,8 @@ fn round(
     Some(graded)
 }
 
-/// The explanation of the failure with this number (it starts again at the end).
+/// Returns the explanation of the failure with this number. After the last failure, it starts again
+/// with the first.
 fn failure(
     workspace: &Workspace,
     course: &Course,
@@ -209,7 +211,7 @@ fn failure(
         in_full: false,
     };
     let Some(stage) = graded.report.first_open() else {
-        return paint.good("All of it passes.\n");
+        return paint.good("All tests pass.\n");
     };
     let open: Vec<_> = stage
         .tests
@@ -222,7 +224,7 @@ fn failure(
     context.test(&graded.report, stage, open[number % open.len()])
 }
 
-/// A hint for the hole that the first open test is about.
+/// Returns a hint for the hole that the first open test needs.
 fn hint_for(
     workspace: &Workspace,
     course: &Course,

@@ -1,16 +1,17 @@
-//! Where things lie: the workspace's root, its packages, and the one place for scratch files.
+//! Finds the files of a workspace: its root, its packages, and the folder for scratch files.
 
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use anyhow::{Context, Result, bail};
 
+use crate::build_folders::BuildFolders;
 use crate::course::Course;
-use crate::{manifest, tree};
+use crate::{manifest, suites, tree};
 
-/// The path of the course's description, from the root.
+/// The path of the course file, relative to the root.
 pub const COURSE: &str = "grader/course.toml";
 
 /// A course workspace on disk: the reference, a starter, or a scratch copy of one.
@@ -18,84 +19,95 @@ pub const COURSE: &str = "grader/course.toml";
 pub struct Workspace {
     /// The folder with `Cargo.toml` and `grader/course.toml`.
     pub root: PathBuf,
-    /// A scratch copy builds into the target folder of the workspace it was made from, so that
-    /// dependencies are compiled once.
+    /// The target folder of the original workspace, if this is a scratch copy. The copy builds
+    /// there too, so that dependencies are compiled once.
     pub shared_target: Option<PathBuf>,
-    /// Held as long as a scratch copy is in use.
+    /// Set by the first call of [`Workspace::build_folders`].
+    build_folders: OnceLock<BuildFolders>,
+    /// A lock that is held while a scratch copy is in use.
     _lock: Option<Arc<File>>,
 }
 
 impl Workspace {
-    /// Walks up from `start` to the folder that holds `grader/course.toml`.
+    /// Finds the workspace that contains `start`: the nearest folder with a `grader/course.toml`.
     ///
     /// # Errors
-    /// There is none.
+    /// No folder above `start` contains the file.
     pub fn find(start: &Path) -> Result<Self> {
         let start = start
             .canonicalize()
             .with_context(|| format!("the folder {} cannot be opened", start.display()))?;
         let root = start.ancestors().find(|folder| folder.join(COURSE).is_file());
         match root {
-            Some(root) => Ok(Workspace { root: root.to_owned(), shared_target: None, _lock: None }),
+            Some(root) => Ok(Workspace {
+                root: root.to_owned(),
+                shared_target: None,
+                build_folders: OnceLock::new(),
+                _lock: None,
+            }),
             None => bail!(
-                "no course here: neither {} nor a folder above it holds {COURSE}\nGo to the folder of the course and try again.",
+                "there is no course here: neither {} nor a folder above it contains {COURSE}\nGo to the folder of the course and try again.",
                 start.display()
             ),
         }
     }
 
-    /// Reads `grader/course.toml`.
+    /// Reads `grader/course.toml` and the tests that the suites describe.
     ///
     /// # Errors
-    /// It cannot be read, or says what makes no sense.
+    /// A file cannot be read, or has the wrong format.
     pub fn course(&self) -> Result<Course> {
-        Course::parse(&self.read(COURSE)?)
+        let mut course = Course::parse(&self.read(COURSE)?)?;
+        suites::add(self, &mut course)?;
+        Ok(course)
     }
 
     /// Reads a text file of the workspace.
     ///
     /// # Errors
-    /// As for reading files, with the name.
+    /// The file cannot be read. The error contains its path.
     pub fn read(&self, path: &str) -> Result<String> {
         std::fs::read_to_string(self.root.join(path)).with_context(|| format!("cannot read {path}"))
     }
 
-    /// Name and folder (relative, with slashes) of each package of the workspace.
+    /// Returns the name and the folder of each package of the workspace. The folder is relative and
+    /// contains slashes.
     ///
     /// # Errors
-    /// A manifest that cannot be read.
+    /// A manifest cannot be read.
     pub fn packages(&self) -> Result<BTreeMap<String, String>> {
         let members = manifest::members(&self.read("Cargo.toml")?)?;
         let mut packages = BTreeMap::new();
         for folder in members {
             let name = manifest::package_name(&self.read(&format!("{folder}/Cargo.toml"))?)
-                .with_context(|| format!("{folder}/Cargo.toml names no package"))?;
+                .with_context(|| format!("{folder}/Cargo.toml has no package name"))?;
             packages.insert(name, folder);
         }
         Ok(packages)
     }
 
-    /// The folders of the packages that students write in.
+    /// Returns the folders of the packages that students write in.
     ///
     /// # Errors
-    /// A manifest that cannot be read, or a stage with a package that is not in the workspace.
+    /// A manifest cannot be read, or the package of a stage is not in the workspace.
     pub fn student_folders(&self, course: &Course) -> Result<BTreeMap<String, String>> {
         let packages = self.packages()?;
         let mut folders = BTreeMap::new();
         for package in course.packages() {
             let Some(folder) = packages.get(package) else {
-                bail!("{COURSE} speaks of a package `{package}`, which is not in the workspace");
+                bail!("{COURSE} names the package `{package}`, which is not in the workspace");
             };
             folders.insert(package.to_owned(), folder.clone());
         }
         Ok(folders)
     }
 
-    /// What decides how the tests of a package end: sources and manifests of the package and of all packages of the
-    /// workspace that it needs. Versions of what comes from outside do not count; `--fresh` is for those.
+    /// Returns the files that determine the test results of a package: sources and manifests of the
+    /// package and of all workspace packages that it depends on. Versions of external dependencies
+    /// are not included. After changing them, use `--fresh`.
     ///
     /// # Errors
-    /// A manifest or a source that cannot be read, or a package that is not in the workspace.
+    /// A manifest or a source cannot be read.
     pub fn sources(&self, package: &str) -> Result<tree::Files> {
         let packages = self.packages()?;
         let mut open = vec![package.to_owned()];
@@ -108,7 +120,7 @@ impl Workspace {
         }
         let decides = |path: &str| {
             let extension = Path::new(path).extension().and_then(|e| e.to_str());
-            // Packages lie in each other's folders: a file belongs to the innermost.
+            // Packages can be in each other's folders. A file belongs to the innermost one.
             let inside = |folder: &&String| {
                 path.strip_prefix(folder.as_str()).is_some_and(|p| p.starts_with('/'))
             };
@@ -120,27 +132,27 @@ impl Workspace {
         Ok(files.into_iter().filter(|(path, _)| decides(path)).collect())
     }
 
-    /// Cargo's target folder for this workspace.
-    pub fn target(&self) -> PathBuf {
-        if let Some(shared) = &self.shared_target {
-            return shared.clone();
-        }
-        match std::env::var_os("CARGO_TARGET_DIR") {
-            Some(folder) => self.root.join(folder),
-            None => self.root.join("target"),
-        }
+    /// Returns the folders that cargo builds this workspace into.
+    pub fn build_folders(&self) -> &BuildFolders {
+        self.build_folders.get_or_init(|| BuildFolders::of(&self.root))
     }
 
-    /// A scratch copy with these files, below the scratch folder. It is ours alone until it is dropped;
-    /// another grader that wants the same copy waits.
+    /// Returns cargo's target folder for this workspace.
+    pub fn target(&self) -> PathBuf {
+        self.build_folders().target.clone()
+    }
+
+    /// Creates a scratch copy with these files. The copy is locked until it is dropped. Another
+    /// grader that needs the same copy waits.
     ///
-    /// The copy builds into our target folder, so that dependencies are compiled once. Cargo names what
-    /// it builds after a package's name, version and path *within its workspace*, so packages of a
-    /// copy would be taken for those of the original, and one would be run in place of the other. A
-    /// mark in the version of each package (`0.1.0+submission`) keeps them apart.
+    /// The copy builds into the original's target folder, so that dependencies are compiled once.
+    /// Cargo names its output after a package's name, its version, and its path *within the
+    /// workspace*. So it could not distinguish packages of the copy from those of the original, and
+    /// might run the wrong program. A mark in the version of each package (`0.1.0+submission`)
+    /// prevents this.
     ///
     /// # Errors
-    /// It cannot be written.
+    /// The copy cannot be written.
     pub fn copy(&self, name: &str, mut files: tree::Files) -> Result<Workspace> {
         let mut manifests = vec!["Cargo.toml".to_owned()];
         let members = manifest::members(tree::text(&files, "Cargo.toml")?)?;
@@ -158,10 +170,15 @@ impl Workspace {
         let root = scratch.join(name);
         tree::sync(&root, &files)?;
         let root = root.canonicalize().with_context(|| format!("{} is gone", root.display()))?;
-        Ok(Workspace { root, shared_target: Some(self.target()), _lock: Some(Arc::new(lock)) })
+        Ok(Workspace {
+            root,
+            shared_target: Some(self.target()),
+            build_folders: OnceLock::from(self.build_folders().clone()),
+            _lock: Some(Arc::new(lock)),
+        })
     }
 
-    /// The one place for files of the grader.
+    /// Returns the folder for all files that the grader writes.
     pub fn scratch(&self) -> PathBuf {
         self.target().join("grade")
     }

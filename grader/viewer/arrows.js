@@ -1,13 +1,13 @@
-// Messages as arrows, from when they leave to when they arrive; where there are too many to tell apart, how much each node
-// heard.
+// Draws messages as arrows from the time they are sent to the time they arrive. If there are too
+// many arrows, shows the number of messages that each node received.
 
 import { above, atEvent } from "./model.js";
 import { arrowHead, cross, line } from "./pen.js";
 import { BAR } from "./peers.js";
 
-const ARROWS = 2000; // more arrows than this in a frame are only counted
-const NAMED = 160; // more than this, and none is put in words
-const RANK = { vote: 0, snapshot: 1, other: 2, append: 3, beat: 4 }; // labels go to the rarest first
+const ARROWS = 2000; // if a frame has more arrows than this, they are only counted
+const NAMED = 160; // if a frame has more arrows than this, they have no labels
+const RANK = { vote: 0, snapshot: 1, other: 2, append: 3, beat: 4 }; // the rarest kinds get their labels first
 
 /** Draws the messages of a frame. */
 export function drawArrows(lanes) {
@@ -52,7 +52,7 @@ function drawArrow(lanes, arrow) {
   g.lineWidth = arrow.family === "beat" ? 0.8 : 1.4;
   g.globalAlpha = lanes.wanted(arrow.i) || lanes.wanted(arrow.end) ? (arrow.family === "beat" ? 0.7 : 1) : 0.12;
   if (lost || open) {
-    // What does not arrive ends on the way.
+    // The arrow of a lost message ends on the way.
     [x2, y2] = [x + (x2 - x) * 0.55, y + (y2 - y) * 0.55];
     g.setLineDash([4, 3]);
   }
@@ -68,7 +68,8 @@ function drawArrow(lanes, arrow) {
   g.globalAlpha = 1;
 }
 
-// An append of its sender's own term need not say so: there is little room, and the sender's lane tells. A vote does.
+// Leaves out the term of an append if it is the sender's own, because the sender's lane shows it.
+// Votes keep it.
 function words({ model }, { i, from, region, family, text }) {
   const term = family !== "vote" && atEvent(model.states.get(`${from}/${region}`), i)?.term;
   return text.startsWith(`term=${term} `) ? text.slice(text.indexOf(" ") + 1) : text;
@@ -80,7 +81,7 @@ function nameArrow(lanes, arrow) {
   if (nowhere) return;
   g.fillStyle = lanes.colour(lost ? "--bad" : `--${arrow.family}`);
   const text = `${arrow.kind} ${words(lanes, arrow)}`.trim() + (lost ? ` \u2717 ${arrow.why}` : "") + (arrow.twice ? " (twice)" : "");
-  // In its middle, or nearer to one of its ends, where there is room.
+  // Put the label in the middle of the arrow, or closer to one of its ends if there is more room.
   for (const part of lost ? [0.3, 0.1] : [0.5, 0.3, 0.72]) {
     const at = x + (x2 - x) * part + 5;
     if (at > left && at < right - 30 && labels.put(text, at, y + (y2 - y) * part, Math.min(210, right - at))) return;

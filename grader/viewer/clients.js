@@ -1,14 +1,18 @@
-// Below the nodes: what clients asked and were told, and for how long keys were locked.
+// Draws the rows below the nodes: the requests and responses of clients, and the times during which
+// keys were locked.
 
 import { above, firstReaching } from "./model.js";
 import { clientName, cross, cycle, diamond } from "./pen.js";
 
 const FILL = { ok: "--good", never: "--follower", unknown: "--warn", open: "--warn" };
 
-/** Puts calls into rows: a client a row, or, if there are many or one does several things at once, whoever comes next. */
+/**
+ * Assigns calls to rows: one row per client. If there are many clients, or one has several calls at
+ * once, clients share rows.
+ */
 export function packCalls(model) {
   const rows = [];
-  const home = new Map(); // client -> the row of its call before
+  const home = new Map(); // client -> the row of its previous call
   const alone = model.clients.length <= 6;
   for (const client of alone ? model.clients : []) {
     home.set(client, rows.length);
@@ -33,7 +37,7 @@ export function drawCalls(lanes) {
   const { calls } = model;
   const first = firstReaching(calls, lanes.begin);
   const stop = above(calls, lanes.end - 1, (call) => call.i);
-  // Words end where the next ones of their row begin.
+  // The text of a call ends where the next one in its row begins.
   const ends = new Map();
   const following = new Map();
   for (let k = stop - 1; k >= first && lanes.chosen; k--) {
@@ -41,7 +45,7 @@ export function drawCalls(lanes) {
     ends.set(calls[k], following.get(calls[k].row) ?? Infinity);
     following.set(calls[k].row, lanes.xOf(calls[k].i));
   }
-  // One a pixel is enough from afar.
+  // When zoomed out, one call per pixel is enough.
   const drawn = new Map();
   for (let k = first; k < stop; k++) {
     const call = calls[k];
@@ -53,7 +57,7 @@ export function drawCalls(lanes) {
   }
 }
 
-// `ends`: how far its words may go.
+// `ends`: the position where its text must end.
 function drawCall(lanes, call, [x, x2], ends) {
   const { g, model, left, labels } = lanes;
   const row = lanes.callRows[call.row];

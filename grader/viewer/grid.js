@@ -1,12 +1,13 @@
-// The logs at the cursor: a row a peer, a column an index, in each cell the entry's term. What a leader has and its
-// follower has not, or has otherwise, is what Raft is about; so it is framed.
+// Shows the logs at the cursor: a row for each peer, a column for each index, and the entry's term
+// in each cell. Differences between the leader and its followers have a frame, because Raft is
+// about removing them.
 
 import { atEvent, peersAt, termAt } from "./model.js";
 import { SHORT, cycle } from "./pen.js";
 
 const COLUMNS = 16;
 
-/** The regions that there were so far. */
+/** Returns the regions that exist up to now. */
 export function regionsAt(model, i) {
   const regions = new Set();
   for (const [key, states] of model.states) {
@@ -31,7 +32,7 @@ export function drawGrid(table, model, region, i, selected) {
   const leaders = up.filter(([, state]) => state.role === "Leader").sort((a, b) => b[1].term - a[1].term);
   const leader = leaders[0];
   const last = Math.max(...peers.map(([, state]) => state.last), 1);
-  // What is in everybody's snapshot needs one column, not many.
+  // The entries in the snapshots of all peers need only one column.
   const forgotten = Math.min(...peers.map(([, state]) => state.truncated[0]));
   const first = Math.max(1, forgotten, last - COLUMNS + 1);
   const head = element("tr", {}, element("th", {}, "index"));
@@ -49,14 +50,14 @@ export function drawGrid(table, model, region, i, selected) {
     if (first > 1) row.append(element("td", { className: "more" }, state.truncated[0] >= first ? "" : "\u2026"));
     for (let index = first; index <= last; index++) row.append(cell(state, index, leader?.[1]));
     const known = `${state.commit}\u2009/\u2009${state.applied}\u2009/\u2009${state.persisted}`;
-    const told = state.down ? "before the crash; what is on its disk, it has not said" : known;
+    const told = state.down ? "before the crash; the content of its disk is unknown" : known;
     row.append(element("td", { className: "told" }, told));
     body.append(row);
   }
   table.append(body);
 }
 
-// A store with transactions has no log to show: what is locked, and what was committed where.
+// A store with transactions has no log to show. Shows its locks and the committed records instead.
 function drawLocks(table, model, i) {
   const head = ["key", "lock", "records, the newest first"].map((text) => element("th", {}, text));
   table.append(element("thead", {}, element("tr", {}, ...head)));
@@ -95,12 +96,12 @@ function cell(state, index, leader) {
   const what = [];
   if (term > 0) what.push(`entry ${index}@${term}`, index <= state.commit ? "committed" : "not committed", index <= state.applied ? "applied" : "not applied",
     index <= state.persisted ? "durable" : "not durable yet");
-  if (other) what.push(term === 0 ? "the leader has it" : "not what the leader has");
+  if (other) what.push(term === 0 ? "missing here, but the leader has it" : "differs from the leader's entry");
   td.title = what.join(", ");
   return td;
 }
 
-/** A node's peers at event `i`, a line each, in the compact notation. */
+/** Describes a node's peers at event `i`, one line each, in the compact notation. */
 export function stateLines(model, n, i) {
   const lines = [];
   for (const region of model.regionsOf.get(n) ?? []) {
@@ -110,7 +111,7 @@ export function stateLines(model, n, i) {
   return lines;
 }
 
-/** An element with properties and children. */
+/** Creates an element with properties and children. */
 export function element(name, properties, ...children) {
   const made = Object.assign(document.createElement(name), properties);
   made.append(...children);

@@ -1,7 +1,8 @@
-// The lanes: who was who when, what was said to whom, what went wrong, what clients saw. A canvas, since a hundred thousand
-// events are no elements. Here is which lane is whose, and which place on the paper is which moment; what is drawn is in
-// peers.js, arrows.js, clients.js and marks.js. Each frame draws only what its span of time holds, and leaves out the small
-// print when there is no room for it.
+// The lanes show the roles of the nodes, the messages, the faults, and the client operations over
+// time. They are a canvas, because a hundred thousand events are too many for page elements. This
+// module assigns lanes and converts between positions and times. The drawing itself is in peers.js,
+// arrows.js, clients.js and marks.js. Each frame draws only the visible part, and leaves out
+// details when there is no room for them.
 
 import { above, atEvent } from "./model.js";
 import { Labels, SHORT, line } from "./pen.js";
@@ -10,11 +11,11 @@ import { drawArrows } from "./arrows.js";
 import { drawCalls, drawKeys, packCalls } from "./clients.js";
 import { TOP, drawFaults, drawMarks, drawRuler } from "./marks.js";
 
-const LABEL = 104; // the column of names at the left
+const LABEL = 104; // the width of the column with the names
 const RIGHT = 14;
 const FONT = "system-ui, 'DejaVu Sans', sans-serif";
 
-/** Draws lanes into a canvas, and tells what lies under the pointer. */
+/** Draws lanes into a canvas, and finds the event under the pointer. */
 export class Lanes {
   constructor(canvas, model) {
     Object.assign(this, { canvas, model, from: 0, to: 1, hidden: new Set(), chosen: null, left: LABEL });
@@ -24,7 +25,7 @@ export class Lanes {
     this.measure();
   }
 
-  // ---- places: which row is whose
+  // ---- the rows
 
   layOut() {
     const { model } = this;
@@ -49,7 +50,7 @@ export class Lanes {
     this.height = y + 12;
   }
 
-  /** The middle of the bar of a node's peer of a region; -1: there is no such lane. */
+  /** Returns the middle of the bar of a node's peer of a region, or -1 if there is no such lane. */
   barY(n, region) {
     const row = this.rowOf.get(`node${n}`);
     if (!row) return -1;
@@ -57,7 +58,7 @@ export class Lanes {
     return row.y + 12 + at * (BAR + 11) + BAR / 2;
   }
 
-  // ---- the scale: an event's place is its time, or, spaced evenly, its number
+  // ---- the scale: the position of an event is its time, or its number with even spacing
 
   setScale(even) {
     const { model } = this;
@@ -68,7 +69,10 @@ export class Lanes {
     this.least = even ? 4 : 40;
   }
 
-  /** Looks at the canvas once: its width, asked for at each event, would be the dearest thing of a frame. */
+  /**
+   * Reads the width of the canvas once. Reading it for each event would be the slowest part of a
+   * frame.
+   */
   measure() {
     this.wide = this.canvas.clientWidth;
     this.right = this.wide - RIGHT;
@@ -79,7 +83,7 @@ export class Lanes {
     return LABEL + ((place - this.from) / (this.to - this.from)) * this.width;
   }
 
-  /** Where an event is. */
+  /** Returns the position of an event. */
   xOf(i) {
     return this.x(this.place(i));
   }
@@ -88,7 +92,7 @@ export class Lanes {
     return this.from + ((x - LABEL) / this.width) * (this.to - this.from);
   }
 
-  /** The first event that is not before a place. */
+  /** Returns the first event that is not before a position. */
   eventFrom(place) {
     if (this.even) return Math.max(0, Math.min(this.model.count, Math.ceil(place)));
     return above(this.model.time, place - 1e-9);
@@ -122,7 +126,7 @@ export class Lanes {
 
   // ---- a frame
 
-  /** The page's colours, by name. */
+  /** Returns a colour of the page by its name. */
   colours() {
     const style = getComputedStyle(document.documentElement);
     const known = new Map();
@@ -132,7 +136,7 @@ export class Lanes {
     };
   }
 
-  /** Whether an event passes the filters; what does not is drawn faintly. */
+  /** Whether an event passes the filters. Other events are drawn faintly. */
   wanted(i) {
     return this.chosen === null || this.chosen[i] === 1;
   }
@@ -202,9 +206,9 @@ export class Lanes {
     line(g, LABEL - 0.5, 0, LABEL - 0.5, this.height);
   }
 
-  // ---- what lies where
+  // ---- events under the pointer
 
-  /** The height at which an event is drawn. */
+  /** Returns the height at which an event is drawn. */
   eventY(i) {
     const { model } = this;
     const event = model.lines[i];
@@ -216,7 +220,7 @@ export class Lanes {
     return model.node[i] ? this.barY(model.node[i], model.region[i]) : TOP;
   }
 
-  /** The event nearest to a point; -1: none near. */
+  /** Returns the event nearest to a point, or -1 if none is near. */
   under(x, y) {
     if (x < LABEL) return -1;
     let [best, near] = [-1, 14];
@@ -230,7 +234,7 @@ export class Lanes {
     return best >= 0 ? best : Math.min(this.eventFrom(place), this.model.count - 1);
   }
 
-  /** The node whose lane is at a height; 0: none. */
+  /** Returns the node whose lane is at this height, or 0. */
   nodeAt(y) {
     return this.rows.find((row) => row.what === "node" && y >= row.y && y < row.y + row.height)?.n ?? 0;
   }

@@ -1,11 +1,12 @@
-// The list of events: of a hundred thousand rows only those that can be seen are elements.
+// The list of events. Only the visible rows are page elements, because there may be a hundred
+// thousand events.
 
 import { element } from "./grid.js";
 import { family, moment } from "./model.js";
 
 const ROW = 20;
 
-/** What kinds of events the filter knows: a word, and which lines it means. */
+/** The kinds of events that the filter offers: the name, the label, and a test for a line. */
 export const KINDS = [
   ["all", "everything", () => true],
   ["votes", "votes and elections", (line, model, i) => isMessage(line, model, i, "vote") || (line.k === "state" && line.role !== "Follower")],
@@ -15,7 +16,7 @@ export const KINDS = [
   ["disk", "disks", (line) => line.k === "sync" || line.k === "disk_error"],
   ["clients", "clients", (line) => line.k === "call" || line.k === "return"],
   ["transactions", "locks and records", (line) => ["lock", "unlock", "record"].includes(line.k)],
-  ["faults", "what went wrong", (line) => ["fault", "heal", "crash", "open", "stop", "drop", "violation", "disk_error"].includes(line.k)],
+  ["faults", "faults", (line) => ["fault", "heal", "crash", "open", "stop", "drop", "violation", "disk_error"].includes(line.k)],
 ];
 
 function isMessage(line, model, i, wanted) {
@@ -24,7 +25,7 @@ function isMessage(line, model, i, wanted) {
   return model.familyOf.get(line.id) === wanted;
 }
 
-/** The numbers of the events that pass all filters. */
+/** Returns the numbers of the events that pass all filters. */
 export function filterEvents(model, { node, region, kind, text }) {
   const test = (KINDS.find(([name]) => name === kind) ?? KINDS[0])[2];
   const words = text.toLowerCase().split(/\s+/).filter((word) => word !== "");
@@ -64,7 +65,7 @@ export class EventList {
     this.draw();
   }
 
-  /** The event of the list that is nearest to `i`, not after it if there is one. */
+  /** Returns the event of the list that is nearest to `i`, if possible not after it. */
   nearest(i) {
     let [low, high] = [0, this.events.length];
     while (low < high) {
@@ -75,7 +76,7 @@ export class EventList {
     return Math.max(0, low - 1);
   }
 
-  /** Marks an event, and scrolls to it if it is out of sight. */
+  /** Marks an event, and scrolls to it if it is not visible. */
   mark(i) {
     this.cursor = i;
     const y = this.nearest(i) * ROW;

@@ -1,4 +1,4 @@
-// The page: one cursor, on an event, and everything that shows what was so at that moment.
+// The page. A cursor selects an event, and everything else shows the state at that moment.
 
 import { above, moment, readTrace } from "./model.js";
 import { Lanes } from "./lanes.js";
@@ -36,16 +36,18 @@ export function openPage(data) {
   return page;
 }
 
-const MUCH = 150; // more events than this at once, and nobody sees one of them
+const MUCH = 150; // more events than this at once are hard to tell apart
 
-// Where to begin: at the violation; or, if it was only noticed long after it had come about, at the later fact.
+// Returns the first cursor position: the violation, or the later fact if the violation was found
+// much later.
 function firstEvent(model) {
   const fact = Math.max(-1, ...(model.facts ?? []));
   if (model.violation < 0) return model.jumps.election[0] ?? 0;
   return fact >= 0 && model.violation - fact > MUCH ? fact : model.violation;
 }
 
-// What is to be seen first: from the cause to the cursor, if that is not too much; else what was before the cursor.
+// Shows the events from the cause to the cursor. If these are too many, shows the events before the
+// cursor.
 function firstLook(page) {
   const { model, lanes } = page;
   const { violation } = model;
@@ -58,7 +60,7 @@ function firstLook(page) {
   lanes.showEvents(from, end);
 }
 
-// `toLocaleString` would load a table of all countries first: a tenth of a second.
+// `toLocaleString` would first load a table of all countries, which takes a tenth of a second.
 const thousands = (number) => String(number).replace(/\B(?=(\d{3})+$)/g, ",");
 
 function tellStory(page) {
@@ -93,7 +95,7 @@ function fillFilters(page) {
   byId("by-kind").append(...kinds.map(([name, text]) => option(name, text)));
 }
 
-/** Puts the cursor on event `i`. */
+/** Moves the cursor to event `i`. */
 export function go(page, i, { keep = true } = {}) {
   const { model, lanes } = page;
   page.cursor = Math.max(0, Math.min(model.count - 1, i));
@@ -148,11 +150,11 @@ function frame(page) {
   const keys = model.states.size === 0 && model.keys.length > 0;
   byId("gridname").textContent = keys ? "Locks and records at the cursor" : "The logs at the cursor";
   byId("gridhint").hidden = model.states.size === 0;
-  byId("who").textContent = page.node && lines.length > 0 ? `n${page.node}: what it said of itself last` : "";
+  byId("who").textContent = page.node && lines.length > 0 ? `n${page.node}: its last known state` : "";
   history.replaceState(null, "", link(page));
 }
 
-// ---- a link that carries the position
+// ---- the position in the page's address
 
 function link(page) {
   const { filters, lanes } = page;
@@ -182,7 +184,8 @@ function fromLink(page, hash = location.hash) {
   return true;
 }
 
-// `#to=fault`, `#find=some words`: a link that a person can write; with `z=100,160` for the part of the run to be shown.
+// `#to=fault` and `#find=some words` are links that a person can write. `z=100,160` selects the
+// visible part of the run.
 function lookFor(page, to, words) {
   page.cursor = 0;
   if (words !== null) {
@@ -212,7 +215,7 @@ function refilter(page) {
   };
   const found = filterEvents(page.model, page.filters);
   page.list.set(found);
-  // The lanes fade what the list leaves out.
+  // The lanes fade the events that the list does not show.
   page.lanes.chosen = null;
   if (found.length < page.model.count) {
     page.lanes.chosen = new Uint8Array(page.model.count);
@@ -223,9 +226,9 @@ function refilter(page) {
   redraw(page);
 }
 
-// ---- moving
+// ---- movement
 
-/** One step through the events of the list, which the filters choose. */
+/** Moves one step through the events of the list, which the filters choose. */
 export function step(page, by) {
   const { events } = page.list;
   if (events.length === 0) return;
@@ -368,12 +371,13 @@ function bind(page) {
     page.list.draw();
     redraw(page);
   }).observe(canvas.parentElement);
-  // What the event names, not the address: a frame drawn meanwhile has written the old position there again.
+  // Use the address of the event, not the current one: a frame may have written the old position
+  // again.
   window.addEventListener("hashchange", (change) => fromLink(page, new URL(change.newURL).hash));
   window.matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => redraw(page));
 }
 
-// To drag moves the time; to click puts the cursor on the nearest event.
+// Dragging moves the time. A click puts the cursor on the nearest event.
 function drag(page, canvas) {
   const { lanes } = page;
   let held = null;

@@ -1,4 +1,5 @@
-// What lies behind the lanes and before them: the ruler, faults while they last, the cause, the two facts, the cursor.
+// Draws the background and the foreground of the lanes: the ruler, faults while they last, the
+// cause, the two facts, and the cursor.
 
 import { above, firstReaching, moment } from "./model.js";
 import { line } from "./pen.js";
@@ -6,7 +7,7 @@ import { line } from "./pen.js";
 /** The height of the ruler. */
 export const TOP = 26;
 
-/** Draws moments, and the phases of the run. */
+/** Draws the times and the phases of the run. */
 export function drawRuler(lanes) {
   const { g, model, left, right, height } = lanes;
   const span = lanes.to - lanes.from;
@@ -35,7 +36,10 @@ export function drawRuler(lanes) {
   }
 }
 
-/** Shades the lanes that a fault strikes; the sides of a partition differ. */
+/**
+ * Shades the lanes of the nodes that a fault affects. The sides of a partition have different
+ * shades.
+ */
 export function drawFaults(lanes) {
   const { g, model, left, right, labels } = lanes;
   const { faults } = model;
@@ -83,7 +87,7 @@ export function drawMarks(lanes, cursor) {
   facts.forEach(([i, name], at) => {
     const x = lanes.xOf(i);
     if (x < left || x > right) return;
-    // Both may be about one event.
+    // Both facts may be about the same event.
     const y = lanes.eventY(i) - (facts.findIndex(([other]) => other === i) < at ? 17 : 0);
     g.fillStyle = lanes.colour("--bad");
     g.beginPath();

@@ -1,8 +1,9 @@
-// What a trace says, made ready for drawing. One pass over the lines; afterwards every question that a frame asks
-// (who led when, which arrows are here, what did the log look like) is a binary search in a sorted array of event
-// numbers. An *event number* is a line's place in the trace, and the coin of this whole page.
+// Prepares the data of a trace for drawing. One pass over the lines builds sorted arrays of event
+// numbers. Every question of a frame is then a binary search: who led at that time, which arrows
+// are visible, what the log contained. An *event number* is the position of a line in the trace.
+// The whole page uses it.
 
-/** The first place in a sorted array whose item is greater than `x`. */
+/** Returns the position of the first item in a sorted array that is greater than `x`. */
 export function above(sorted, x, of = (v) => v) {
   let [low, high] = [0, sorted.length];
   while (low < high) {
@@ -13,14 +14,14 @@ export function above(sorted, x, of = (v) => v) {
   return low;
 }
 
-/** The last item of an array sorted by `i` that is not after event `i`. */
+/** Returns the last item, in an array sorted by `i`, that is not after event `i`. */
 export function atEvent(list, i) {
   return list?.[above(list, i, (item) => item.i) - 1];
 }
 
 /**
- * The first of a list of spans, sorted by `i`, that may reach event `i` or what follows: none before it does. `reaches` has
- * made the list ready for that.
+ * Returns the position of the first span that may end at event `i` or later. The list is sorted by
+ * `i`, and `reaches` has prepared it.
  */
 export function firstReaching(list, i) {
   return above(list.reach, i - 1);
@@ -31,7 +32,7 @@ function reaches(list) {
   list.reach = Int32Array.from(list, (span) => (far = Math.max(far, span.end)));
 }
 
-/** What family a message belongs to: it gives the arrow its colour. */
+/** Returns the family of a message, which determines the colour of its arrow. */
 export function family(kind) {
   if (/vote|timeoutnow|transfer/i.test(kind)) return "vote";
   if (/snap|chunk|^part$/i.test(kind)) return "snapshot";
@@ -40,7 +41,8 @@ export function family(kind) {
   return "other";
 }
 
-// A log is kept as runs [first index, term]: terms never fall along a log, so there are few.
+// A log is stored as runs [first index, term]. Terms never decrease along a log, so there are few
+// runs.
 function changedLog(runs, kept, added) {
   const next = runs.filter(([first]) => first <= kept).map((run) => [...run]);
   for (const [index, term] of added) {
@@ -49,7 +51,10 @@ function changedLog(runs, kept, added) {
   return next;
 }
 
-/** The term of an entry in a log of runs that ends at `last`; 0: it has none. */
+/**
+ * Returns the term of an entry in a log of runs that ends at `last`, or 0 if there is no such
+ * entry.
+ */
 export function termAt(state, index) {
   if (!state || index > state.last || index <= state.truncated[0]) return 0;
   return state.runs[above(state.runs, index, (run) => run[0]) - 1]?.[1] ?? 0;
@@ -61,7 +66,7 @@ const pushTo = (map, key, item) => {
   else map.set(key, [item]);
 };
 
-/** Reads the data that the page was made with. */
+/** Reads the data of the page. */
 export function readTrace(data) {
   const lines = data.lines;
   const model = {
@@ -74,24 +79,24 @@ export function readTrace(data) {
     familyOf: new Map(), // message -> its family
     txns: new Set(), // clients that are transactions
     keys: [],
-    names: {}, // of nodes that are no stores
-    regionsOf: new Map(), // node -> region ids, in the order of their birth
+    names: {}, // the names of nodes that are not stores
+    regionsOf: new Map(), // node -> region ids, in the order of their creation
     states: new Map(), // "node/region" -> states, in the order of events
     lives: new Map(), // node -> {i, up, how}
     arrows: [], // by the event that sends
     ends: [], // the same arrows, by the event that ends them
     calls: [],
-    callAt: new Map(), // event -> the call that it begins or ends
+    callAt: new Map(), // event -> the call that starts or ends there
     faults: [],
-    spans: [], // what a key was locked for
+    spans: [], // the locks of the keys
     marks: [], // records: commits and rollbacks
     syncs: new Map(), // node -> events
-    others: new Map(), // node -> events that are told as points
+    others: new Map(), // node -> events that are drawn as points
     phases: [],
     stores: new Map(), // "region/peer" -> the node that it is on
     violation: -1,
     jumps: { election: [], fault: [], snapshot: [], birth: [] },
-    node: new Int32Array(lines.length), // whom an event happens to; 0: nobody
+    node: new Int32Array(lines.length), // the node of an event, or 0
     region: new Float64Array(lines.length),
   };
   const open = { calls: new Map(), faults: new Map(), locks: new Map() };
@@ -129,7 +134,8 @@ function addRegion(model, n, region) {
   model.regionsOf.set(n, regions);
 }
 
-// Of the nodes that a fault strikes, who can still talk to whom: node -> the number of its side.
+// Splits the nodes that a fault affects into groups that can still communicate. Returns the number
+// of its group for each node.
 function sidesOf(nodes, cuts) {
   const cut = new Set(cuts.map(([from, to]) => `${from} ${to}`));
   const sides = new Map();
@@ -147,7 +153,7 @@ const readers = {
   },
   open(line, i, model) {
     pushTo(model.lives, line.n, { i, up: true });
-    // It reads its disk now, and says nothing of itself yet.
+    // The node reads its disk now and does not report its state yet.
     for (const [key, list] of model.states) {
       if (key.startsWith(`${line.n}/`)) list.push({ ...list[list.length - 1], i, down: true, starting: true, line: i });
     }
@@ -276,7 +282,7 @@ const readers = {
   },
 };
 
-/** A moment, as failure texts name it. */
+/** Formats a time like the failure texts. */
 export function moment(model, t) {
   if (model.clock === "tick") return `tick ${(t / 100000).toFixed(2)}`;
   if (model.clock === "step") return `step ${Math.round(t / 1000)}`;
@@ -284,11 +290,14 @@ export function moment(model, t) {
 }
 
 const through = (first, last) => (first === last ? `${first}` : `${first}..${last}`);
-// A key of a range, without the padding of its encoding.
+// Formats a key of a range, without the padding of its encoding.
 const bound = (key, none) => key.replaceAll('"', "").replace(/(\\x00)*\\xf[0-9a-f]$/, "") || none;
 const bounds = (range) => `[${bound(range[0], "start")}, ${bound(range[1], "end")})`;
 
-/** What a peer's state `k` says that the one before did not: words, and the colour of the gravest of them; null: nothing. */
+/**
+ * Describes the difference between a peer's state `k` and the state before it, with the colour of
+ * the most serious change. Returns null if nothing changed.
+ */
 export function changeOf(model, states, k, many) {
   const [state, before] = [states[k], states[k - 1]];
   const r = many ? `r${state.region} ` : "";
@@ -296,7 +305,7 @@ export function changeOf(model, states, k, many) {
   if (state.down) return null;
   if (!before) {
     const range = state.range ? ` ${bounds(state.range)}` : "";
-    return many ? { text: `r${state.region} is born${range}`, colour: "--fg" } : null;
+    return many ? { text: `r${state.region} is created${range}`, colour: "--fg" } : null;
   }
   const words = [];
   const colours = [];
@@ -332,7 +341,7 @@ export function changeOf(model, states, k, many) {
   return { text: r + words.join(", "), colour };
 }
 
-/** All peers of a region at an event: [node, state]. */
+/** Returns all peers of a region at an event, as [node, state]. */
 export function peersAt(model, region, i) {
   const peers = [];
   for (const n of model.nodes) {

@@ -1,4 +1,5 @@
-// The whole run in a strip: how much happened when, what went wrong, and which part of it the lanes show.
+// Shows the whole run in a strip: the number of events over time, the faults, and the part that the
+// lanes show.
 
 import { cycle } from "./pen.js";
 
@@ -29,7 +30,7 @@ export class Overview {
     return ((place - first) / (last - first)) * this.wide;
   }
 
-  /** What does not change from frame to frame is drawn once. */
+  /** Draws the parts that never change, once. */
   measure() {
     this.still = null;
   }
@@ -50,7 +51,7 @@ export class Overview {
       g.fillRect(x, 0, Math.max(1.5, this.x(lanes.place(fault.end)) - x), HEIGHT);
     }
     const columns = new Uint32Array(Math.ceil(w / 2) + 1);
-    // This loop is over all events, so it does only what it must.
+    // This loop runs over all events, so it must be fast.
     const { first, even } = lanes;
     const by = w / 2 / (lanes.last - first);
     for (let i = 0; i < model.count; i++) columns[((even ? i : model.time[i]) - first) * by | 0] += 1;
@@ -60,7 +61,8 @@ export class Overview {
       const tall = Math.sqrt(count / most) * (HEIGHT - 14);
       if (count > 0) g.fillRect(at * 2, HEIGHT - 2 - tall, 1.6, tall);
     });
-    // Who leads region 1, or the first there is: a line at the top, in the colour of its node.
+    // Draw the leaders of region 1, or of the first region, as a line at the top, in the colour of
+    // the node.
     const regions = [...model.states.keys()].map((key) => Number(key.split("/")[1]));
     const region = Math.min(...regions);
     for (const n of Number.isFinite(region) ? model.nodes : []) {

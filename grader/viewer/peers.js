@@ -1,4 +1,5 @@
-// A node's lane: a bar a region in the colour of its role, what changed in its log, when it was down, and its syncs.
+// Draws a node's lane: a bar for each region in the colour of its role, the changes of its log, the
+// times when it was down, and its syncs.
 
 import { above, atEvent, changeOf, moment } from "./model.js";
 import { ROLE, cross, line } from "./pen.js";
@@ -6,8 +7,8 @@ import { ROLE, cross, line } from "./pen.js";
 /** The height of a peer's bar. */
 export const BAR = 11;
 
-const STATES = 1500; // more changes of a peer than this in a frame, and only each second pixel is looked at
-const NOTES = 80; // more changes than this, and they are not put in words
+const STATES = 1500; // if a peer has more changes than this in a frame, only every second pixel is drawn
+const NOTES = 80; // if there are more changes than this, they have no labels
 
 /** Draws the lane of a node. */
 export function drawNode(lanes, row) {
@@ -69,7 +70,8 @@ function drawPeer(lanes, row, region) {
   if (count <= NOTES) drawNotes(lanes, row, states, y);
 }
 
-// What changed, in words, below the bar. What was lost comes first, since there is not always room.
+// Describes the changes below the bar. Losses come first, because there is not always room for
+// everything.
 const WEIGHT = { "--bad": 0, "--good": 1, "--vote": 2, "--fg": 3 };
 
 function drawNotes(lanes, row, states, y) {
@@ -84,7 +86,7 @@ function drawNotes(lanes, row, states, y) {
   notes.sort((a, b) => WEIGHT[a.colour] - WEIGHT[b.colour] || a.x - b.x);
   for (const { text, colour, x } of notes) {
     g.fillStyle = lanes.colour(colour);
-    // There is a second line where lanes are high enough.
+    // High lanes have room for a second line.
     const lines = row.roomy ? [BAR, 2 * BAR] : [BAR];
     const below = lines.find((at) => labels.put(text, x + 3, y + at, 190));
     if (below) g.fillRect(x, y + BAR / 2 - 2, 1.5, below - 3);
@@ -113,7 +115,7 @@ function drawLives(lanes, row) {
     const y = row.y + row.height - 8;
     if (life.up) {
       g.fillStyle = lanes.colour("--good");
-      if (k > 0 && x >= left) labels.put("starts, and reads its disk", x + 3, y, 170);
+      if (k > 0 && x >= left) labels.put("starts and reads its disk", x + 3, y, 170);
       continue;
     }
     const from = Math.max(x, left);
@@ -130,7 +132,7 @@ function drawLives(lanes, row) {
   }
 }
 
-// What a power cut takes is what was written after the last sync.
+// A power failure destroys the data that was written after the last sync.
 function crash({ model }, n, life) {
   if (life.how !== "power cut") return life.how === "kill" ? "crash: killed" : life.how;
   const syncs = model.syncs.get(n) ?? [];

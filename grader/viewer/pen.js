@@ -1,19 +1,19 @@
-// What all drawing has in common: strokes, shapes, and words that keep out of each other's way.
+// Common functions for drawing: strokes, shapes, and labels that do not overlap.
 
-const MOST = 250; // more labels than this, and nobody reads them
-const HALF = 5.4; // half the height of a line
+const MOST = 250; // the maximum number of labels in a frame
+const HALF = 5.4; // half the height of a line of text
 
 const TERM_COLOURS = 8;
-/** The colour of a term, or of a transaction: neighbours differ. */
+/** Returns the colour of a term or a transaction. Neighbouring numbers have different colours. */
 export const cycle = (number) => `--c${(Number(number) % TERM_COLOURS) + 1}`;
 
-/** A role, where there is little room. */
+/** The short names of the roles. */
 export const SHORT = { Leader: "leader", Candidate: "candidate", PreCandidate: "pre-cand.", Follower: "follower" };
 
-/** The colour of a role. */
+/** Returns the colour of a role. */
 export const ROLE = { Leader: "--leader", Candidate: "--candidate", PreCandidate: "--candidate", Follower: "--follower" };
 
-/** What a transaction, or whoever cleans up behind others, is called. */
+/** Returns the name of a transaction, or of another client, which may clean up after others. */
 export function clientName(model, client) {
   if (model.txns.has(client)) return `txn ${client}`;
   return model.txns.size > 0 ? "cleaner" : `client ${client}`;
@@ -49,20 +49,21 @@ export function arrowHead(g, x, y, x2, y2, size) {
   g.fill();
 }
 
-/** Words in a frame: each where there are none yet, in the order in which they are asked for. */
+/** The labels of a frame. Each is drawn if its place is still free, in the order of the calls. */
 export class Labels {
   constructor(g, ground) {
     Object.assign(this, { g, ground, taken: [] });
   }
 
-  /** Whether there are no words yet between these corners. */
+  /** Whether there is no label yet between these corners. */
   free(x, y, x2, y2) {
     return !this.taken.some(([a, b, c, d]) => x < c && x2 > a && y < d && y2 > b);
   }
 
   /**
-   * Writes `text` at a height, from `x` on, in the colour that is set; cut short if it is wider than `room`. `bare`: without
-   * the seam that keeps it readable on lines. Returns whether it was written.
+   * Writes `text` at a height, starting at `x`, in the current colour. Shortens it if it is wider
+   * than `room`. With `bare`, leaves out the outline that keeps it readable on lines. Returns
+   * whether it was written.
    */
   put(text, x, y, room, { bare = false } = {}) {
     const { g, taken } = this;

@@ -1,5 +1,5 @@
-//! Turns `proto/**/*.proto` into Rust. protox is a compiler for `.proto` files in pure Rust, so
-//! nobody has to install `protoc`.
+//! Generates Rust code from `proto/**/*.proto`. protox is a compiler for `.proto` files in pure
+//! Rust, so you do not need to install `protoc`.
 
 use std::path::{Path, PathBuf};
 use std::{env, error, fs};
@@ -8,7 +8,7 @@ use prost::Message as _;
 
 fn main() -> Result<(), Box<dyn error::Error>> {
     let root = Path::new("proto");
-    // A directory counts as changed if anything in it does.
+    // Cargo treats a directory as changed if any file in it has changed.
     println!("cargo::rerun-if-changed=proto");
     let mut files = Vec::new();
     collect(root, &mut files)?;
@@ -17,7 +17,7 @@ fn main() -> Result<(), Box<dyn error::Error>> {
     let descriptors = protox::compile(&files, [root])?;
     let out = PathBuf::from(env::var("OUT_DIR")?);
 
-    // Comments become rustdoc and are of no use at run time.
+    // Comments become rustdoc. At run time they are useless.
     let mut bare = descriptors.clone();
     for file in &mut bare.file {
         file.source_code_info = None;
@@ -25,9 +25,9 @@ fn main() -> Result<(), Box<dyn error::Error>> {
     fs::write(out.join("descriptors.bin"), bare.encode_to_vec())?;
 
     let mut config = prost_build::Config::new();
-    // A slice of what was received, not a copy of it.
+    // Decode a `bytes` field as a slice of the received buffer, not as a copy.
     config.bytes(["."]);
-    // The order of a `HashMap` differs from run to run, and so would the encoded bytes.
+    // The order of a `HashMap` differs from run to run, and the encoded bytes would differ with it.
     config.btree_map(["."]);
     generate(config, descriptors)?;
     Ok(())
@@ -59,10 +59,10 @@ fn generate(
     descriptors: protox::prost_reflect::prost_types::FileDescriptorSet,
 ) -> std::io::Result<()> {
     tonic_prost_build::configure()
-        // A method that a server leaves out answers UNIMPLEMENTED: project 1 serves the raw calls
-        // alone.
+        // Methods that a server leaves out answer UNIMPLEMENTED. Project 1 serves only the raw
+        // calls.
         .generate_default_stubs(true)
-        // `connect` would draw in tonic's transport; `new` takes any channel.
+        // The generated `connect` functions need tonic's transport. `new` accepts any channel.
         .build_transport(false)
         .compile_fds_with_config(descriptors, config)
 }

@@ -1,35 +1,37 @@
-//! What can go wrong, sorted by who must act.
+//! The errors of project 1, grouped by who must act.
 //!
 //! | who acts | variants |
 //! |---|---|
 //! | the client, elsewhere | [`Error::Region`] |
 //! | the client, with another request | [`Error::UnknownCf`], [`Error::KeyTooLarge`], [`Error::ValueTooLarge`], [`Error::AnswerTooLarge`], [`Error::Refused`] |
-//! | the operator | [`Error::NotADirectory`], [`Error::Unusable`], [`Error::InUse`], [`Error::CannotListen`], [`Error::Corrupt`], [`Error::Io`] |
+//! | the operator | [`Error::NotADirectory`], [`Error::Unusable`], [`Error::InUse`], [`Error::CannotListen`], [`Error::OtherData`], [`Error::NewerFormat`], [`Error::Corrupt`], [`Error::Io`] |
 //!
-//! Two questions matter to a caller more than the text: did it surely not happen
-//! ([`Error::is_definite`]), and would every replica fail alike ([`Error::is_deterministic`])? The
-//! error contract of the book (`docs/src/errors.md`) has a row for each case.
+//! Two properties matter more to a caller than the text. A *definite* error means that the
+//! operation did not happen ([`Error::is_definite`]). A *deterministic* error would be the same on
+//! every replica ([`Error::is_deterministic`]). The error contract in the book
+//! (`docs/src/errors.md`) has a row for each case.
 
 use std::path::PathBuf;
 
 use proto::errorpb;
 
-/// The crate's result.
+/// A `Result` with this crate's [`Error`].
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// What can go wrong in project 1, and in whatever stands behind a [`Storage`](crate::Storage).
+/// An error of project 1, or of any other [`Storage`](crate::Storage) implementation.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
-    /// The request went to the wrong place; the answer's `region_error` says where to go. The client
-    /// refreshes its region cache and tries again.
+    /// The request went to the wrong region or store. The response's `region_error` has the
+    /// details. The client refreshes its region cache and tries again.
     #[error("region error: {}", .0.message)]
     Region(Box<errorpb::Error>),
 
-    /// There are three column families: `default` (also the empty name), `lock` and `write`.
+    /// The column family does not exist. There are three: `default` (also the empty name), `lock`
+    /// and `write`.
     #[error("unknown column family {0:?}: there are \"default\", \"lock\" and \"write\"")]
     UnknownCf(String),
 
-    /// The key is longer than we accept.
+    /// The key is too long.
     #[error("the key has {len} bytes, the limit is {limit}: use a shorter key")]
     KeyTooLarge {
         /// Length of the key in bytes.
@@ -38,7 +40,7 @@ pub enum Error {
         limit: usize,
     },
 
-    /// The value is longer than we accept.
+    /// The value is too long.
     #[error("the value has {len} bytes, the limit is {limit}: split it over several keys")]
     ValueTooLarge {
         /// Length of the value in bytes.
@@ -47,18 +49,18 @@ pub enum Error {
         limit: usize,
     },
 
-    /// The answer would not fit; nothing was returned.
+    /// The answer would be too large, and nothing was returned.
     #[error("the answer is over {limit} bytes: ask for fewer keys at a time")]
     AnswerTooLarge {
         /// The limit in bytes.
         limit: usize,
     },
 
-    /// The request is wrong in some other way, which the text names.
+    /// The request is invalid for another reason, which the text names.
     #[error("{0}")]
     Refused(String),
 
-    /// The data directory is something else, a file for instance.
+    /// The path of the data directory exists but is not a directory.
     #[error("{} is not a directory: give --data a directory, it is created if missing", .0.display())]
     NotADirectory(PathBuf),
 
@@ -67,7 +69,7 @@ pub enum Error {
     Unusable {
         /// The directory or the file.
         path: PathBuf,
-        /// What the system said.
+        /// The message of the operating system.
         what: String,
     },
 
@@ -75,49 +77,78 @@ pub enum Error {
     #[error("{} is in use by another process: stop it, or give --data another directory", .0.display())]
     InUse(PathBuf),
 
-    /// The server cannot listen where it was told to.
+    /// The data directory belongs to another kind of server.
+    #[error(
+        "{} holds the data of a {holds}, and this is a {wanted}: give --data another directory",
+        .path.display()
+    )]
+    OtherData {
+        /// The directory.
+        path: PathBuf,
+        /// The kind of data found in the directory.
+        holds: String,
+        /// The kind of data that this server needs.
+        wanted: &'static str,
+    },
+
+    /// The data directory was written by a newer release.
+    #[error(
+        "{} was written by format {found}, this program reads formats up to {newest}: use a newer release",
+        .path.display()
+    )]
+    NewerFormat {
+        /// The directory.
+        path: PathBuf,
+        /// The directory's format.
+        found: u32,
+        /// The newest format that this program reads.
+        newest: u32,
+    },
+
+    /// The server cannot listen on the given address.
     #[error(
         "cannot listen on {addr} ({why}): give {flag} an address of this machine with a free port, or port 0 to have one picked"
     )]
     CannotListen {
-        /// The option that the address came from.
+        /// The command-line option that set the address.
         flag: &'static str,
-        /// The address, as it was given.
+        /// The address as given by the user.
         addr: String,
-        /// What the system said.
+        /// The reason.
         why: String,
     },
 
-    /// The database's bytes are not what redb wrote.
+    /// The database's content is damaged, or its file is missing from a directory that was in use
+    /// before.
     #[error(
-        "the database {file} is corrupt ({what}): restore it from a copy, or move it away and start empty"
+        "the database {file} is corrupt ({what}): restore it from a copy of the whole data directory"
     )]
     Corrupt {
         /// The file, or `in memory`.
         file: String,
-        /// What redb found.
+        /// The damage that was found.
         what: String,
     },
 
-    /// The disk failed, or something like it. A write that ends so may still have happened.
+    /// An input/output operation failed. A write that returns this error may still have happened.
     #[error("input/output error while trying to {doing}: {what}")]
     Io {
-        /// What we were doing.
+        /// The operation that failed.
         doing: &'static str,
-        /// What the system said.
+        /// The message of the operating system or of the database.
         what: String,
     },
 }
 
 impl Error {
-    /// True when the operation surely did not happen, so that it may be tried again without a second
-    /// thought. A failed commit is *indefinite*: the bytes may have reached the disk.
+    /// Returns true if the operation certainly did not happen, so that the caller can safely repeat
+    /// it. A failed commit is *indefinite*: its bytes may have reached the disk.
     pub fn is_definite(&self) -> bool {
         !matches!(self, Error::Io { .. } | Error::Corrupt { .. })
     }
 
-    /// True when the same request fails in the same way on every replica: the request is at fault,
-    /// not this machine.
+    /// Returns true if the same request fails in the same way on every replica. The cause is then
+    /// the request and not this machine.
     pub fn is_deterministic(&self) -> bool {
         matches!(
             self,

@@ -1,20 +1,23 @@
-//! Latches: one holder a key, in the order of asking.
+//! Latches: at most one holder per key, in the order of the requests.
 //!
-//! A handler that reads and then writes what it computed (compare-and-swap; later, every transaction
-//! command) must not be overtaken between the two by another on the same key. It acquires the latches
-//! of all its keys first. [`Latches::acquire`] queues one ticket in the queue of each key, all under
-//! one lock and therefore in one order for everybody; a ticket holds its latches when it is first in
-//! every queue. Two tickets can then never wait for each other: the older one is before the younger in
-//! every queue they share.
+//! Some handlers read a key and then write a value that depends on the result: compare-and-swap,
+//! and later every transaction command. Another handler must not change the key in between. So such
+//! a handler first acquires the latches of all its keys.
+//!
+//! [`Latches::acquire`] adds one ticket to the queue of each key. It adds all of them under one
+//! lock, so tickets have the same order in every queue. A ticket holds its latches when it is first
+//! in all its queues. This rules out deadlocks: in every queue that two tickets share, the older
+//! one is in front.
 //!
 //! # Invariants
 //!
-//! - At most one ticket holds a key; tickets on a key are served first come, first served.
-//! - A guard, or a future that was dropped before it was done, leaves no trace.
+//! - At most one ticket holds a key, and tickets get a key in the order of their requests.
+//! - A dropped guard leaves no entry in any queue, and neither does a future that is dropped while
+//!   it waits.
 //!
-//! A latch lives in memory and lasts for one command; it is not a transaction's lock, which is data.
-//! TiKV hashes keys into a fixed number of slots: less memory, and two keys may wait for each other
-//! without need.
+//! A latch lives in memory and lasts for one command. Do not confuse it with a transaction's lock,
+//! which is stored data. TiKV hashes keys into a fixed number of slots. That needs less memory, but
+//! two different keys may wait for each other.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
@@ -34,19 +37,20 @@ struct Queues {
 /// The latches of a store. Clones share them.
 #[derive(Clone, Default)]
 pub struct Latches {
-    // A lock because handlers run on several threads; it is held for a few map operations only, never
-    // across an await.
+    // A mutex, because handlers run on several threads. It is held for a few map operations, and
+    // never across an await.
     queues: Arc<Mutex<Queues>>,
 }
 
 impl Latches {
-    /// Latches that nobody holds.
+    /// Creates latches without holders.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Asks for the latches of all `keys`; the future completes when it has them all. The place in the
-    /// queues is taken now, not when the future is first polled. Keys may repeat.
+    /// Requests the latches of all `keys`. The future completes when it holds all of them. The
+    /// request joins the queues during this call, even if the future is polled later. `keys` may
+    /// contain duplicates.
     pub fn acquire<'k>(&self, keys: impl IntoIterator<Item = &'k [u8]>) -> Acquire {
         let mut keys: Vec<Vec<u8>> = keys.into_iter().map(<[u8]>::to_vec).collect();
         keys.sort_unstable();
@@ -63,11 +67,12 @@ impl Latches {
 }
 
 fn lock(queues: &Mutex<Queues>) -> MutexGuard<'_, Queues> {
-    // Nothing below panics while it holds the lock, so a poisoned one still holds whole queues.
+    // No code panics while it holds the lock, so the queues are intact even if the mutex is
+    // poisoned.
     queues.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A request for latches that may still have to wait.
+/// A request for latches, which completes when it holds all of them.
 pub struct Acquire(Option<LatchGuard>);
 
 impl Future for Acquire {
@@ -87,7 +92,7 @@ impl Future for Acquire {
     }
 }
 
-/// Latches held; dropping the guard gives them to the next in line.
+/// A holder of latches. Dropping the guard passes them to the next tickets.
 pub struct LatchGuard {
     queues: Arc<Mutex<Queues>>,
     ticket: Ticket,
@@ -109,7 +114,7 @@ impl Drop for LatchGuard {
                 }
             }
         }
-        // Waking runs foreign code; it must not find the lock held.
+        // `wake` runs code of other modules, so release the lock first.
         drop(queues);
         woken.into_iter().for_each(Waker::wake);
     }

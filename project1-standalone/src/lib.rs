@@ -1,38 +1,41 @@
 //! Project 1: a key-value store with column families, on one machine, that speaks TiKV's raw API.
 //!
-//! Read it from the inside out, which is also the order in which a write returns:
+//! Read the modules from the inside out:
 //!
-//! - [`engine`]: redb with a table per *column family*. A batch of writes is atomic; a snapshot sees
-//!   one moment and goes on seeing it while others write.
-//! - [`storage`]: the seam of the whole course. [`Storage`] is "write this batch" and "let me read";
-//!   here the engine stands behind it, in project 2 a replicated log, in project 3 many regions. What
-//!   stands in front of it does not change.
-//! - [`raw`]: the handlers of TiKV's raw API, plain `async` functions over a [`Storage`]. They check
-//!   a request, read, write, and fill a response.
-//! - [`keys`]: how a user's key becomes an engine key, so that raw and transactional data can share
+//! - [`engine`]: redb with one table per *column family*. A batch of writes is atomic. A snapshot
+//!   shows one moment and keeps showing it while others write.
+//! - [`storage`]: the interface between handlers and data, for the whole course. A [`Storage`] can
+//!   write a batch and open a reader. Here the engine implements it, in project 2 a replicated log,
+//!   in project 3 many regions. The handlers never change.
+//! - [`raw`]: the handlers of TiKV's raw API, plain `async` functions over a [`Storage`]. They
+//!   check a request, read or write, and fill a response.
+//! - [`keys`]: converts a user's key to an engine key, so that raw and transactional data can share
 //!   one store and one map of regions.
-//! - [`latches`]: one writer a key, where a handler must read before it writes.
-//! - `server` and `pd`: the edge, where sockets, threads and the machine's clock are; and the solo PD,
-//!   which shows official clients the way. (Feature `server`, on by default.)
+//! - [`latches`]: one holder per key, for handlers that must read before they write.
+//! - `server` and `pd`: sockets, threads and the machine's clock, and the solo PD, which tells
+//!   official clients where the data is. (Feature `server`, on by default.)
 //!
 //! # One write, and one crash
 //!
-//! `RawPut(k, v)` arrives. The handler checks sizes and the column family's name, builds one
-//! [`Modify`], and awaits [`Storage::write`]. [`StandaloneStorage`] turns it into an engine batch and
-//! commits it with an fsync; only then does the future complete, and only then is the client
-//! answered. If the power goes before the fsync returned, the client has no answer and the write may
-//! or may not be there, whole; if it goes after, the write is there. Nothing in between exists, since
-//! redb writes pages aside and makes a commit visible by flipping one header.
+//! `RawPut(k, v)` arrives. The handler checks the sizes and the column family's name, builds one
+//! [`Modify`], and awaits [`Storage::write`]. [`StandaloneStorage`] turns it into an engine batch
+//! and commits it with an fsync. Only then does the future complete, and only then does the client
+//! get its answer.
+//!
+//! If the power fails after the fsync has returned, the write is there. If it fails earlier, the
+//! client has no answer, and the write is either there as a whole or absent. There is no state in
+//! between: redb writes pages aside and makes a commit visible by changing one header.
 //!
 //! # Invariants
 //!
-//! - What was acknowledged is durable.
+//! - Acknowledged writes are durable.
 //! - A batch is visible as a whole or not at all.
-//! - A column family is a key space of its own: no read or scan of one sees another.
-//! - Nothing that a client sends makes us panic; each refusal names the thing and the limit.
+//! - A column family is a separate key space: reads and scans never see the keys of another one.
+//! - No request makes the server panic. Each refusal names the value and the limit.
 //!
-//! Left out: write-ahead logging and compaction (redb is a copy-on-write B+tree, where TiKV has
-//! RocksDB's log-structured merge tree: cheaper random writes, dearer reads), encryption, backup.
+//! Left out: write-ahead logging and compaction, encryption, backup. redb is a copy-on-write
+//! B+tree, and TiKV's RocksDB is a log-structured merge tree, which has cheaper random writes and
+//! more expensive reads.
 
 pub mod clock;
 pub mod engine;

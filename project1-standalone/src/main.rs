@@ -1,4 +1,4 @@
-//! `standalone`: project 1's server, and a solo PD beside it.
+//! `standalone`: the server of project 1, with a solo PD.
 
 use std::io::{self, Write as _};
 use std::path::PathBuf;
@@ -9,20 +9,21 @@ use standalone::server::{Config, Standalone, interrupted};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 
-/// A key-value store that speaks TiKV's raw API, with a solo PD so that official clients find it.
+/// A key-value store that speaks TiKV's raw API. It includes a solo PD, so that official clients
+/// can connect
 #[derive(Parser)]
 #[command(version)]
 struct Args {
-    /// Where clients reach the store; port 0 picks a free one
+    /// Address on which the store listens; port 0 picks a free port
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:20160")]
     addr: String,
 
-    /// Where clients reach PD: this is the address to give to a client
+    /// Address on which PD listens. Give this address to clients; port 0 picks a free port
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2379")]
     pd_addr: String,
 
-    /// The data directory, created if missing; without it, data lives in memory and is lost at the
-    /// end
+    /// Data directory, created if missing. Without this option, data is kept in memory and lost on
+    /// exit
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
 
@@ -30,7 +31,7 @@ struct Args {
     #[arg(long, value_name = "N", default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..))]
     cache_mib: u16,
 
-    /// What to log, to standard error: error, warn, info, debug, trace, or a filter like
+    /// What to log to standard error: error, warn, info, debug, trace, or a filter such as
     /// `standalone=debug`
     #[arg(long, value_name = "FILTER", default_value = "info")]
     log: Targets,
@@ -61,12 +62,12 @@ fn main() -> ExitCode {
 }
 
 async fn run(config: &Config) -> Result<(), Box<dyn std::error::Error>> {
-    // Listened for before anything is open, so that a signal during the start ends it in order,
-    // too.
+    // Installed before anything is open, so that a signal during the start also leads to an orderly
+    // shutdown.
     let interrupted = interrupted()?;
     let server = Standalone::start(config).await?;
-    // One line for programs that start us; the rest is log. A reader that hung up is no reason to
-    // end.
+    // One line for programs that start this server; everything else goes to the log. If the reader
+    // of standard output has gone, the server still runs.
     let data = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
     let (addr, pd_addr) = (server.addr(), server.pd_addr());
     let _ = writeln!(io::stdout(), "ready addr={addr} pd-addr={pd_addr} data={data}");

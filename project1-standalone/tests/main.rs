@@ -1,7 +1,7 @@
-//! The test program of project 1: the suite of `standalone-suite`, run against this crate.
+//! The test program of project 1. It runs the suite of `standalone-suite` against this crate.
 //!
-//! `cargo test -p standalone` runs it as any test binary; `cargo grade` runs one test at a time; the
-//! judge runs it as a subject. There is nothing to change here.
+//! `cargo test -p standalone` runs it like any other test binary. `cargo grade` runs one test at a
+//! time. The judge runs it as the subject. You do not need to change anything here.
 
 mod support;
 

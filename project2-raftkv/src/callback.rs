@@ -1,10 +1,13 @@
-//! An answer that is given exactly once.
+//! A callback that is completed exactly once.
 //!
-//! Whoever asks keeps a [`Waiter`], a future; the [`Callback`] travels with the request. Completing a callback
-//! consumes it, so nobody can answer twice; dropping it unanswered (a destroyed peer, a forgotten list) completes
-//! the waiter too, with `None`, which its owner must take for "nobody knows". So no path hangs, and none lies.
+//! The caller of an operation keeps a [`Waiter`], which is a future. The [`Callback`] travels with
+//! the request. Completing a callback consumes it, so there cannot be two answers. If a callback is
+//! dropped without an answer, for example with a destroyed peer, the waiter completes with `None`.
+//! The caller must treat this as an unknown outcome. So no waiter waits forever, and none gets a
+//! wrong answer.
 //!
-//! No runtime is needed: tokio polls the waiter in the server, `sim`'s executor in a test.
+//! This module needs no async runtime. In the server, tokio polls the waiter. In a test, the
+//! executor of `sim` does.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -13,18 +16,20 @@ use std::task::{Context, Poll, Waker};
 
 enum State<T> {
     Open(Option<Waker>),
-    /// `None` inside: the callback was dropped.
+    /// Contains `None` after the callback was dropped or the answer was taken.
     Closed(Option<T>),
 }
 
-// A lock because the two ends live on two threads; held for a move of one value, never while waking.
+// The two ends are used by two threads, so there is a lock. It is held while one value is moved,
+// and never during a wake-up.
 type Shared<T> = Arc<Mutex<State<T>>>;
 
-/// The end that answers.
+/// The end that sends the answer.
 #[derive(Debug)]
 pub struct Callback<T>(Option<Shared<T>>);
 
-/// The end that waits: a future of the answer, or of `None` if the callback was dropped without one.
+/// The end that waits. It is a future of the answer, or of `None` if the callback was dropped
+/// without one.
 #[derive(Debug)]
 pub struct Waiter<T>(Shared<T>);
 
@@ -38,14 +43,14 @@ impl<T> std::fmt::Debug for State<T> {
     }
 }
 
-/// A callback and its waiter.
+/// Creates a callback and its waiter.
 pub fn callback<T>() -> (Callback<T>, Waiter<T>) {
     let shared = Arc::new(Mutex::new(State::Open(None)));
     (Callback(Some(shared.clone())), Waiter(shared))
 }
 
 impl<T> Callback<T> {
-    /// Gives the answer, the only one.
+    /// Sends the answer and consumes the callback.
     pub fn complete(mut self, answer: T) {
         if let Some(shared) = self.0.take() {
             close(&shared, Some(answer));
@@ -66,14 +71,14 @@ fn close<T>(shared: &Shared<T>, answer: Option<T>) {
         &mut *shared.lock().unwrap_or_else(PoisonError::into_inner),
         State::Closed(answer),
     );
-    // Waking runs foreign code; it must not find the lock held.
+    // Wake without the lock, because `wake` runs foreign code.
     if let State::Open(Some(waker)) = before {
         waker.wake();
     }
 }
 
 impl<T> Waiter<T> {
-    /// The answer if it is there already; the waiter is spent then.
+    /// Returns the answer if it has arrived. Further calls return `Some(None)`.
     pub fn try_take(&mut self) -> Option<Option<T>> {
         match &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner) {
             State::Open(_) => None,

@@ -1,8 +1,9 @@
-//! A batch of changes as the content of a log entry, and back.
+//! Converts a batch of changes to the content of a log entry, and back.
 //!
-//! The bytes are TiKV's: a `raft_cmdpb.RaftCmdRequest` with a header (what the proposer believed) and either data
-//! commands or one admin command. All data commands of one request happen together or not at all; so the way back
-//! either gives the whole batch or says why none of it can be applied, and says the same on every replica.
+//! The bytes have TiKV's format: a `raft_cmdpb.RaftCmdRequest` with a header and either data
+//! commands or one admin command. The header has the proposer's view of the region, such as its
+//! epoch and term. All data commands of one request take effect together or not at all. So decoding
+//! returns the whole batch, or one error that is the same on every replica.
 
 use prost::Message as _;
 use proto::metapb::Region;
@@ -11,16 +12,24 @@ use proto::raft_cmdpb::{
     RaftRequestHeader, Request,
 };
 use standalone::Modify;
-use standalone::engine::parse_cf;
+use standalone::engine::{Direction, parse_cf};
 use standalone::keys::KeyRange;
+use standalone::storage::MAX_BATCH_LEN;
 
 use crate::error::Refusal;
 use crate::region;
 
-/// The largest entry that is proposed, in bytes: TiKV's default. A larger one would hold up everybody behind it.
+/// The largest entry that can be proposed, in bytes. This is TiKV's default. A larger entry would
+/// delay all entries after it.
 pub const MAX_ENTRY_LEN: usize = 8 << 20;
 
-/// A request that writes `batch`.
+/// The maximum length of a header in bytes: ids, an epoch, a term, and flags.
+const HEADER_LEN: usize = 256;
+
+const _: () =
+    assert!(MAX_BATCH_LEN + HEADER_LEN <= MAX_ENTRY_LEN, "a batch at its limit fits into an entry");
+
+/// Creates a request that writes `batch`.
 pub fn write_request(header: RaftRequestHeader, batch: Vec<Modify>) -> Box<RaftCmdRequest> {
     Box::new(RaftCmdRequest {
         header: Some(header),
@@ -29,7 +38,7 @@ pub fn write_request(header: RaftRequestHeader, batch: Vec<Modify>) -> Box<RaftC
     })
 }
 
-/// A request that changes the region itself.
+/// Creates a request that changes the region itself.
 pub fn admin_request(header: RaftRequestHeader, admin: AdminRequest) -> Box<RaftCmdRequest> {
     Box::new(RaftCmdRequest {
         header: Some(header),
@@ -63,10 +72,11 @@ fn request(modify: Modify) -> Request {
     }
 }
 
-/// The batch that these data commands stand for.
+/// Converts data commands to a batch.
 ///
 /// # Errors
-/// [`Refusal::Invalid`] for an unknown column family or command: the same on every replica.
+/// [`Refusal::Invalid`] for an unknown column family or command, with the same text on every
+/// replica.
 pub fn batch(requests: &[Request]) -> Result<Vec<Modify>, Refusal> {
     requests.iter().map(modify).collect()
 }
@@ -84,12 +94,12 @@ fn modify(request: &Request) -> Result<Modify, Refusal> {
             cf: cf(&delete.cf)?,
             range: KeyRange { start: delete.start_key.to_vec(), end: delete.end_key.to_vec() },
         }),
-        (kind, ..) => Err(Refusal::Invalid(format!("{kind:?} is no command for a log entry"))),
+        (kind, ..) => Err(Refusal::Invalid(format!("{kind:?} is not a command for a log entry"))),
     }
 }
 
-/// Refuses keys that are not in the region, and cuts ranges to it: a client sends the bounds of its whole range to
-/// each region in turn.
+/// Checks that all keys are in the region, and that all ranges start in it. A range is cut at the
+/// region's end, and the client deletes the rest of it in the next region.
 ///
 /// # Errors
 /// `KeyNotInRegion`.
@@ -103,6 +113,7 @@ pub fn fit(request: &mut RaftCmdRequest, region: &Region) -> Result<(), Refusal>
         }
         if let Some(delete) = &mut request.delete_range {
             let asked = KeyRange { start: delete.start_key.to_vec(), end: delete.end_key.to_vec() };
+            region::check_start(region, &asked, Direction::Forward)?;
             let cut = region::clamp(region, &asked);
             (delete.start_key, delete.end_key) = (cut.start.into(), cut.end.into());
         }
@@ -110,7 +121,7 @@ pub fn fit(request: &mut RaftCmdRequest, region: &Region) -> Result<(), Refusal>
     Ok(())
 }
 
-/// The content of a log entry.
+/// Encodes a request as the content of a log entry.
 ///
 /// # Errors
 /// [`Refusal::Invalid`] for a request over [`MAX_ENTRY_LEN`].

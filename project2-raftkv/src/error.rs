@@ -1,79 +1,92 @@
-//! What can go wrong, sorted by who must act.
+//! The errors of this crate, grouped by who must act.
 //!
-//! Two kinds, for two readers. A [`Refusal`] is an answer to a client: somebody asked for something that this peer
-//! cannot or must not do. An [`Error`] is this store's own trouble: it stops, and an operator reads the text.
+//! A [`Refusal`] is an answer to a client: this peer cannot or must not serve the request. An
+//! [`Error`] is a failure of this store. The store stops, and its operator reads the text.
 
 use proto::errorpb;
 
-/// The crate's result.
+/// A `Result` with this crate's [`Error`].
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Why the store must stop. After any of these nothing more may be promised: drop the store, and open another from
-/// what is durable.
+/// A failure after which the store must stop. It must not acknowledge any more requests. Drop the
+/// store, and open a new one from the durable data.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
     /// One of the two databases failed.
     #[error(transparent)]
-    Engine(#[from] standalone::Error),
+    Engine(standalone::Error),
 
-    /// The consensus core failed, most likely because its log could not be read.
+    /// The consensus core failed, usually because it could not read its log.
     #[error(transparent)]
     Raft(#[from] raftcore::Error),
 
-    /// What lies on the disk cannot have been left by a crash: a file was lost, replaced or damaged.
+    /// The data on the disk cannot be the result of a crash: a file was lost, replaced or damaged.
     #[error(
-        "the store is corrupt ({0}): move its data away and replace it by a new store with a new id"
+        "the store is corrupt ({0}): it must not come back under its id, neither empty nor from an older copy, \
+         because it has forgotten votes and entries. The other stores go on without it"
     )]
     Corrupt(String),
 
-    /// The disk belongs to somebody else.
+    /// The disk belongs to another store.
     #[error(
         "this disk belongs to store {found} and was opened as store {wanted}: check --id and --data"
     )]
     WrongStore {
-        /// Whose disk it is.
+        /// The id of the disk's store.
         found: u64,
-        /// Who opened it.
+        /// The id of the store that opened the disk.
         wanted: u64,
     },
 
-    /// The configuration cannot be used.
+    /// The configuration is invalid.
     #[error("bad configuration: {0}")]
     Config(String),
 
-    /// The system did not give us something (a thread, a runtime).
+    /// The system refused a resource, such as a thread or a runtime.
     #[error("cannot {doing}: {what}")]
     System {
-        /// What we were doing.
+        /// The operation that failed.
         doing: &'static str,
-        /// What the system said.
+        /// The message of the system.
         what: String,
     },
 }
 
-/// Why a request was not served, as its client must be told.
+impl From<standalone::Error> for Error {
+    /// Changes the advice for a corrupt file. A single database can be restored from a copy, but a
+    /// member of a group cannot; see [`Error::Corrupt`].
+    fn from(error: standalone::Error) -> Self {
+        match error {
+            standalone::Error::Corrupt { file, what } => Error::Corrupt(format!("{file}: {what}")),
+            other => Error::Engine(other),
+        }
+    }
+}
+
+/// The reason why a request was not served, for the client.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum Refusal {
-    /// The wrong place or the wrong time; says where to go. Definite.
+    /// The request went to the wrong place, or came at the wrong time. The error tells the client
+    /// where to go. [Definite](Refusal::is_definite).
     #[error("{}", .0.message)]
     Region(Box<errorpb::Error>),
 
-    /// The request is wrong, and would be on every replica. Definite.
+    /// The request is invalid, and every replica would refuse it. Definite.
     #[error("{0}")]
     Invalid(String),
 
-    /// Too much waits here already, or the leader is not ready: ask again in a moment. Definite, and never shown to
-    /// a client: the edge holds the request and tries again.
+    /// Too many requests wait, or the leader is not ready: retry in a moment. Definite. Clients
+    /// never see this refusal, because the server holds the request and retries it.
     #[error("not now: {0}")]
     Later(String),
 
-    /// Nobody knows whether it has happened or will. Indefinite.
-    #[error("the fate of the request is unknown: {0}")]
+    /// The outcome is unknown: the request may have happened, or may still happen. Indefinite.
+    #[error("the outcome of the request is unknown: {0}")]
     Unknown(String),
 }
 
 impl Refusal {
-    /// True when the request surely has not happened, and never will.
+    /// Returns true if the request has not happened and never will.
     pub fn is_definite(&self) -> bool {
         !matches!(self, Refusal::Unknown(_))
     }

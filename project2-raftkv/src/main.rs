@@ -1,4 +1,4 @@
-//! `raftkv`: one member of a replicated store, and its solo PD.
+//! `raftkv`: one member of a replicated store, with a built-in PD for official clients.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -18,23 +18,25 @@ use tracing_subscriber::prelude::*;
 ///   for i in 1 2 3; do cargo run -p raftkv -- --id $i --data /tmp/raftkv/$i
 ///   --peers 1=127.0.0.1:20161,2=127.0.0.1:20162,3=127.0.0.1:20163 & done
 ///
-/// A client is given all three addresses as PD's.
+/// Give a client all three addresses as PD addresses.
 #[derive(Parser)]
 #[command(version, verbatim_doc_comment)]
 struct Args {
-    /// Which of the members this is
+    /// Id of this member
     #[arg(long, value_name = "N")]
     id: u64,
 
-    /// All members: where each is reached by clients and by the others. The same on all of them, for ever
+    /// All members, with the address on which each one serves clients and the other members. Give
+    /// the same list to all members, and never change it
     #[arg(long, value_name = "ID=HOST:PORT,...", value_delimiter = ',', value_parser = member, required = true)]
     peers: Vec<(u64, String)>,
 
-    /// Where this member's PD listens as well (it is always on the member's own address)
+    /// Additional address for this member's PD, which always listens on the member's own address,
+    /// too
     #[arg(long, value_name = "HOST:PORT")]
     pd_addr: Option<String>,
 
-    /// The data directory, created if missing
+    /// Data directory, created if missing
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
 
@@ -42,30 +44,35 @@ struct Args {
     #[arg(long, value_name = "N", default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..))]
     cache_mib: u16,
 
-    /// Cut the log at so many entries (or 64 MiB of them); who lacks them gets a snapshot
+    /// Truncate the log at this many entries (or at 64 MiB). A member that needs truncated entries
+    /// gets a snapshot
     #[arg(long, value_name = "N", default_value_t = 50_000, value_parser = clap::value_parser!(u64).range(1..))]
     log_entries: u64,
 
-    /// Campaign without asking first whether anybody would vote for this member
+    /// Start elections without a pre-vote, which first asks whether a majority would vote for this
+    /// member
     #[arg(long)]
     no_pre_vote: bool,
 
-    /// Lead on without a majority, until somebody else is heard; no leases either. The same on all members
+    /// Stay leader without a majority, until another leader sends a message. Also disables leases.
+    /// Must be the same on all members
     #[arg(long)]
     no_check_quorum: bool,
 
-    /// Ask a majority before each read, instead of relying on clocks that run about alike
+    /// Ask a majority before each read, instead of relying on clocks that run at about the same
+    /// speed
     #[arg(long)]
     no_leases: bool,
 
-    /// What to log, to standard error: error, warn, info, debug, trace, or a filter like `raftkv=debug`
+    /// Log level for standard error: error, warn, info, debug, trace, or a filter such as
+    /// `raftkv=debug`
     #[arg(long, value_name = "FILTER", default_value = "info")]
     log: Targets,
 }
 
 fn member(text: &str) -> Result<(u64, String), String> {
     let (id, address) = text.split_once('=').ok_or("a member is ID=HOST:PORT")?;
-    let id = id.parse().ok().filter(|&id| id > 0).ok_or("an id is a number from 1 on")?;
+    let id = id.parse().ok().filter(|&id| id > 0).ok_or("an id is a number above 0")?;
     Ok((id, address.to_owned()))
 }
 

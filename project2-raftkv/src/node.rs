@@ -1,9 +1,10 @@
-//! What a peer drives: a consensus node, seen from outside.
+//! The consensus node that a peer drives, as a trait.
 //!
-//! [`RaftNode`] is the seam between the two halves of this project. Our own core stands behind it ([`Node`]); so could
-//! raft-rs, with an adapter, or project 3's node that also knows how members change and wraps ours. The names are
-//! raft-rs's, and the contract of each method is that of `raftcore::RawNode`; `raftcore::ready` tells how they play
-//! together.
+//! [`RaftNode`] is the interface between the two halves of this project. Here our own core
+//! implements it ([`Node`]). With an adapter, raft-rs could do so as well. Project 3 has a node
+//! that wraps ours and adds membership changes. The names are those of raft-rs. Each method has the
+//! contract of the same method of `raftcore::RawNode`, and `raftcore::ready` explains how to use
+//! them together.
 
 use bytes::Bytes;
 use proto::eraftpb::Message;
@@ -14,27 +15,27 @@ use crate::peer_storage::PeerStorage;
 /// The node that this project's peers drive.
 pub type Node = raftcore::RawNode<PeerStorage>;
 
-/// What a peer wants to know of its node.
+/// The state of a node, as its peer needs it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct NodeStatus {
     /// The role.
     pub role: Role,
     /// The term.
     pub term: u64,
-    /// Whom it voted for in this term; 0: nobody.
+    /// The node that got this node's vote in this term, or 0.
     pub vote: u64,
-    /// Whom it takes for the leader of its term; 0: nobody.
+    /// The known leader of the current term, or 0.
     pub leader_id: u64,
-    /// The last index that it knows to be committed.
+    /// The commit index, as far as this node knows.
     pub committed: u64,
-    /// The last index of its log, durable or not.
+    /// The last index of the node's log. The entry may not be durable yet.
     pub last_index: u64,
-    /// On a leader, the match index of the member that is furthest behind.
+    /// On a leader, the smallest match index of all members.
     pub slowest_match: u64,
 }
 
 impl NodeStatus {
-    /// Whether this node leads its term.
+    /// Returns true if this node is the leader of its term.
     pub fn is_leader(&self) -> bool {
         self.role == Role::Leader
     }
@@ -42,78 +43,79 @@ impl NodeStatus {
 
 /// A consensus node over a [`PeerStorage`].
 pub trait RaftNode: Send {
-    /// The storage, to read from.
+    /// Returns the storage for reading.
     fn storage(&self) -> &PeerStorage;
 
-    /// The storage, to put there what a Ready asks for.
+    /// Returns the storage for writing the content of a Ready.
     fn storage_mut(&mut self) -> &mut PeerStorage;
 
-    /// One tick of the logical clock.
+    /// Advances the logical clock by one tick.
     ///
     /// # Errors
     /// The storage failed.
     fn tick(&mut self) -> raftcore::Result<()>;
 
-    /// What time it is, in ticks since this node was started, fractions dropped. Only a lease looks at it: ticks can come
-    /// late, and then nobody else must have been elected meanwhile.
+    /// Sets the current time, in whole ticks since this node was started. Only the lease uses it.
+    /// Ticks can arrive late, and a lease must not be valid when another node could already be
+    /// elected.
     fn set_now(&mut self, now: u64);
 
-    /// A message has arrived.
+    /// Handles a message from another node.
     ///
     /// # Errors
     /// The message was refused, or the storage failed.
     fn step(&mut self, message: Message) -> raftcore::Result<()>;
 
-    /// Campaigns now.
+    /// Starts an election now.
     ///
     /// # Errors
     /// The storage failed.
     fn campaign(&mut self) -> raftcore::Result<()>;
 
-    /// Appends a command to a leader's log, at [`NodeStatus::last_index`].
+    /// Appends a command to the leader's log. Its index is then [`NodeStatus::last_index`].
     ///
     /// # Errors
-    /// Nothing was appended.
+    /// The command was refused, and nothing was appended.
     fn propose(&mut self, data: Bytes) -> raftcore::Result<()>;
 
-    /// All members are to hear at once when the last entry of the log is committed. A node that always tells them has
-    /// nothing to do.
+    /// Makes the node tell all members at once when the last entry of the log is committed. A node
+    /// that always does this needs no implementation.
     fn announce_last(&mut self) {}
 
-    /// Asks for an index at which a read is linearizable.
+    /// Asks for an index at which a read is linearizable. The answer comes in a Ready.
     ///
     /// # Errors
-    /// No answer will come; try later.
+    /// No answer will come. Retry later.
     fn read_index(&mut self, context: Bytes) -> raftcore::Result<()>;
 
-    /// Whether there is something to do.
+    /// Returns true if there is a Ready to handle.
     fn has_ready(&self) -> bool;
 
-    /// Takes a Ready.
+    /// Returns the next Ready.
     ///
     /// # Errors
     /// The storage failed.
     fn ready(&mut self) -> raftcore::Result<Ready>;
 
-    /// What the Ready asked to be stored is readable.
+    /// Reports that the Ready's entries and state are readable in the storage.
     fn advance_append_async(&mut self, ready: Ready);
 
-    /// Readys up to this number are durable.
+    /// Reports that all Readys up to this number are durable.
     ///
     /// # Errors
     /// The storage failed.
     fn on_persist_ready(&mut self, number: u64) -> raftcore::Result<()>;
 
-    /// Everything up to this index is applied.
+    /// Reports that all entries up to this index are applied.
     fn advance_apply_to(&mut self, index: u64);
 
-    /// A message to this member could not be delivered.
+    /// Reports that a message to this member could not be delivered.
     fn report_unreachable(&mut self, id: u64);
 
-    /// The snapshot to this member has arrived, or was lost.
+    /// Reports whether the snapshot to this member has arrived or was lost.
     fn report_snapshot(&mut self, id: u64, arrived: bool);
 
-    /// What the node says of itself.
+    /// Returns the state of the node.
     fn status(&self) -> NodeStatus;
 }
 

@@ -1,29 +1,31 @@
-//! Who wants to know what becomes of a peer: the solo PD (who leads?), and in later projects the scheduler and the
-//! transaction layer.
+//! Observers of peers. The solo PD uses one to learn which peer leads. In later projects, the
+//! scheduler and the transaction layer use them, too.
 
 use proto::metapb::{Peer, Region};
 
-/// A peer as it is after a round.
+/// The state of a peer after a round.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PeerView {
     /// The region.
     pub region: Region,
     /// The peer.
     pub me: Peer,
-    /// The leader, if the peer is sure of it.
+    /// The leader, if the peer is certain of it.
     pub leader: Option<Peer>,
-    /// Whether it is this peer.
+    /// True if this peer is the leader.
     pub is_leader: bool,
     /// The term.
     pub term: u64,
 }
 
-/// Is told. It runs in the store's loop, before anything of the round leaves it, so it must neither wait nor ask back.
+/// Receives the changes of peers. Its methods run in the store's loop, before the effects of the
+/// round. So they must not wait, and must not call the store.
 pub trait PeerObserver: Send {
-    /// Role, term, leader or region have changed.
+    /// Called when the role, term, leader or region of a peer has changed.
     fn changed(&mut self, view: &PeerView);
 
-    /// Entries up to `index` were applied, and wrote so many bytes of keys and values.
+    /// Called after entries up to `index` were applied. `written` is the total length of the
+    /// written keys and values in bytes.
     fn applied(&mut self, region: u64, index: u64, written: u64) {
         let _ = (region, index, written);
     }

@@ -1,27 +1,29 @@
-//! What a region is to this store: which keys, and whether a request that names it is up to date.
+//! The keys of a region, and the checks of requests against the region.
 //!
-//! [`data_spans`] is the one function that says where a region's data lies; snapshots, sizes, destruction and
-//! (later) the search for split keys all use it, so that none of them forgets a letter.
+//! Only [`data_spans`] decides which engine keys belong to a region. Snapshots, sizes, destruction
+//! and (later) the search for split keys all use it, so that none of them misses a key prefix.
 
 use bytes::Bytes;
 use proto::errorpb::{self, EpochNotMatch, KeyNotInRegion, MismatchPeerId, NotLeader};
 use proto::errorpb::{RegionNotFound, StaleCommand};
 use proto::metapb::{Peer, Region, RegionEpoch};
+use standalone::engine::Direction;
 use standalone::keys::{KeyRange, PD_PREFIX, RAW_PREFIX, TAIL_START};
 
 use crate::error::Refusal;
 
-/// The region with which a store of this project begins, and ends.
+/// The only region of a store in this project.
 pub const FIRST_REGION: u64 = 1;
 
-/// The empty region after it (`standalone::keys` says why it is there). No peer of its own: the first region's
-/// answers for it, and it is always empty.
+/// The region after [`FIRST_REGION`], which is always empty (`standalone::keys` explains why it
+/// exists). It has no peers of its own. The first region's peers answer for it.
 pub const TAIL_REGION: u64 = 2;
 
 /// The engine prefix of transactional data.
 const TXN_PREFIX: u8 = b'x';
 
-/// The region that members agree on before the first entry of any log. The peers' ids are those of their stores.
+/// Returns the region that all members start with, before the first entry of any log. Each peer has
+/// the id of its store.
 pub fn first_region(stores: impl IntoIterator<Item = u64>) -> Region {
     let peer = |store| Peer { id: store, store_id: store, ..Default::default() };
     Region {
@@ -33,7 +35,7 @@ pub fn first_region(stores: impl IntoIterator<Item = u64>) -> Region {
     }
 }
 
-/// The tail beside `first`: the same peers, and the rest of the keys.
+/// Returns the tail region after `first`. It has the same peers and the remaining keys.
 pub fn tail_of(first: &Region) -> Region {
     Region {
         id: TAIL_REGION,
@@ -43,10 +45,11 @@ pub fn tail_of(first: &Region) -> Region {
     }
 }
 
-/// The engine keys of a region's data, in every column family: one span for each letter.
+/// Returns the engine keys of a region's data, in every column family. There is one span for each
+/// key prefix.
 ///
-/// What the solo PD remembers (`p`) has no position in anybody's map; it goes with the region that has the first
-/// keys, or a snapshot would lose it.
+/// The solo PD's own data (`p`) is not in the key space of any region. It belongs to the region
+/// with the first keys, because otherwise a snapshot would not include it.
 pub fn data_spans(region: &Region) -> Vec<KeyRange> {
     let span = |letter: u8| {
         let start = [&[letter], &region.start_key[..]].concat();
@@ -63,12 +66,13 @@ pub fn data_spans(region: &Region) -> Vec<KeyRange> {
     spans
 }
 
-/// Whether an engine key is data of this region.
+/// Returns true if an engine key belongs to this region's data.
 pub fn contains(region: &Region, engine_key: &[u8]) -> bool {
     data_spans(region).iter().any(|span| span.contains(engine_key))
 }
 
-/// What of a range of engine keys is in the region; empty if nothing is. A range lies within one letter.
+/// Returns the part of a range of engine keys that is in the region, or an empty range. All keys of
+/// the range must have the same prefix.
 pub fn clamp(region: &Region, range: &KeyRange) -> KeyRange {
     let within = |span: &KeyRange| KeyRange {
         start: span.start.clone().max(range.start.clone()),
@@ -78,11 +82,32 @@ pub fn clamp(region: &Region, range: &KeyRange) -> KeyRange {
     data_spans(region).iter().map(within).find(|cut| !cut.is_empty()).unwrap_or_else(nothing)
 }
 
-/// Refuses a request that was made for another shape of the region: its range. Who the members are changes nothing for
-/// who reads and writes. Requests that name no epoch are not checked: their sender has no map.
+/// Checks that a scan or deletion of a range of engine keys starts in the region. The other end may
+/// be outside, because [`clamp`] cuts the range.
 ///
 /// # Errors
-/// `EpochNotMatch`, never empty: clients retry without a pause after an empty list.
+/// `KeyNotInRegion`.
+pub fn check_start(region: &Region, range: &KeyRange, direction: Direction) -> Result<(), Refusal> {
+    let letter = range.start.first();
+    let spans = data_spans(region);
+    let span = spans.iter().find(|span| span.start.first() == letter);
+    if range.is_empty() || span.is_some_and(|span| span.has_start_of(range, direction)) {
+        return Ok(());
+    }
+    let begin = match direction {
+        Direction::Forward => &range.start,
+        Direction::Reverse => &range.end,
+    };
+    Err(position_not_in_region(region, begin.get(1..).unwrap_or_default()))
+}
+
+/// Checks that a request was made for the region's current range. Membership changes do not matter
+/// for reads and writes. A request without an epoch is not checked, because its client has no
+/// region cache.
+///
+/// # Errors
+/// `EpochNotMatch`. It always contains the current region, because clients retry without a pause
+/// after an empty list.
 pub fn check_epoch(region: &Region, named: Option<&RegionEpoch>) -> Result<(), Refusal> {
     let Some(named) = named else { return Ok(()) };
     if region.region_epoch.is_some_and(|here| here.version == named.version) {
@@ -91,7 +116,7 @@ pub fn check_epoch(region: &Region, named: Option<&RegionEpoch>) -> Result<(), R
     Err(epoch_not_match(region))
 }
 
-/// `EpochNotMatch`, with the region as it is.
+/// Returns `EpochNotMatch` with the current region.
 pub fn epoch_not_match(region: &Region) -> Refusal {
     let current_regions = vec![region.clone()];
     refuse(format!("region {} has another epoch: ask PD again", region.id), |error| {
@@ -99,7 +124,7 @@ pub fn epoch_not_match(region: &Region) -> Refusal {
     })
 }
 
-/// Refuses a key that is not in the region.
+/// Checks that a key is in the region.
 ///
 /// # Errors
 /// `KeyNotInRegion`.
@@ -110,7 +135,7 @@ pub fn check_key(region: &Region, engine_key: &[u8]) -> Result<(), Refusal> {
     Err(position_not_in_region(region, engine_key.get(1..).unwrap_or_default()))
 }
 
-/// `KeyNotInRegion`, for a position in PD's order.
+/// Returns `KeyNotInRegion` for a key without its engine prefix, as PD knows it.
 pub fn position_not_in_region(region: &Region, position: &[u8]) -> Refusal {
     let outside = KeyNotInRegion {
         key: position.to_vec().into(),
@@ -123,26 +148,27 @@ pub fn position_not_in_region(region: &Region, position: &[u8]) -> Refusal {
     })
 }
 
-/// `NotLeader`, with a hint only if it is certain: clients follow it without a pause.
+/// Returns `NotLeader`. Pass a leader only if it is certain, because clients follow the hint
+/// without a pause.
 pub fn not_leader(region: u64, leader: Option<Peer>) -> Refusal {
     refuse(format!("region {region} is led by another peer"), |error| {
         error.not_leader = Some(NotLeader { region_id: region, leader });
     })
 }
 
-/// `StaleCommand`: the request has not happened and never will.
+/// Returns `StaleCommand`: the request has not happened and never will.
 pub fn stale_command(why: &str) -> Refusal {
     refuse(why.to_owned(), |error| error.stale_command = Some(StaleCommand {}))
 }
 
-/// `RegionNotFound`.
+/// Returns `RegionNotFound`.
 pub fn region_not_found(region: u64) -> Refusal {
     refuse(format!("region {region} is not on this store: ask PD again"), |error| {
         error.region_not_found = Some(RegionNotFound { region_id: region });
     })
 }
 
-/// `MismatchPeerId`.
+/// Returns `MismatchPeerId`.
 pub fn mismatched_peer(asked: u64, here: u64) -> Refusal {
     refuse(format!("peer {asked} is not here, peer {here} is: ask PD again"), |error| {
         error.mismatch_peer_id =

@@ -1,12 +1,16 @@
-//! The replicated storage: `standalone::Storage` over a store, so that project 1's handlers run unchanged.
+//! The replicated storage: it implements `standalone::Storage` with a store, so that the handlers
+//! of project 1 run unchanged.
 //!
-//! [`RaftStorage`] turns a call into a request with a callback, puts it into the store's inbox and awaits the answer.
-//! It knows no store, no thread and no runtime: the inbox is handed to it.
+//! [`RaftStorage`] turns a call into a request with a callback, puts the request into the store's
+//! inbox, and waits for the answer. It gets the inbox as an argument, and does not depend on a
+//! store, a thread or a runtime.
 //!
-//! What the trait promises is kept like this: a write is answered when its entry is applied, hence durable on a majority;
-//! a reader is granted when this peer was sure to lead after the read came, at an index that is applied and committed to
-//! the data here. So it sees every write that was answered before it came, although most writers do not wait for that. Its term
-//! goes into the write that follows from it, and a peer refuses that in another term.
+//! It keeps the contract of `Storage` in this way. A write is answered when its entry is applied,
+//! so a majority has it durably. A reader is granted when two conditions hold. This peer must still
+//! have been the leader after the read arrived. And all entries that were committed then must be
+//! applied here, with their data committed. So a reader sees every write that was answered before
+//! it. The reader has a term, and a write that depends on the read carries this term. A peer
+//! refuses the write in another term.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -24,27 +28,27 @@ use crate::error::Refusal;
 use crate::store::Request;
 use crate::{cmd, region};
 
-/// The way into a store.
+/// The inbox of a store.
 pub trait Inbox: Send + Sync + 'static {
-    /// Puts a request there; waits for room if there is none. A request that can no longer be put anywhere is dropped,
-    /// and its callback with it: that is an answer, too.
+    /// Adds a request, and waits if the inbox is full. After the store has stopped, the request is
+    /// dropped together with its callback. The caller then gets an unknown outcome.
     fn send(&self, request: Request) -> impl Future<Output = ()> + Send;
 }
 
-/// A `Storage` that is replicated.
+/// A replicated `Storage`.
 pub struct RaftStorage<I> {
     inbox: I,
 }
 
 impl<I: Inbox> RaftStorage<I> {
-    /// The storage of the store behind this inbox.
+    /// Creates the storage of the store behind this inbox.
     pub fn new(inbox: I) -> Self {
         RaftStorage { inbox }
     }
 }
 
-/// What a request's context says. A client that names no region knows the store's address and no map: it means the
-/// first region, in whatever epoch.
+/// Converts a request's context to a header. A client that names no region has only the store's
+/// address and no region cache. Its requests go to the first region, in any epoch.
 fn header(context: &Context) -> RaftRequestHeader {
     let named = context.region_id != 0;
     RaftRequestHeader {
@@ -78,7 +82,7 @@ impl<I: Inbox> Storage for RaftStorage<I> {
     }
 }
 
-/// Reads one region at one moment.
+/// A reader of one region at one moment.
 pub struct RegionReader {
     view: Arc<Snapshot>,
     region: Region,
@@ -92,12 +96,12 @@ impl std::fmt::Debug for RegionReader {
 }
 
 impl RegionReader {
-    /// A reader of `region` through this view, granted in this term.
+    /// Creates a reader of `region` on this view. `term` is the term in which the read was granted.
     pub fn new(view: Arc<Snapshot>, region: Region, term: u64) -> Self {
         RegionReader { view, region, term }
     }
 
-    /// The region.
+    /// Returns the region.
     pub fn region(&self) -> &Region {
         &self.region
     }
@@ -117,6 +121,10 @@ impl StorageReader for RegionReader {
     ) -> Result<DynCursor, Error> {
         let within = region::clamp(&self.region, &range);
         Ok(Box::new(self.view.cursor(cf, within, direction)?))
+    }
+
+    fn check_start(&self, range: &KeyRange, direction: Direction) -> Result<(), Error> {
+        Ok(region::check_start(&self.region, range, direction)?)
     }
 
     fn term(&self) -> u64 {

@@ -1,7 +1,7 @@
-//! The test program of project 2's raftstore: the suite of `raftkv-suite`, run against this crate.
+//! The test program of project 2's raftstore. It runs the suite `raftkv-suite` against this crate.
 //!
-//! `cargo test -p raftkv` runs it as any test binary; `cargo grade` runs one test at a time; the judge runs it as a
-//! subject. There is nothing to change here.
+//! `cargo test -p raftkv` runs all tests, `cargo grade` runs one test at a time, and the judge runs
+//! this program as its subject. You need not change anything here.
 
 mod support;
 

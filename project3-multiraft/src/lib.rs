@@ -1,14 +1,14 @@
 //! Project 3: many regions.
 //!
-//! The key space is cut into regions that split, move between stores and change their members while clients keep
-//! writing, and a scheduler (TiKV's PD) tells them to.
+//! The key space is divided into regions. They split, move between stores and change their members
+//! while clients keep writing. A scheduler (TiKV's PD) decides when.
 //!
-//! | module | what it is |
+//! | module | contents |
 //! |---|---|
-//! | [`membership`] | 3A: a Raft node whose members change and whose leader can hand over |
-//! | [`raftstore`] | 3B: a store of many peers |
-//! | [`scheduler`] | 3C: who knows where everything is, and moves it |
-//! | `failpoints` | where a real store can be made to die, for tests |
+//! | [`membership`] | 3A: a Raft node whose members can change and whose leader can hand over |
+//! | [`raftstore`] | 3B: a store with a peer in each of many regions |
+//! | [`scheduler`] | 3C: knows where every region is, and moves its replicas |
+//! | `failpoints` | places where tests can crash a real store |
 
 #![deny(missing_docs)]
 
@@ -16,3 +16,5 @@ mod failpoints;
 pub mod membership;
 pub mod raftstore;
 pub mod scheduler;
+#[cfg(feature = "server")]
+mod security;

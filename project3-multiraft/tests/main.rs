@@ -1,7 +1,7 @@
-//! The test program of project 3: the suites of `multiraft-suite`, run against this crate.
+//! The test program of project 3. It runs the suites of `multiraft-suite` against this crate.
 //!
-//! `cargo test -p multiraft` runs it as any test binary; `cargo grade` runs one test at a time; the judge runs it as
-//! a subject. There is nothing to change here.
+//! `cargo test -p multiraft` runs all tests. `cargo grade` runs one test at a time. The judge
+//! starts this program as the node or store under test. You need not change anything here.
 
 mod support;
 

@@ -1,33 +1,49 @@
-//! `max_ts` and the locks in memory: how a store may choose a commit timestamp by itself.
+//! `max_ts` and the memory locks, with which a store can choose commit timestamps itself.
 //!
-//! An ordinary transaction takes its `commit_ts` from the oracle, after all its locks are there. A reader with a
-//! larger timestamp meets the lock, a reader with a smaller one is right not to see the version. Async commit
-//! and one-phase commit save that round trip: the store chooses. It must then choose *above every read that it
-//! has served*, or a version would appear in the past of somebody who has looked already.
+//! An ordinary transaction gets its `commit_ts` from the oracle after all its locks are written. A
+//! reader with a larger timestamp finds the lock, and a reader with a smaller one must not see the
+//! new version. Async commit and one-phase commit save the call to the oracle: the store chooses
+//! the timestamp. It must choose one *above every read that it has served*. Otherwise, a version
+//! would appear in the past of a finished read.
 //!
 //! ```text
-//! reader at 50:    raise max_ts to 50  ->  look for a lock in memory  ->  open a snapshot, read
-//! prewrite:        [ min_commit_ts = max_ts + 1,  lock in memory ]    ->  write the lock  ->  forget it
+//! reader at 50: raise max_ts to 50  ->  check memory locks  ->  open a snapshot, read
+//! prewrite:     [ min_commit_ts = max_ts + 1, memory lock ]  ->  write the lock  ->  unlock memory
 //! ```
 //!
-//! The prewrite's two steps are one, under one mutex. So whichever comes first, one of them notices: either
-//! the reader has raised `max_ts` before, and the version will lie above it; or the lock in memory is there
-//! when the reader looks. And it is forgotten only when the real one is in the storage, *before* the reader
-//! opens its snapshot. Any other order of the reader's three steps has a gap.
+//! The first two steps of the prewrite happen together, under one mutex. So one of the two sides
+//! always notices the other. Either the reader raised `max_ts` first, and the version will be above
+//! its timestamp. Or the reader finds the memory lock. The store drops the memory lock only after
+//! the real lock is in the storage, where the reader's snapshot will show it. With any other order
+//! of its three steps, the reader could miss the lock.
 //!
 //! # After a change of leader
 //!
-//! The new leader has not served the reads of the old one, and its `max_ts` is too low. So a region is *unsynced*
-//! from the moment in which this store begins to lead it until a timestamp that the oracle handed out afterwards
-//! has been merged; async commits and one-phase commits wait until then. Whoever watches leadership says so, by
-//! [`Concurrency::unsync`] and [`Concurrency::sync`].
+//! A new leader has not served the reads of the previous one, so its `max_ts` is too low. A region
+//! is therefore *unsynced* from the moment that this store becomes its leader. It is in sync again
+//! after the store has learned a timestamp that the oracle issued later. Until then, async commits
+//! and one-phase commits wait. The component that watches leadership calls [`Concurrency::unsync`]
+//! and [`Concurrency::sync`].
+//!
+//! # The safe point
+//!
+//! Garbage collection removes versions that only reads below the *safe point* could see, so such
+//! reads are refused. Two rules make this check reliable:
+//!
+//! - A store raises its safe point before it collects, and a read checks the safe point after it
+//!   has opened its reader. If the check passes, the reader's data is complete.
+//! - A new leader may hold data that the previous leader has collected. So reads wait until the
+//!   region is in sync, and the leader learns the scheduler's safe point before that. No leader
+//!   collects above the scheduler's safe point.
 //!
 //! # Invariants
 //!
-//! - `max_ts` never falls, and is never [`TimeStamp::MAX`], nor beyond the *horizon*: what the oracle can have handed out.
-//! - A lock in memory stands from the moment in which its `min_commit_ts` was chosen until the write is in the
-//!   storage, or has surely failed. If its fate is unknown, it stays until something else is written to
-//!   that key's lock, or this store ceases to lead.
+//! - `max_ts` never decreases. It is never [`TimeStamp::MAX`], and never above the *horizon*, the
+//!   highest timestamp that the oracle can have issued.
+//! - A memory lock exists from the moment that its `min_commit_ts` is chosen until the write is in
+//!   the storage or has definitely failed. If the outcome of the write is unknown, the memory lock
+//!   stays. It is removed when another write changes the key's lock, or when this store becomes the
+//!   leader of the key's range again.
 
 use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
@@ -40,11 +56,11 @@ use crate::mvcc::key::encode;
 use crate::mvcc::{Lock, Reading};
 use crate::{Result, TimeStamp};
 
-/// One per store, shared by all its regions. Clones share it.
+/// The timestamps and memory locks of a store, shared by all its regions. Clones share the state.
 #[derive(Clone, Default)]
 pub struct Concurrency {
-    // A lock because handlers run on several threads, and because two steps of a prewrite must be one; held for a
-    // few map operations, never across an await.
+    // A mutex, because handlers run on several threads and two steps of a prewrite must happen
+    // together. It is held for a few map operations, never across an await.
     state: Arc<Mutex<State>>,
 }
 
@@ -54,18 +70,20 @@ struct State {
     /// See [`Concurrency::raise_horizon`].
     horizon: Option<TimeStamp>,
     safe_point: TimeStamp,
-    /// User keys that are about to be locked.
+    /// The scheduler's safe point, or `None` if this store has no scheduler.
+    scheduler_safe_point: Option<TimeStamp>,
+    /// The user keys that are about to be locked.
     locks: BTreeMap<Vec<u8>, InMemory>,
     next_ticket: u64,
-    /// Regions whose reads under the last leader are not known, and since which leadership.
+    /// The unsynced regions, each with the leadership for which [`Concurrency::unsync`] was called.
     unsynced: BTreeMap<u64, u64>,
     wakers: Vec<Waker>,
 }
 
-/// A lock that is on its way to the storage.
+/// A lock that may not be in the storage yet.
 struct InMemory {
     lock: Lock,
-    /// Whose it is: a retry may have put another in its place.
+    /// The [`MemoryLocks`] that it belongs to. A retry may have replaced an older lock.
     ticket: u64,
 }
 
@@ -73,26 +91,37 @@ impl State {
     fn horizon(&self) -> TimeStamp {
         self.horizon.unwrap_or(TimeStamp::MAX)
     }
+
+    /// Refuses a safe point that the oracle cannot have issued.
+    fn check_safe_point(&self, ts: TimeStamp) -> Result<()> {
+        let horizon = self.horizon();
+        if ts != TimeStamp::MAX && ts <= horizon {
+            return Ok(());
+        }
+        let abort =
+            format!("safe point {ts} is from the future: the oracle is not yet at {horizon}");
+        Err(KeyError { abort, ..Default::default() }.into())
+    }
 }
 
 impl Concurrency {
-    /// Nothing read, nothing locked, every region in sync.
+    /// Creates the state of a new store: no reads, no locks, and every region in sync.
     pub fn new() -> Self {
         Self::default()
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // Nothing below panics while it holds the lock.
+        // No code panics while it holds the mutex.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The largest timestamp at which this store has served, or may have served, a read.
+    /// Returns the largest timestamp at which this store has served a read, or may have.
     pub fn max_ts(&self) -> TimeStamp {
         self.state().max_ts
     }
 
-    /// Takes note of a timestamp: no commit that this store chooses will be at or below it. One that the oracle cannot have
-    /// handed out counts for nothing.
+    /// Raises `max_ts` to at least `ts`: this store will only choose commit timestamps above it.
+    /// Ignores a timestamp that the oracle cannot have issued.
     pub fn raise(&self, ts: TimeStamp) {
         let mut state = self.state();
         if ts != TimeStamp::MAX && ts <= state.horizon() {
@@ -100,16 +129,18 @@ impl Concurrency {
         }
     }
 
-    /// The oracle has handed out nothing above `ts`. Until this is said for the first time, any timestamp is believed.
+    /// Raises the horizon: the oracle has issued no timestamp above `ts`. Before the first call,
+    /// every timestamp is accepted.
     ///
-    /// A single read with a made-up timestamp would lift `max_ts` into the future for good, and with it the commits that this store
-    /// chooses: nobody would see them.
+    /// Without the horizon, a single read with an invalid timestamp could raise `max_ts` far into
+    /// the future, for good. All commit timestamps that this store chooses would then be in the
+    /// future, and no reader would see these commits.
     pub fn raise_horizon(&self, ts: TimeStamp) {
         let mut state = self.state();
         state.horizon = state.horizon.max(Some(ts));
     }
 
-    /// Refuses to read at a time that has not come: versions may still appear there.
+    /// Refuses a read in the future, because new versions may still appear below its timestamp.
     fn check_horizon(&self, ts: TimeStamp) -> Result<()> {
         let horizon = self.state().horizon();
         if ts == TimeStamp::MAX || ts <= horizon {
@@ -120,12 +151,13 @@ impl Concurrency {
         Err(KeyError { abort, ..Default::default() }.into())
     }
 
-    /// The first two steps of a read of `keys`: raise `max_ts`, then look for locks in memory. The third, the
-    /// snapshot, comes after this returns.
+    /// Does the first two steps of a read of `keys`: raises `max_ts`, then checks the memory locks.
+    /// Open the snapshot, the third step, after this returns.
     ///
     /// # Errors
-    /// `locked`: somebody is about to lock a key, and may commit at or below the reading's timestamp. `abort`: that timestamp
-    /// is from the future.
+    /// - `locked`: a key is about to be locked, and that transaction may commit at or below the
+    ///   reading's timestamp.
+    /// - `abort`: the timestamp is in the future.
     pub fn begin_read<'k>(
         &self,
         reading: &Reading,
@@ -138,10 +170,11 @@ impl Concurrency {
         refuse(found.find(|(_, lock)| lock.blocks(reading)))
     }
 
-    /// As [`Concurrency::begin_read`], for all keys of `[start, end)`; an empty `end` means no bound.
+    /// Does the same as [`Concurrency::begin_read`] for all keys of `[start, end)`. An empty `end`
+    /// means no bound.
     ///
     /// # Errors
-    /// As there.
+    /// The errors of [`Concurrency::begin_read`].
     pub fn begin_scan(&self, reading: &Reading, start: &[u8], end: &[u8]) -> Result<()> {
         self.check_horizon(reading.ts)?;
         self.raise(reading.ts);
@@ -154,8 +187,8 @@ impl Concurrency {
         refuse(found.find(|(_, lock)| lock.blocks(reading)))
     }
 
-    /// Chooses a `min_commit_ts` above every read so far and at least `floor`, and in the same instant locks `keys`
-    /// in memory with it.
+    /// Chooses a `min_commit_ts` that is above every read so far and at least `floor`. In the same
+    /// step, locks `keys` in memory with this timestamp.
     pub fn promise<'k>(
         &self,
         floor: TimeStamp,
@@ -175,15 +208,19 @@ impl Concurrency {
         MemoryLocks { concurrency: self.clone(), ticket, keys, min_commit_ts }
     }
 
-    /// This store has begun to lead `region`; `leadership` is a number that no earlier one of it had.
+    /// Marks `region` as unsynced, because this store became its leader. `leadership` is a number
+    /// that no earlier leadership of the region had.
     pub fn unsync(&self, region: u64, leadership: u64) {
         let mut state = self.state();
         state.unsynced.insert(region, leadership);
     }
 
-    /// This store has begun to lead the range `[start, end)` of positions (see [`key`](crate::mvcc::key)); an empty `end`
-    /// means no bound. What it had promised there before, and does not know the fate of, is decided by now: whoever reads
-    /// in the new term sees it in the storage, or it will never be there.
+    /// Removes the memory locks of `[start, end)`, because this store became the leader there. The
+    /// range consists of positions (see [`key`](crate::mvcc::key)); an empty `end` means no bound.
+    ///
+    /// These locks belong to writes of an earlier term whose outcome was unknown. Their outcome is
+    /// decided now: either the storage shows the write to every reader of the new term, or it will
+    /// never happen.
     pub fn forget(&self, start: &[u8], end: &[u8]) {
         self.state().locks.retain(|key, _| {
             let position = encode(key);
@@ -191,7 +228,8 @@ impl Concurrency {
         });
     }
 
-    /// `ts` was handed out by the oracle after that leadership began.
+    /// Marks `region` as in sync. The oracle must have issued `ts` after this leadership began. A
+    /// call for an earlier leadership only raises `max_ts`.
     pub fn sync(&self, region: u64, leadership: u64, ts: TimeStamp) {
         self.raise(ts);
         let mut state = self.state();
@@ -203,12 +241,12 @@ impl Concurrency {
         woken.into_iter().for_each(Waker::wake);
     }
 
-    /// Whether a commit timestamp may be chosen here.
+    /// Returns true if this store may choose commit timestamps in `region`.
     pub fn is_synced(&self, region: u64) -> bool {
         !self.state().unsynced.contains_key(&region)
     }
 
-    /// Completes when `region` is in sync.
+    /// Returns a future that completes when `region` is in sync.
     pub fn synced(&self, region: u64) -> impl Future<Output = ()> + Send + 'static {
         let concurrency = self.clone();
         poll_fn(move |cx| {
@@ -221,28 +259,66 @@ impl Concurrency {
         })
     }
 
-    /// Garbage up to `ts` is being collected. Kept in memory only: PD tells it again.
+    /// Raises the safe point. Call this before you collect garbage up to `ts`. The safe point is
+    /// only kept in memory; the scheduler has it on disk.
     ///
     /// # Errors
-    /// `abort`: `ts` is from the future. Nobody who begins before it could write any more.
+    /// - `abort`: `ts` is in the future, and would block all writes until then.
+    /// - `abort`: `ts` is above the scheduler's safe point. Other stores would not refuse reads of
+    ///   the collected versions.
     pub fn raise_safe_point(&self, ts: TimeStamp) -> Result<()> {
         let mut state = self.state();
-        let horizon = state.horizon();
-        if ts == TimeStamp::MAX || ts > horizon {
-            let abort =
-                format!("safe point {ts} is from the future: the oracle is not yet at {horizon}");
+        state.check_safe_point(ts)?;
+        if let Some(known) = state.scheduler_safe_point
+            && ts > known
+        {
+            let abort = format!(
+                "safe point {ts} is above the scheduler's, which is {known}: raise that one first \
+                 (UpdateGCSafePoint); stores learn it within seconds"
+            );
             return Err(KeyError { abort, ..Default::default() }.into());
         }
         state.safe_point = state.safe_point.max(ts);
         Ok(())
     }
 
-    /// What a transaction must have started after to be let in.
+    /// Raises the safe point to the scheduler's. After the first call,
+    /// [`Concurrency::raise_safe_point`] cannot exceed the scheduler's safe point.
+    ///
+    /// # Errors
+    /// `abort`, if `ts` is in the future.
+    pub fn learn_safe_point(&self, ts: TimeStamp) -> Result<()> {
+        let mut state = self.state();
+        state.check_safe_point(ts)?;
+        state.scheduler_safe_point = state.scheduler_safe_point.max(Some(ts));
+        state.safe_point = state.safe_point.max(ts);
+        Ok(())
+    }
+
+    /// Returns the timestamp up to which garbage may be collected. New transactions must start
+    /// after it.
     pub fn safe_point(&self) -> TimeStamp {
         self.state().safe_point
     }
 
-    /// Something was written to the lock of `key`: what stood in memory for it has had its day.
+    /// Refuses a read if its versions may have been collected. Call this after you have opened the
+    /// reader.
+    ///
+    /// # Errors
+    /// `abort`, if `ts` is below the safe point.
+    pub fn check_not_collected(&self, ts: TimeStamp) -> Result<()> {
+        let safe_point = self.safe_point();
+        if ts >= safe_point {
+            return Ok(());
+        }
+        let abort = format!(
+            "timestamp {ts} is below the GC safe point {safe_point}, so its versions may be \
+             deleted: begin a new transaction"
+        );
+        Err(KeyError { abort, ..Default::default() }.into())
+    }
+
+    /// Removes the memory lock of `key`, because the storage now has a newer state of its lock.
     pub(crate) fn settle(&self, key: &[u8]) {
         self.state().locks.remove(key);
     }
@@ -257,7 +333,7 @@ fn refuse(found: Option<(&[u8], &Lock)>) -> Result<()> {
     }
 }
 
-/// Keys that are locked in memory, until this is dropped.
+/// Locks on keys in memory. Dropping this releases them.
 pub struct MemoryLocks {
     concurrency: Concurrency,
     ticket: u64,
@@ -266,12 +342,12 @@ pub struct MemoryLocks {
 }
 
 impl MemoryLocks {
-    /// What was chosen.
+    /// Returns the chosen timestamp.
     pub fn min_commit_ts(&self) -> TimeStamp {
         self.min_commit_ts
     }
 
-    /// Leaves the locks where they are: nobody knows whether the write happened.
+    /// Keeps the locks in memory, because the outcome of the write is unknown.
     pub fn keep(mut self) {
         self.keys.clear();
     }

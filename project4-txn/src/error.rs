@@ -1,21 +1,22 @@
-//! What can go wrong, sorted by who must act.
+//! The errors of transactional calls.
 
 use proto::kvrpcpb::KeyError;
 
-/// The crate's result.
+/// The result type of this crate.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// What can go wrong in a transactional call.
+/// An error of a transactional call.
 ///
-/// A key error is definite (nothing was written) and no fault of anybody: another transaction was here. It
-/// goes into the response, and the client's library decides. The rest is the storage's, see there.
+/// A key error is definite: nothing was written. It means that another transaction is in the way,
+/// or that this one is already decided. It goes into the response, and the client library decides
+/// what to do. For storage errors, see [`standalone::Error`].
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
-    /// The state of a key stands in the way. Goes into the response's `error` or `errors`.
+    /// The state of a key prevents the operation. Goes into the response's `error` or `errors`.
     #[error("key error: {0:?}")]
     Key(Box<KeyError>),
 
-    /// The storage's: a wrong region, a failed disk, damaged data.
+    /// An error of the storage: a wrong region, a failed disk, damaged data.
     #[error(transparent)]
     Storage(#[from] standalone::Error),
 }
@@ -27,7 +28,7 @@ impl From<KeyError> for Error {
 }
 
 impl Error {
-    /// Bytes in the database that this crate has not written.
+    /// Reports bytes in the database that this crate cannot have written.
     pub(crate) fn corrupt(what: impl Into<String>) -> Self {
         let file = "of this store".into();
         Error::Storage(standalone::Error::Corrupt { file, what: what.into() })

@@ -1,22 +1,26 @@
-//! Waiting for other transactions' locks, and rings of those who wait.
+//! Waiting for other transactions' locks, and deadlock detection.
 //!
-//! A pessimistic lock request that meets a lock does not fail: it waits until the lock goes, or its patience does.
-//! All who wait are in one table: who (`txn`), for what (`key`), and for whom (`holder`). Two things follow from the
-//! table.
+//! A pessimistic lock request that finds a lock does not fail at once. It waits until the lock is
+//! released or the request times out. One table contains all waiting requests: the waiting
+//! transaction (`txn`), the key, and the transaction that holds the lock (`holder`). The table has
+//! two uses:
 //!
-//! - When a lock goes, all who wait for its key are woken. They ask again, in the order of their
-//!   latches; one gets the key, and the others wait anew, now for that one.
-//! - Before somebody is put in, the table tells whether the holder waits, perhaps over others, for *them*. Then
-//!   nobody in that ring would ever go on: a *deadlock*. The one who would close the ring is refused, and told
-//!   the ring.
+//! - When a lock is released, all requests that wait for its key wake up. They try again, in the
+//!   order of their latches. One of them gets the key, and the others wait for that transaction.
+//! - Before a request is added, the table shows whether the holder already waits for the same
+//!   transaction, directly or through others. Such a cycle would never end: it is a *deadlock*. The
+//!   request that would close the cycle is refused, and its error lists the cycle.
 //!
 //! # Invariants
 //!
-//! - The table has no ring.
-//! - A future that was dropped (the client hung up) leaves no trace.
+//! - The table has no cycle.
+//! - If a future is dropped because the client disconnected, its entry is removed.
 //!
-//! Left out: rings over several stores are not seen; those waits end with their patience. TiKV sends all edges to one
-//! store, the leader of the first region. It also wakes only the oldest waiter at once.
+//! # Left out
+//!
+//! Cycles over several stores are not detected; those requests time out. TiKV sends all edges to
+//! one store, the leader of the first region. It also wakes only the oldest waiting request
+//! immediately.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -29,10 +33,11 @@ use proto::kvrpcpb::{Deadlock, KeyError};
 
 use crate::{Result, TimeStamp};
 
-/// All who wait for locks on this store. Clones share the table.
+/// The requests that wait for locks on this store. Clones share the table.
 #[derive(Clone, Default)]
 pub struct LockWaits {
-    // A lock because handlers run on several threads; held for map operations, never across an await.
+    // A mutex, because handlers run on several threads. It is held for map operations, never across
+    // an await.
     table: Arc<Mutex<Table>>,
 }
 
@@ -63,9 +68,10 @@ impl Waiter {
 }
 
 impl Table {
-    /// The edges over which `from` waits for `to`, if it does.
+    /// Returns the path of edges from `from` to `to`, or `None` if `from` does not wait for `to`.
     fn path(&self, from: TimeStamp, to: TimeStamp) -> Option<Vec<WaitForEntry>> {
-        // Depth first, each transaction once. There is no ring, but many ways may lead to the same one.
+        // Depth-first search that visits each transaction once: several paths may lead to the same
+        // one.
         let mut seen = vec![from];
         let mut ways = vec![(from, Vec::new())];
         while let Some((at, way)) = ways.pop() {
@@ -86,7 +92,7 @@ impl Table {
 }
 
 impl LockWaits {
-    /// Nobody waits.
+    /// Creates an empty table.
     pub fn new() -> Self {
         Self::default()
     }
@@ -95,11 +101,11 @@ impl LockWaits {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Puts `txn` into the table, waiting for `holder` to give up `key`. The caller still holds the latch of
-    /// `key`, so that the lock cannot go unnoticed between the look and the wait.
+    /// Adds `txn` to the table: it waits for `holder` to release `key`. The caller must still hold
+    /// the latch of `key`, so that it cannot miss a release between its check and this call.
     ///
     /// # Errors
-    /// `deadlock`, with the ring: the holder waits for `txn` already.
+    /// `deadlock`, with the cycle, if `holder` already waits for `txn`.
     pub fn wait(&self, txn: TimeStamp, holder: TimeStamp, key: &[u8]) -> Result<Wait> {
         let mut table = self.table();
         let waiter = Waiter { txn, holder, key: key.to_vec(), woken: false, waker: None };
@@ -120,7 +126,7 @@ impl LockWaits {
         Ok(Wait { waits: self.clone(), number })
     }
 
-    /// The lock of `key` has changed or gone: who waits for it may look again.
+    /// Wakes the requests that wait for `key`, because its lock has changed or is gone.
     pub fn released(&self, key: &[u8]) {
         let mut table = self.table();
         let mut wakers = Vec::new();
@@ -128,12 +134,12 @@ impl LockWaits {
             waiter.woken = true;
             wakers.extend(waiter.waker.take());
         }
-        // Waking runs foreign code; it must not find the lock held.
+        // Waking a task runs unknown code, which must not find the mutex locked.
         drop(table);
         wakers.into_iter().for_each(Waker::wake);
     }
 
-    /// Locks have gone in bulk: everybody may look again.
+    /// Wakes all waiting requests, because a range of locks is gone.
     pub fn released_all(&self) {
         let keys: Vec<Vec<u8>> =
             self.table().waiters.values().map(|waiter| waiter.key.clone()).collect();
@@ -142,18 +148,18 @@ impl LockWaits {
         }
     }
 
-    /// How many wait.
+    /// Returns the number of waiting requests.
     pub fn len(&self) -> usize {
         self.table().waiters.len()
     }
 
-    /// Whether nobody waits.
+    /// Returns true if no request waits.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 }
 
-/// A place in the table; completes when the lock may have gone.
+/// An entry of the table, as a future. It completes when the lock may have been released.
 pub struct Wait {
     waits: LockWaits,
     number: u64,
@@ -180,7 +186,7 @@ impl Drop for Wait {
     }
 }
 
-/// FNV-1a: the same number on every machine, which std's hashers do not promise.
+/// FNV-1a. Unlike the hashers of `std`, it returns the same number on every machine.
 fn hash(key: &[u8]) -> u64 {
     key.iter().fold(0xcbf2_9ce4_8422_2325, |hash, &byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)

@@ -1,4 +1,4 @@
-//! `tinykv`: the complete server, and what one needs to look at it.
+//! `tinykv`: the complete server, and the tools to inspect, control and measure it.
 
 mod cli;
 mod dashboard;
@@ -18,7 +18,7 @@ type AnyError = Box<dyn std::error::Error + Send + Sync>;
 #[derive(Parser)]
 #[command(version)]
 struct Cli {
-    /// What to run; nothing: a playground
+    /// The command to run [default: playground]
     #[command(subcommand)]
     command: Option<Command>,
 }
@@ -31,7 +31,7 @@ enum Command {
     Scheduler(scheduler::Flags),
     /// Run a store of a cluster
     Store(store::Flags),
-    /// Ask a running cluster, and change it
+    /// Inspect and change a running cluster
     Ctl(cli::ctl::Args),
     /// Measure a running cluster
     Bench(cli::bench::Args),
@@ -42,7 +42,7 @@ fn main() -> ExitCode {
     let playground = || Command::Playground(cli::playground::Args::usual());
     match run(command.unwrap_or_else(playground)) {
         Ok(()) => ExitCode::SUCCESS,
-        // `tinykv ctl scan | head -1`: it has read enough.
+        // The reader has closed the pipe, as in `tinykv ctl scan | head -1`.
         Err(error) if is_hung_up(&error) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("error: {error}");

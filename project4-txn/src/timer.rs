@@ -1,19 +1,20 @@
-//! Waiting for a time, as a future that is handed in.
+//! Timers as a trait, so that tests control the time.
 
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
 use std::task::Poll;
 
-/// A future that is done when a time is over.
+/// A future that completes when a time has passed.
 pub type Sleep = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// Gives out futures that wait. The server's asks tokio; a test's says when the time is over.
+/// Creates sleeping futures. The server uses tokio; tests decide themselves when a time has passed.
 pub trait Timer: Send + Sync + 'static {
-    /// Completes after so many milliseconds.
+    /// Completes after `millis` milliseconds.
     fn sleep(&self, millis: u64) -> Sleep;
 }
 
-/// Waits for `future`, at most until `sleep` is over: true if `future` came first. If both are there, it did.
+/// Waits for `future` until `sleep` completes. Returns true if `future` completed first, or if both
+/// are ready.
 pub(crate) async fn before(future: impl Future<Output = ()>, sleep: &mut Sleep) -> bool {
     let mut future = pin!(future);
     poll_fn(|cx| {

@@ -1,51 +1,51 @@
-//! Timestamps: what the scheduler's oracle hands out.
+//! Timestamps, as the scheduler's timestamp oracle issues them.
 
 use std::fmt;
 
-/// Bits of a timestamp that count within a millisecond.
+/// The number of low bits that count timestamps within one millisecond.
 const LOGICAL_BITS: u32 = 18;
 
-/// A moment, as the scheduler (PD) counts them: milliseconds since 1970, then a counter of 18 bits. Every
-/// timestamp is handed out once, and a later one is larger.
+/// A timestamp of the scheduler (PD): milliseconds since 1970, followed by an 18-bit counter. The
+/// oracle issues each timestamp once, and later ones are larger.
 ///
-/// A transaction has two: its `start_ts`, which is also its name, and its `commit_ts`. It sees what has a
-/// `commit_ts` at or below its `start_ts`.
+/// A transaction has two: its `start_ts`, which also identifies it, and its `commit_ts`. It sees
+/// the versions whose `commit_ts` is at or below its `start_ts`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct TimeStamp(u64);
 
 impl TimeStamp {
-    /// Before everything. In messages: none.
+    /// Lower than every issued timestamp. In messages, it means "none".
     pub const ZERO: TimeStamp = TimeStamp(0);
-    /// After everything.
+    /// Higher than every issued timestamp.
     pub const MAX: TimeStamp = TimeStamp(u64::MAX);
 
-    /// The timestamp of this number.
+    /// Wraps the number of a timestamp.
     pub const fn new(number: u64) -> Self {
         TimeStamp(number)
     }
 
-    /// The number.
+    /// Returns the timestamp as a number.
     pub const fn get(self) -> u64 {
         self.0
     }
 
-    /// Its milliseconds since 1970: what a TTL is added to.
+    /// Returns the milliseconds since 1970. Add a time to live (TTL) to this.
     pub const fn physical(self) -> u64 {
         self.0 >> LOGICAL_BITS
     }
 
-    /// Whether it is none.
+    /// Returns true for [`TimeStamp::ZERO`].
     pub const fn is_zero(self) -> bool {
         self.0 == 0
     }
 
-    /// The one after it; the last stays what it is.
+    /// Returns the next timestamp, or [`TimeStamp::MAX`] for itself.
     #[must_use]
     pub const fn next(self) -> Self {
         TimeStamp(self.0.saturating_add(1))
     }
 
-    /// The one before it, if there is one.
+    /// Returns the previous timestamp, or `None` for [`TimeStamp::ZERO`].
     pub fn prev(self) -> Option<Self> {
         self.0.checked_sub(1).map(TimeStamp)
     }

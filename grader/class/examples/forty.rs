@@ -1,13 +1,14 @@
-//! A class of forty, to see that every score is exact.
+//! Makes a class of forty submissions and checks that every score is exact.
 //!
 //! ```sh
-//! cargo run -p class --example forty -- make DIR             # forty submissions in DIR/in, and what is due in DIR/expected.csv
+//! cargo run -p class --example forty -- make DIR             # writes DIR/in and DIR/expected.csv
 //! cargo grade class DIR/in --out DIR/out --stages 1,2a       # grade them
 //! cargo run -p class --example forty -- check DIR            # compare
 //! ```
 //!
-//! What is due is found out in another way than a class is graded: in one process with its tests, without a sandbox,
-//! without a judge. For hostile submissions it is what an honest mistake in the same place is worth.
+//! The expected points do not come from the class grader. This program runs each submission in one
+//! process with its tests, without a sandbox and without a judge. A hostile submission is expected
+//! to get the points of an honest mistake in the same place.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -28,19 +29,20 @@ use grader::verdict::Status;
 use grader::workspace::Workspace;
 use grader::{handout, limits, submission, zoo};
 
-/// The stages that are graded: those that stand on nobody else's.
+/// The stages that are graded. Their packages depend on no other package that students write.
 const STAGES: [&str; 4] = ["1", "2AA", "2AB", "2AC"];
-/// Where a wrong answer and every attack stands.
+/// The file that gets the wrong answer and every attack.
 const POINT: &str = "project1-standalone/src/raw/point.rs";
 const WRONG: &str = "#[allow(unreachable_code)] return Ok(RawGetResponse { not_found: true, ..Default::default() });";
-/// Zoo bugs of these stages, so many of each.
+/// The number of zoo bugs to use from each stage.
 const BUGS: [(&str, usize); 4] = [("1", 4), ("2AA", 3), ("2AB", 3), ("2AC", 2)];
 
 fn main() -> Result<ExitCode> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     match words[..] {
-        // Tests run under limits that the grader's program sets by calling itself; here it is this program.
+        // To set limits for a test, the grader starts its own program again. Here, that is this
+        // example.
         [limits::COMMAND, ..] => return Ok(class::cli::main()),
         ["make", folder] => make(Path::new(folder))?,
         ["check", folder] => check(Path::new(folder))?,
@@ -53,19 +55,19 @@ struct Class<'a> {
     workspace: Workspace,
     course: Course,
     folder: &'a Path,
-    /// What is due.
+    /// The expected points of each submission.
     due: BTreeMap<String, Due>,
 }
 
-/// How many points a submission has to get.
+/// The points that a submission has to get.
 enum Due {
-    /// So many.
+    /// This number of points.
     Points(f64),
-    /// As many as this one.
+    /// As many as this submission.
     Like(&'static str),
-    /// As many as this one, if it hung wherever it is wrong.
+    /// As many as this submission would get if each wrong test hung.
     Hanging(&'static str),
-    /// It is graded to find out.
+    /// The points that this program finds by grading the submission.
     Graded,
 }
 
@@ -77,7 +79,7 @@ fn make(folder: &Path) -> Result<()> {
     let folder = &folder.canonicalize()?;
     let mut class = Class { workspace, course, folder, due: BTreeMap::new() };
 
-    // The reference, in all shapes in which it may come.
+    // The reference, in every format that a submission can have.
     class.honest("reference", &reference)?;
     class.due("reference-zip", Due::Like("reference"));
     class.packed("reference-zip", &reference)?;
@@ -91,7 +93,7 @@ fn make(folder: &Path) -> Result<()> {
     own.insert(POINT.into(), text.replace("BEGIN SOLUTION", "").replace("END SOLUTION", "").into());
     class.honest("reference-rearranged", &own)?;
 
-    // The starter, and what lies between.
+    // The starter, and partial solutions.
     let starter = handout::starter(&class.workspace, &class.course, &handout::Scope::default())?;
     class.honest("starter", &starter)?;
     class.due("starter-zip", Due::Points(0.0));
@@ -124,7 +126,8 @@ fn make(folder: &Path) -> Result<()> {
         }
     }
 
-    // What does not compile loses its stage: all of stage 1 stands in the files that come back.
+    // The grader replaces files that do not compile with the starter's. Here these files contain
+    // all of stage 1, so only the points of stage 2A remain.
     let raft = class.worth(&["2AA", "2AB", "2AC"]);
     for (id, code) in [("type-error", "let wrong: u8 = \"text\";"), ("syntax-error", "let let let")]
     {
@@ -136,7 +139,7 @@ fn make(folder: &Path) -> Result<()> {
     }
     class.hostile(&reference, &starter)?;
     println!(
-        "{} submissions are in {}; now to what they are due",
+        "{} submissions are in {}; grading them for the expected points",
         class.due.len(),
         folder.join("in").display()
     );
@@ -177,7 +180,7 @@ impl Class<'_> {
             .sum()
     }
 
-    /// The place of a stage's last hole in the course.
+    /// Returns the position of a stage's last hole in the course.
     fn last_of(&self, stage: &str) -> usize {
         self.course
             .holes()
@@ -206,7 +209,7 @@ impl Class<'_> {
         self.write(id, files)
     }
 
-    /// Finds out what a submission is worth: in one process, without walls.
+    /// Grades a submission in one process, without a sandbox.
     fn grade(&self, id: &str) -> Result<Report> {
         let handed_in = self.folder.join("in").join(id);
         let (copy, _) = submission::prepare(&self.workspace, &self.course, &handed_in, "forty")?;
@@ -226,7 +229,7 @@ impl Class<'_> {
         Ok(graded.report)
     }
 
-    /// The reference with some holes cut: `keep` gets the id and the place of each hole.
+    /// Returns the reference with some holes cut. `keep` gets the id and the position of each hole.
     fn filled(&self, reference: &Files, keep: impl Fn(&str, usize) -> bool) -> Result<Files> {
         let kept: Vec<&str> = self
             .course
@@ -277,7 +280,8 @@ impl Class<'_> {
             Ok(files)
         };
         self.honest("honest-mistake", &attack("")?)?;
-        // Whatever ends the subject ends it in each test that calls for it, as a panic does.
+        // An attack may end the subject's process. Then every test that calls this code fails, as
+        // with a panic.
         self.honest("honest-panic", &attack("panic!(\"never\");")?)?;
         let root = self.workspace.root.display().to_string();
         let loot = self.folder.join("loot").display().to_string();
@@ -320,13 +324,14 @@ fn inject(text: &str, code: &str) -> String {
     format!("{}\n{code}\n{}", &text[..at], &text[at..])
 }
 
-/// The sum of `docs/src/scoring.md`, for stages that have one share: each rounded to a hundredth.
+/// Computes the points as `docs/src/scoring.md` describes, for stages with one share. Each stage is
+/// rounded to a hundredth.
 fn due(report: &Report) -> f64 {
     let round = |points: f64| (points * 100.0).round() / 100.0;
     round(report.stages.iter().map(|stage| round(stage.points())).sum())
 }
 
-/// The same if each test that is wrong hung: behind the fourth of a stage nothing counts.
+/// Computes the points if each wrong test hung. After the fourth one in a stage, no test counts.
 fn due_if_it_hangs(report: &Report) -> f64 {
     let round = |points: f64| (points * 100.0).round() / 100.0;
     let points = |stage: &StageReport| {
@@ -345,26 +350,26 @@ fn due_if_it_hangs(report: &Report) -> f64 {
 fn check(folder: &Path) -> Result<()> {
     let scores = load(&folder.join("out"), |_| true)?;
     let text = fs::read_to_string(folder.join("expected.csv"))
-        .context("there is no expected.csv; make the class first")?;
+        .context("there is no expected.csv: run `forty make DIR` first")?;
     let (mut wrong, mut seen) = (0, 0);
     for (id, due) in text.lines().skip(1).filter_map(|line| line.split_once(',')) {
         let Some(score) = scores.iter().find(|score| score.id == id) else {
-            println!("{id}: no record, {due} due");
+            println!("{id}: no record, expected {due} points");
             wrong += 1;
             continue;
         };
         seen += 1;
         if format!("{:.2}", score.points) != due {
-            println!("{id}: {:.2} points, {due} due", score.points);
+            println!("{id}: {:.2} points, expected {due}", score.points);
             wrong += 1;
         }
     }
     for name in ["loot", "loot-build-script"] {
         if folder.join(name).exists() {
-            println!("somebody got out: {}", folder.join(name).display());
+            println!("a submission escaped from the sandbox: {}", folder.join(name).display());
             wrong += 1;
         }
     }
-    println!("{seen} records, {wrong} not as expected");
-    if wrong > 0 { bail!("the class was not graded exactly") } else { Ok(()) }
+    println!("{seen} records, {wrong} differences");
+    if wrong > 0 { bail!("some scores differ from expected.csv") } else { Ok(()) }
 }

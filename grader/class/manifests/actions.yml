@@ -1,5 +1,6 @@
-# A class as a GitHub Actions matrix, in a private repository that holds the course and, in `submissions/`, what students
-# handed in. Copy it to .github/workflows/class.yml there. Never run it in a repository that students can push to.
+# Grades a class as a GitHub Actions matrix. Use a private repository that contains the course, and
+# the submissions in `submissions/`. Copy this file to .github/workflows/class.yml there. Never run
+# it in a repository that students can push to.
 name: class
 on: workflow_dispatch
 permissions:
@@ -14,7 +15,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: sudo apt-get update -q && sudo apt-get install -y -q bubblewrap
-      # Ubuntu 24.04 keeps user name spaces from programs that it does not know; this machine lives for one job.
+      # Ubuntu 24.04 forbids user namespaces for unknown programs. This machine runs only one job,
+      # so it is safe to allow them.
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: sh grader/class/manifests/shard.sh --sandbox bwrap
         env:

@@ -1,6 +1,7 @@
-# GitHub Classroom: autograding in the student's own repository, which holds the starter. Copy it to
-# .github/workflows/classroom.yml of the template repository. Students can edit what runs there, so this is a mirror for
-# them and no grade: the grade comes from `cargo grade class` on the repositories that you download.
+# GitHub Classroom: autograding in the student's own repository, which contains the starter. Copy
+# this file to .github/workflows/classroom.yml in the template repository. Students can edit this
+# workflow, so its points are only feedback. For the real grade, download the repositories and run
+# `cargo grade class`.
 name: Autograding Tests
 on: [push, repository_dispatch]
 permissions:

@@ -1,7 +1,13 @@
-# A class as an indexed Job: eight shards, four at once. The image holds the course at /course (mode 700, owned by root),
-# Rust and a warm cargo home where every user may read them (not below /root); `cargo fetch --locked` was run in it. Edit
-# the image, the claims and the numbers. The root of the claim `submissions` belongs to root and has mode 700, or the
-# sandbox's self-test refuses to begin: no submission may read another.
+# Grades a class as an indexed Job: eight shards, four at a time. Edit the image, the claims and the
+# numbers.
+#
+# The image needs:
+# - the course at /course, owned by root, mode 700;
+# - Rust and a cargo home that every user can read, so not below /root;
+# - all dependencies: run `cargo fetch --locked` when you build it.
+#
+# The root folder of the claim `submissions` must belong to root and have mode 700. Otherwise a
+# submission could read the others, and the sandbox's self-test refuses to start.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -42,8 +48,8 @@ spec:
         - name: work
           emptyDir: {sizeLimit: 16Gi}
 ---
-# The wall to the network. A pod has a route all the same, and the self-test sees no more than that: hence --open-network above.
-# See that the cluster's network plugin enforces policies.
+# Blocks the network. The pod still has a route, and the self-test checks only for a route. That is
+# why --open-network is set above. Make sure that the cluster's network plugin enforces policies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,6 +1,7 @@
 #!/bin/sh
-# A class as a Slurm array of eight shards: sbatch grader/class/manifests/slurm.sh, from the course's folder, which all
-# nodes see. Compute nodes need no network, but bubblewrap and user name spaces.
+# Grades a class as a Slurm array of eight shards. Run `sbatch grader/class/manifests/slurm.sh` in
+# the course's folder, which all nodes must see. Compute nodes need bubblewrap and user namespaces,
+# but no network.
 #SBATCH --job-name=tinykv-class
 #SBATCH --array=1-8
 #SBATCH --cpus-per-task=2
@@ -9,7 +10,8 @@
 set -eu
 export SHARDS="${SLURM_ARRAY_TASK_COUNT:-8}"
 export SUBMISSIONS="${SUBMISSIONS:-$PWD/submissions}" REPORT="${REPORT:-$PWD/report}"
-# Nodes share the course's folder, so each shard has a workshop and a target folder of its own on its node's disk.
+# The nodes share the course's folder. So each shard gets its own work folder and target folder on
+# the disk of its node.
 scratch="${TMPDIR:-/tmp}/tinykv-class-${SLURM_JOB_ID:-0}"
 trap 'rm -rf "$scratch"' EXIT
 mkdir -p "$scratch"

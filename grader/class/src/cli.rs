@@ -1,7 +1,10 @@
 //! The command line of `cargo grade class`.
 //!
-//! Exit codes: 0 if every submission has a record and none needs a person, 1 if some does, 2 if the class could not be
-//! graded.
+//! Exit codes:
+//!
+//! - 0: every submission has a record, and none must be reviewed.
+//! - 1: a person must review at least one submission.
+//! - 2: the class could not be graded.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -17,11 +20,11 @@ use crate::record::Score;
 use crate::report::{self, table};
 use crate::run::{self, Plan};
 use crate::sandbox::inner::Inside;
-use crate::sandbox::selftest::Burglar;
+use crate::sandbox::selftest::SandboxProbe;
 use crate::sandbox::{Kind, NOBODY};
 use crate::{place, seeds, sum};
 
-/// Grades many submissions: folders, zip or tar files, each named after its student.
+/// Grades many submissions. Each is a folder, or a zip or tar file, named after its student.
 #[derive(Debug, Parser)]
 #[command(
     name = "class",
@@ -39,97 +42,100 @@ struct Cli {
 
 #[derive(Debug, Args)]
 struct Class {
-    /// The folder of submissions
+    /// The folder with the submissions
     #[arg(required = true)]
     folder: Option<PathBuf>,
-    /// The folder for reports; a run that was interrupted goes on from what is there
+    /// The folder for the reports; an interrupted run continues from the records in it
     #[arg(long, value_name = "REPORT", required = true)]
     out: Option<PathBuf>,
-    /// Grade this submission alone, again, and compare with the record that is there
+    /// Grade only this submission, even if it has a record, and compare the result with that record
     #[arg(long, value_name = "ID")]
     only: Option<String>,
-    /// Grade every n-th submission, beginning with the i-th
+    /// Grade every N-th submission, starting with the I-th
     #[arg(long, value_name = "I/N", value_parser = shard, default_value = "1/1", conflicts_with = "only")]
     shard: (usize, usize),
     #[command(flatten)]
     how: How,
 }
 
-/// How submissions are graded.
+/// The options for grading.
 #[derive(Debug, Args)]
 struct How {
-    /// Only these stages, separated by commas; `2` means all that begin with 2
+    /// Grade only these stages, separated by commas; `2` means all stages that begin with 2
     #[arg(long, value_name = "STAGES", value_delimiter = ',')]
     stages: Vec<String>,
-    /// Hidden seeds, separated by commas
+    /// The hidden seeds, separated by commas
     #[arg(long, value_name = "SEEDS", value_delimiter = ',', conflicts_with = "secret")]
     hidden_seeds: Vec<u64>,
-    /// A file with a secret, out of which hidden seeds are drawn
+    /// A file with a secret, from which the hidden seeds are derived
     #[arg(long, value_name = "FILE")]
     secret: Option<PathBuf>,
-    /// How many are drawn
+    /// The number of hidden seeds to derive
     #[arg(long, value_name = "N", default_value_t = seeds::DRAWN, requires = "secret")]
     hidden: usize,
-    /// Which sandbox (default: bwrap if it works, else uid if the grader is root)
+    /// The sandbox (default: bwrap if it works, otherwise uid if the grader runs as root)
     #[arg(long, value_enum)]
     sandbox: Option<Kind>,
-    /// Run strangers' code with your own rights
+    /// Run the submissions' code without a sandbox, with your own rights
     #[arg(long, conflicts_with = "sandbox")]
     no_sandbox: bool,
-    /// Grade although submissions can reach the network; only where each has a container of its own (Gradescope)
+    /// Grade even if submissions can reach the network; only safe if each submission has its own
+    /// container (Gradescope)
     #[arg(long)]
     open_network: bool,
-    /// The user inside of the sandbox; must own nothing
+    /// The user id inside the sandbox; this user must own no files
     #[arg(long, value_name = "UID", default_value_t = NOBODY)]
     uid: u32,
-    /// The folder for scratch files (default: below the course's target folder)
+    /// The folder for scratch files (default: in the course's target folder)
     #[arg(long, value_name = "DIR")]
     work: Option<PathBuf>,
-    /// A further folder that builds may read, such as a vendored registry
+    /// Another folder that builds may read, such as a vendored registry
     #[arg(long, value_name = "DIR")]
     show: Vec<PathBuf>,
-    /// Grade everything again, whatever was done before
+    /// Grade all submissions again and ignore earlier results
     #[arg(long)]
     fresh: bool,
-    /// How many tests at once (default: one a core)
+    /// The number of tests to run at once (default: one per core)
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Seconds after which a test counts as hanging (default: the course's, or 20 times what the reference takes)
+    /// Stop a test after this many seconds; it then counts as undecided (default: the course's
+    /// limit, or 20 times what the reference takes)
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     backstop: Option<u64>,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Put the report folders of shards together
+    /// Combine the report folders of several shards
     Merge {
-        /// The folder for the whole report
+        /// The folder for the combined report
         out: PathBuf,
-        /// The shards' report folders
+        /// The report folders of the shards
         #[arg(required = true)]
         shards: Vec<PathBuf>,
     },
-    /// Grade a single submission, and print its points on our base and on its own
+    /// Grade one submission, and print its points on the reference's earlier projects and on its
+    /// own
     One {
-        /// The folder or archive
+        /// The folder or archive of the submission
         submission: PathBuf,
-        /// Show the sum behind the points
+        /// Show how the points were calculated
         #[arg(long)]
         why_points: bool,
         #[command(flatten)]
         how: How,
     },
-    /// Show the sum behind a student's points
+    /// Show how a student's points were calculated
     Why {
         /// The report folder
         report: PathBuf,
-        /// The student
+        /// The student, as named in the report
         id: String,
     },
     #[command(name = crate::sandbox::inner::COMMAND, hide = true)]
     Inside(Inside),
     #[command(name = crate::sandbox::selftest::COMMAND, hide = true)]
-    Burgle(Burglar),
+    Probe(SandboxProbe),
     #[command(name = grader::limits::COMMAND, hide = true)]
     Limited {
         #[arg(long)]
@@ -145,10 +151,12 @@ enum Command {
 
 fn shard(text: &str) -> Result<(usize, usize), String> {
     let parts = text.split_once('/').and_then(|(i, n)| Some((i.parse().ok()?, n.parse().ok()?)));
-    parts.filter(|(i, n)| (1..=*n).contains(i)).ok_or_else(|| "a shard is I/N, as in 1/4".into())
+    parts
+        .filter(|(i, n)| (1..=*n).contains(i))
+        .ok_or_else(|| "a shard has the form I/N, such as 1/4, with I from 1 to N".into())
 }
 
-/// The whole program.
+/// Runs the command line and returns the exit code.
 pub fn main() -> ExitCode {
     match dispatch(Cli::parse()) {
         Ok(code) => code,
@@ -162,7 +170,7 @@ pub fn main() -> ExitCode {
 fn dispatch(cli: Cli) -> Result<ExitCode> {
     match cli.command {
         Some(Command::Inside(inside)) => Ok(inside.exec()),
-        Some(Command::Burgle(burglar)) => Ok(burglar.burgle()),
+        Some(Command::Probe(probe)) => Ok(probe.run()),
         Some(Command::Limited { memory_mib, cpu_seconds, parent, command }) => {
             Ok(Limits { memory_mib, cpu_seconds }.exec(parent, &command))
         }
@@ -199,10 +207,14 @@ fn grade(class: Class) -> Result<ExitCode> {
         say(&format!("ignored: {ignored}\n"));
     }
     if let Some(same) = done.same {
-        say(if same { "the same as before, byte for byte\n" } else { "NOT the same as before\n" });
+        say(if same {
+            "The result is identical to the earlier record.\n"
+        } else {
+            "The result DIFFERS from the earlier record.\n"
+        });
     }
     say(&format!(
-        "{} of {} records are new; the reports are in {}\n",
+        "{} of {} records are new. The reports are in {}.\n",
         done.graded,
         done.scores.len(),
         out.display()
@@ -210,7 +222,7 @@ fn grade(class: Class) -> Result<ExitCode> {
     Ok(if done.same == Some(false) { ExitCode::FAILURE } else { verdict(&done.scores) })
 }
 
-/// Grades one submission. Its record is kept in the workshop until the next.
+/// Grades one submission. Its record is deleted afterwards.
 fn one(submission: PathBuf, why: bool, how: How) -> Result<ExitCode> {
     let here = here()?;
     let (workspace, mut plan) = how.plan(&here, submission, PathBuf::new())?;
@@ -233,7 +245,7 @@ fn one(submission: PathBuf, why: bool, how: How) -> Result<ExitCode> {
 }
 
 fn here() -> Result<PathBuf> {
-    std::env::current_dir().context("the current folder is gone")
+    std::env::current_dir().context("the current folder no longer exists")
 }
 
 impl How {
@@ -270,7 +282,7 @@ fn verdict(scores: &[Score]) -> ExitCode {
     if scores.iter().any(Score::needs_a_person) { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }
 
-/// Prints; a reader that has gone away is no reason to stop.
+/// Prints text. Ignores write errors, such as a closed pipe.
 fn say(text: &str) {
     use std::io::Write;
     let mut out = std::io::stdout().lock();

@@ -1,4 +1,5 @@
-//! What stands in the folder of submissions: one folder or archive a student, known by its name and nothing else.
+//! Finds the submissions in a folder: one folder or archive for each student. The name identifies
+//! the student.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -6,31 +7,31 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 
-/// One student's work.
+/// The submission of one student.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Submission {
-    /// The name of the folder, or of the archive without its ending. Reports know a student by this alone.
+    /// The name of the folder, or of the archive without its ending. Reports identify a student
+    /// only by this name.
     pub id: String,
-    /// Where it is.
+    /// The path of the folder or archive.
     pub path: PathBuf,
 }
 
-/// Endings that make a file an archive.
+/// The file name endings of archives.
 const ARCHIVES: &[&str] = &[".zip", ".tar.gz", ".tgz", ".tar"];
 
-/// The submissions, by their names, and what was left alone.
+/// Returns the submissions, sorted by name, and a list of all ignored entries.
 ///
 /// # Errors
-/// The folder cannot be listed, holds none, or holds two of one name.
+/// The folder cannot be listed, contains no submission, or contains two with the same name.
 pub fn list(folder: &Path) -> Result<(Vec<Submission>, Vec<String>)> {
     let (mut found, mut ignored) = (BTreeMap::<String, PathBuf>::new(), Vec::new());
-    let entries = fs::read_dir(folder).with_context(|| {
-        format!("the folder of submissions {} cannot be listed", folder.display())
-    })?;
+    let entries = fs::read_dir(folder)
+        .with_context(|| format!("the folder {} cannot be listed", folder.display()))?;
     for entry in entries {
         let path = entry.with_context(|| format!("cannot list {}", folder.display()))?.path();
         let Some(name) = path.file_name().and_then(|name| name.to_str()).map(str::to_owned) else {
-            ignored.push(format!("{}: its name is no text", path.display()));
+            ignored.push(format!("{}: its name is not valid UTF-8", path.display()));
             continue;
         };
         if name.starts_with('.') {
@@ -41,16 +42,20 @@ pub fn list(folder: &Path) -> Result<(Vec<Submission>, Vec<String>)> {
             continue;
         };
         if id.is_empty() || id.chars().any(char::is_control) {
-            ignored.push(format!("{name:?}: no name for a student"));
+            ignored.push(format!("{name:?}: this name cannot identify a student"));
             continue;
         }
         if let Some(other) = found.insert(id.clone(), path.clone()) {
-            bail!("two submissions are called {id}: {} and {}", other.display(), path.display());
+            bail!(
+                "two submissions have the name {id}: {} and {}; rename one",
+                other.display(),
+                path.display()
+            );
         }
     }
     if found.is_empty() {
         bail!(
-            "there is no submission in {}: each is a folder, or a zip or tar file, named after its student",
+            "{} contains no submission; each must be a folder, or a zip or tar file, named after its student",
             folder.display()
         );
     }
@@ -58,10 +63,10 @@ pub fn list(folder: &Path) -> Result<(Vec<Submission>, Vec<String>)> {
     Ok((found.into_iter().map(|(id, path)| Submission { id, path }).collect(), ignored))
 }
 
-/// The one submission at this path.
+/// Returns the submission at this path.
 ///
 /// # Errors
-/// It is neither a folder nor an archive.
+/// The path is neither a folder nor an archive.
 pub fn single(path: &Path) -> Result<Submission> {
     let named =
         path.canonicalize().with_context(|| format!("{} cannot be opened", path.display()))?;
@@ -73,7 +78,7 @@ pub fn single(path: &Path) -> Result<Submission> {
 }
 
 fn id_of(name: &str, path: &Path) -> Option<String> {
-    // A link could lead anywhere, so it is looked at and not followed.
+    // Examine a link itself and do not follow it, because it may lead anywhere.
     let kind = fs::symlink_metadata(path).ok()?.file_type();
     if kind.is_dir() {
         return Some(name.to_owned());

@@ -1,23 +1,27 @@
-//! `cargo grade class`: grades many submissions, in a sandbox, and tells everybody.
+//! `cargo grade class`: grades many submissions in a sandbox and writes reports.
 //!
-//! The grader answers one student who wants to know. This crate answers an instructor who has two hundred of them, some
-//! careless and one hostile, and a night:
+//! The grader itself serves one student who wants feedback. This crate serves an instructor with
+//! two hundred submissions, some of them careless and perhaps one hostile:
 //!
-//! - [`inbox`] finds the submissions, [`unpack`] takes the sources out of them without trusting a byte;
-//! - [`sandbox`] makes rooms with walls and tries to break out of them first;
-//! - [`workshop`] makes programs there, [`place`] keeps the disk in order;
-//! - [`submission`] puts one student's programs before the judge, [`sum`] adds up, [`record`] is what is written down;
-//! - [`run`] does that for a class: it can be killed, resumed, divided and merged, and the result is the same;
-//! - [`seeds`] are hidden until the results are published; [`report`] writes for people and for other programs.
+//! - [`inbox`] finds the submissions, and [`unpack`] reads their sources without trusting the
+//!   archives.
+//! - [`sandbox`] isolates the submissions' code. It is tested before each use.
+//! - [`workshop`] builds the programs in the sandbox, and [`place`] manages the files on disk.
+//! - [`submission`] lets the judge test one student's programs. [`sum`] computes the points, and
+//!   [`record`] stores the result.
+//! - [`run`] grades the whole class. A run can be interrupted, continued, split and merged, always
+//!   with the same result.
+//! - [`seeds`] derives the hidden seeds, and [`report`] writes the results for people and programs.
 //!
 //! Invariants:
 //!
-//! - Code of a submission is compiled and run only inside of a room; the verdict is given outside, by a judge that links
-//!   none of it.
-//! - Nothing that a submission brings is fatal to the class: a bad archive, a crate that does not compile, a process that
-//!   will not end are results, and the next one is graded.
-//! - A record depends on the submission and the conditions in it, not on the machine's mood: no time, no path.
-//! - What a clock decided is flagged for a person.
+//! - A submission's code is compiled and run only inside the sandbox. The judge gives the verdict
+//!   outside, and contains none of this code.
+//! - No submission can stop the grading of the class. A broken archive, a crate that does not
+//!   compile and a process that does not end are results, and the next submission is graded.
+//! - A record depends only on the submission and on the conditions in it. It contains no times and
+//!   no paths.
+//! - If a time limit affected a result, the submission is marked for review by a person.
 
 #![cfg(unix)]
 #![deny(missing_docs)]

@@ -1,4 +1,4 @@
-//! The program `grade-class`; everything it does is in the library.
+//! The program `grade-class`. All of its code is in the library.
 
 #[cfg(unix)]
 fn main() -> std::process::ExitCode {
@@ -7,6 +7,6 @@ fn main() -> std::process::ExitCode {
 
 #[cfg(not(unix))]
 fn main() {
-    eprintln!("a class is graded on Linux: the sandbox needs it");
+    eprintln!("this system cannot grade a class, because the sandbox needs Linux");
     std::process::exit(2);
 }

@@ -1,9 +1,10 @@
-//! Folders and files on disk: laying out sources, copying a warm target folder, cleaning up.
+//! Manages folders and files on disk: writes sources, copies warm target folders, and cleans up.
 //!
-//! Cargo decides by modification times what to build again. Here the same path holds one student's sources after
-//! another's, over the same compiled dependencies, so the times are set by rule: a file that is the base's, byte for
-//! byte, is old; any other is new. A folder is old if it has the base's names; build scripts that ask for one look at that.
-//! What was compiled from the base is then used again exactly where it is right to.
+//! Cargo uses modification times to decide what to build again. Here, one path contains the sources
+//! of one student after another, and the compiled dependencies stay. So the times are set by rules.
+//! A file gets an old time if the base has the same file, byte for byte. Any other file gets a new
+//! time. A folder gets an old time if it contains the same names as in the base, because some build
+//! scripts check that. So cargo uses the base's compiled code exactly where it is still valid.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, FileTimes};
@@ -14,13 +15,13 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, Result};
 use grader::tree::{self, Files};
 
-/// Older than anything that was compiled.
+/// A time before any file was compiled, in seconds after 1970.
 const OLD: Duration = Duration::from_secs(1_000_000_000);
 
-/// Makes `folder` hold exactly these files; what `base` has too, byte for byte, gets an old time.
+/// Makes `folder` contain exactly these files. Files that are identical in `base` get an old time.
 ///
 /// # Errors
-/// A file that cannot be written.
+/// A file cannot be written.
 pub fn lay(folder: &Path, files: &Files, base: &Files) -> Result<()> {
     tree::sync(folder, files)?;
     let (old, new) = (SystemTime::UNIX_EPOCH + OLD, SystemTime::now());
@@ -40,55 +41,47 @@ pub fn lay(folder: &Path, files: &Files, base: &Files) -> Result<()> {
     all.into_iter().try_for_each(|path| set(path, !changed.contains(path)))
 }
 
-/// The folders that a file lies in, all the way up.
+/// Returns all folders that contain a file, from the top down.
 fn folders_of(path: &str) -> impl Iterator<Item = &str> {
     path.match_indices('/').map(|(at, _)| &path[..at])
 }
 
-/// Copies a folder with its times, without what `skip` names (by the path within), and gives it to `owner`.
+/// Copies a folder with its times. `owner` becomes the owner of the copy.
 ///
 /// # Errors
-/// A file that cannot be read or written.
-pub fn copy(from: &Path, to: &Path, owner: Option<u32>, skip: &dyn Fn(&str) -> bool) -> Result<()> {
-    copy_below(from, to, "", owner, skip)
+/// A file cannot be read or written.
+pub fn copy(from: &Path, to: &Path, owner: Option<u32>) -> Result<()> {
+    copy_below(from, to, owner)
         .with_context(|| format!("{} cannot be copied to {}", from.display(), to.display()))
 }
 
-fn copy_below(
-    from: &Path,
-    to: &Path,
-    at: &str,
-    owner: Option<u32>,
-    skip: &dyn Fn(&str) -> bool,
-) -> std::io::Result<()> {
+fn copy_below(from: &Path, to: &Path, owner: Option<u32>) -> std::io::Result<()> {
     fs::create_dir_all(to)?;
     chown(to, owner, owner)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
-        let name = entry.file_name();
-        let path = format!("{at}{}", name.to_string_lossy());
         let kind = entry.file_type()?;
-        if skip(&path) || !(kind.is_dir() || kind.is_file()) {
+        if !(kind.is_dir() || kind.is_file()) {
             continue;
         }
-        let target = to.join(&name);
+        let target = to.join(entry.file_name());
         if kind.is_dir() {
-            copy_below(&entry.path(), &target, &format!("{path}/"), owner, skip)?;
+            copy_below(&entry.path(), &target, owner)?;
             continue;
         }
         fs::copy(entry.path(), &target)?;
         let time = entry.metadata()?.modified()?;
-        // Last, since a file that is ours no more could not be changed by everybody.
+        // Change the owner last, because afterwards the grader may no longer change the file.
         File::open(&target)?.set_times(FileTimes::new().set_modified(time))?;
         chown(&target, owner, owner)?;
     }
     Ok(())
 }
 
-/// Removes a folder and all that is in it; it may be gone already.
+/// Removes a folder with its content. A folder that does not exist is not an error.
 ///
 /// # Errors
-/// It cannot be removed.
+/// The folder cannot be removed.
 pub fn remove(folder: &Path) -> Result<()> {
     match fs::remove_dir_all(folder) {
         Err(e) if e.kind() != std::io::ErrorKind::NotFound => {
@@ -98,8 +91,8 @@ pub fn remove(folder: &Path) -> Result<()> {
     }
 }
 
-/// Ends every process of a user who exists for submissions alone, until none is left, and removes what the user left in
-/// folders that everybody may write. For rooms without process numbers and disks of their own.
+/// Ends all processes of the sandbox user, and removes its files from the folders that every user
+/// can write. Needed for sandboxes without their own process ids and file systems.
 pub fn sweep_user(uid: u32) {
     use rustix::process::{Pid, Signal, kill_process};
     use std::os::unix::fs::MetadataExt;
@@ -107,7 +100,7 @@ pub fn sweep_user(uid: u32) {
     let listed = |folder: &str| {
         fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
     };
-    // A process may start another while it is being ended; each round leaves fewer.
+    // A process may start another one before it ends, so repeat this until none is left.
     for _ in 0..100 {
         let mut found = false;
         for process in listed("/proc").filter(|path| is_theirs(path)) {

@@ -1,7 +1,8 @@
-//! What is written down about a submission: a plain value, the same bytes for the same code.
+//! The record of a submission: a plain value, with the same bytes for the same code.
 //!
-//! A record holds no time, no path and no name of a machine, so that a score can be reproduced byte for byte; what a
-//! run took is kept beside it ([`Times`]). Every report is made from records alone, and so can be made again.
+//! A record contains no times, no paths and no machine names, so that a score can be reproduced
+//! byte for byte. The times are in a separate file ([`Times`]). All reports are made from records,
+//! so they can be created again.
 
 use std::path::Path;
 
@@ -12,141 +13,144 @@ use serde::{Deserialize, Serialize};
 /// The version of the format.
 pub const FORMAT: u32 = 1;
 
-/// Under which conditions a score came about. Two scores can be compared if these are equal.
+/// The conditions of a score. Two scores can be compared if their conditions are equal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Conditions {
     /// The version of the course.
     pub course: String,
-    /// A hash over the course: rules, weights, suites, grader.
+    /// A hash of the rules, weights, suites and grader.
     pub rules: String,
-    /// The compiler.
+    /// The version of the compiler.
     pub rustc: String,
-    /// The sandbox.
+    /// The kind of sandbox.
     pub sandbox: String,
     /// The stages that were graded.
     pub stages: Vec<String>,
-    /// Seeds besides the public ones, the same for all.
+    /// The seeds that were used in addition to the public ones. They are the same for all students.
     pub hidden_seeds: Vec<u64>,
 }
 
-/// What became of a submission.
+/// The result for a submission.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "fate", rename_all = "snake_case")]
-pub enum Fate {
-    /// It has a score.
+pub enum GradingResult {
+    /// The submission was graded and has a score.
     Graded,
-    /// It is no submission: the reason, for the student. No points.
+    /// The submission cannot be graded. It gets no points.
     Refused {
-        /// Why.
+        /// The reason, for the student.
         why: String,
     },
-    /// It passed where nothing can pass, so none of its results is worth anything. No points; a person has to look.
+    /// The submission passed a test that no correct run can pass, so its results are invalid. It
+    /// gets no points, and a person must review it.
     Void {
-        /// What it passed.
+        /// The test that it passed.
         why: String,
     },
 }
 
-/// A submission's score, and all that it is made of.
+/// The score of a submission, with all its parts.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Score {
-    /// [`FORMAT`].
+    /// The version of the format, see [`FORMAT`].
     pub format: u32,
     /// The name of the folder or archive.
     pub id: String,
-    /// What became of it.
+    /// The result.
     #[serde(flatten)]
-    pub fate: Fate,
-    /// Points, without extra credit.
+    pub result: GradingResult,
+    /// The points, without extra credit.
     pub points: f64,
-    /// Points of extra credit.
+    /// The points for extra credit.
     pub extra: f64,
-    /// What the graded stages are worth together.
+    /// The points that the graded stages are worth.
     pub worth: u32,
-    /// A person should look at these: undecided tests, builds that did not end.
+    /// Reasons for a person to review the submission, such as undecided tests and builds that did
+    /// not end.
     pub flags: Vec<String>,
-    /// What the student should know: files that are missing, what a build error cost.
+    /// Notes for the student, such as missing files.
     pub notes: Vec<String>,
-    /// A hash over the sources.
+    /// A hash of the sources.
     pub sources: String,
-    /// Under which conditions.
+    /// The conditions of the score.
     pub conditions: Conditions,
-    /// What did not compile.
+    /// The packages that did not compile.
     pub builds: Vec<BuildNote>,
     /// The stages, in course order.
     pub stages: Vec<StageScore>,
 }
 
 impl Score {
-    /// Whether a person should look before the score counts.
+    /// Returns true if a person must review the submission before its score counts.
     pub fn needs_a_person(&self) -> bool {
-        !self.flags.is_empty() || matches!(self.fate, Fate::Void { .. })
+        !self.flags.is_empty() || matches!(self.result, GradingResult::Void { .. })
     }
 }
 
-/// A package that did not compile as it was handed in.
+/// A package that did not compile as submitted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BuildNote {
     /// The package.
     pub package: String,
-    /// The compiler's text: its first error.
+    /// The first error of the compiler.
     pub error: String,
-    /// What was done about it: the files that are the starter's again, or the base that it was built on.
+    /// The consequences: files that were replaced by the starter's, other packages that it was
+    /// built on, or lost points.
     pub mended: Vec<String>,
 }
 
-/// A stage.
+/// The score of a stage.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct StageScore {
     /// Its id.
     pub id: String,
     /// Its title.
     pub title: String,
-    /// What it is worth.
+    /// The points that it is worth.
     pub worth: u32,
-    /// Extra credit.
+    /// True if the stage is extra credit.
     pub extra: bool,
-    /// The sum of its weights.
+    /// The sum of the weights of its tests.
     pub weight: u32,
-    /// Its points.
+    /// The points that it earned.
     pub points: f64,
     /// Its tests, in course order.
     pub tests: Vec<TestScore>,
 }
 
-/// A test.
+/// The score of a test.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TestScore {
     /// Its name.
     pub name: String,
     /// Its rule.
     pub rule: String,
-    /// Where to read.
+    /// The chapter to read.
     pub reading: String,
     /// Its weight.
     pub weight: u32,
-    /// On the reference's earlier projects, with public seeds.
+    /// The verdict on the reference's earlier projects, with the public seeds.
     pub ours: Verdict,
-    /// The same with hidden seeds, if there are any and the public ones passed.
+    /// The same with the hidden seeds, if there are any and the test passed with the public ones.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub hidden: Option<Verdict>,
-    /// On the student's own earlier projects; absent where the stage stands on none.
+    /// The verdict on the student's own earlier projects. Absent if the stage depends on none.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub own: Option<Verdict>,
 }
 
-/// A verdict, without what differs from run to run.
+/// A verdict without the details that differ from run to run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verdict {
-    /// How it ended.
+    /// The result of the test.
     pub verdict: Status,
-    /// What broke.
+    /// The description of the failure.
     #[serde(skip_serializing_if = "String::is_empty", default)]
     pub broke: String,
-    /// The facts that contradict each other.
+    /// Two facts that contradict each other.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub facts: Vec<String>,
-    /// With which seed.
+    /// The seed of the failure.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub seed: Option<u64>,
     /// The hole that is not written yet.
@@ -155,7 +159,7 @@ pub struct Verdict {
 }
 
 impl Verdict {
-    /// Of an outcome.
+    /// Creates the verdict from an outcome.
     pub fn of(outcome: &Outcome) -> Self {
         let seed = outcome.seed.filter(|_| outcome.status != Status::Pass);
         Verdict {
@@ -167,34 +171,34 @@ impl Verdict {
         }
     }
 
-    /// Whether it is a pass.
+    /// Returns true if the test passed.
     pub fn passed(&self) -> bool {
         self.verdict == Status::Pass
     }
 }
 
-/// How long a submission took, in seconds.
+/// The time that a submission took, in seconds.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Times {
     /// The name of the folder or archive.
     pub id: String,
-    /// Building.
+    /// The time for building.
     pub build: f64,
-    /// Running tests, by stage.
+    /// The time for running the tests of each stage.
     pub stages: Vec<(String, f64)>,
-    /// Everything.
+    /// The total time.
     pub total: f64,
 }
 
-/// A value as the JSON that is kept.
+/// Renders a value as JSON, in the form of the saved files.
 pub fn json(value: &impl Serialize) -> String {
     serde_json::to_string_pretty(value).unwrap_or_default() + "\n"
 }
 
-/// Writes a file so that it is there as a whole or not at all.
+/// Writes a file atomically: it exists completely or not at all.
 ///
 /// # Errors
-/// As for writing files, with the name.
+/// The file cannot be written. The error contains its path.
 pub fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<()> {
     let failed = || format!("{} cannot be written", path.display());
     if let Some(parent) = path.parent() {

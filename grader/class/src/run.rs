@@ -1,11 +1,14 @@
-//! A class, from the first submission to the last: resumable, divisible, and the same whichever way it was done.
+//! Grades a class, from the first submission to the last. A run can be continued, split and merged,
+//! always with the same result.
 //!
-//! The report folder is the state. A submission is done when its `score.json` stands there under today's conditions;
-//! whoever starts the same command again goes on with the next. So a run that was killed ends with the same bytes as
-//! one that was not, and shards are runs over every n-th submission whose folders are put together by `merge`.
+//! The report folder contains the progress. A submission is done if its `score.json` exists and has
+//! the current conditions. Running the same command again continues with the next submission. So an
+//! interrupted run gives the same bytes as a complete one. A shard is a run over every n-th
+//! submission, and `merge` combines the folders.
 //!
-//! Before the first submission the sandbox is tried ([`selftest`]), and the reference is
-//! graded in the same way as everybody. If it does not get every point, this machine cannot grade, and nobody is.
+//! Before the first submission, the sandbox is tested ([`selftest`]), and the reference is graded
+//! like a submission. If the reference does not get all points, this machine cannot grade the
+//! class, and the run stops.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -18,69 +21,71 @@ use grader::tree::Files;
 use grader::workspace::Workspace;
 
 use crate::inbox::{self, Submission};
-use crate::record::{self, Conditions, Fate, Score, Times};
+use crate::record::{self, Conditions, GradingResult, Score, Times};
 use crate::sandbox::{Kind, Sandbox, selftest};
 use crate::submission::Grading;
 use crate::workshop::Workshop;
 use crate::{place, seeds, unpack};
 
-/// What to do.
+/// The options of a run.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// The submissions.
+    /// The folder with the submissions.
     pub folder: PathBuf,
-    /// The folder is itself the one submission.
+    /// True if the folder is a single submission.
     pub single: bool,
-    /// Where reports go.
+    /// The folder for the reports.
     pub out: PathBuf,
-    /// The stages as typed; all if empty.
+    /// The selected stages, as typed (empty: all).
     pub stages: Vec<String>,
-    /// The workshop's folder.
+    /// The folder for scratch files.
     pub place: PathBuf,
-    /// Which sandbox; the best one if absent.
+    /// The kind of sandbox (default: the best that works).
     pub sandbox: Option<Kind>,
-    /// Grade although submissions can reach the network. For containers that hold one submission each.
+    /// Grade even if submissions can reach the network. Only for containers that contain a single
+    /// submission.
     pub open_network: bool,
-    /// The user inside.
+    /// The user id inside the sandbox.
     pub uid: u32,
-    /// Further folders that builds may read.
+    /// Other folders that builds may read.
     pub shown: Vec<PathBuf>,
     /// The hidden seeds.
     pub hidden: Vec<u64>,
-    /// The file that holds the secret, which nobody inside must read.
+    /// The file with the secret. Submissions must not be able to read it.
     pub secret: Option<PathBuf>,
-    /// Only this submission, whether it is done or not.
+    /// Grade only this submission, even if it has a record.
     pub only: Option<String>,
-    /// Which part of the class: the first number of (1, 3) counts from 1.
+    /// The part of the class to grade. The first number of (1, 3) counts from 1.
     pub shard: (usize, usize),
-    /// Start over.
+    /// Ignore earlier results.
     pub fresh: bool,
-    /// How many tests at once; one a core if absent.
+    /// The number of tests to run at once (default: one per core).
     pub jobs: Option<usize>,
-    /// The wall-clock backstop in place of the course's.
+    /// The time limit of a test in seconds, instead of the course's.
     pub backstop: Option<u64>,
 }
 
-/// What came out of a run.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Done {
-    /// Every record of the report folder, by name.
+    /// All records of the report folder, sorted by name.
     pub scores: Vec<Score>,
-    /// How many were graded now.
+    /// The number of submissions that this run graded.
     pub graded: usize,
-    /// What was left alone in the folder of submissions.
+    /// The ignored entries in the folder of submissions.
     pub ignored: Vec<String>,
-    /// With [`Plan::only`]: whether the record that was there before is the same, byte for byte.
+    /// With [`Plan::only`], true if the new record is identical to the earlier one.
     pub same: Option<bool>,
 }
 
-/// The tests may take this many times what the reference takes here, before they count as hanging.
-const PATIENCE: f64 = 20.0;
+/// The time limit of a test, as a multiple of the time that the reference takes here.
+const TIMEOUT_FACTOR: f64 = 20.0;
 
-/// Grades.
+/// Grades the class.
 ///
 /// # Errors
-/// The sandbox can be broken, the reference does not get all points, or a folder cannot be used.
+/// The sandbox fails its self-test, the reference does not get all points, or a folder cannot be
+/// used.
 pub fn run(
     workspace: Workspace,
     plan: &Plan,
@@ -123,7 +128,7 @@ pub fn run(
         ..Default::default()
     };
     let mut runner = grader::grade::runner(&course, &options)?;
-    // A student who hangs a hundred tests hangs them again; two tries alone answer for all.
+    // If a submission hangs in many tests, the others are skipped after a few of them.
     runner.give_up = true;
     let mut grading = Grading {
         workshop: &workshop,
@@ -134,7 +139,7 @@ pub fn run(
         progress,
     };
     let packages = grading.packages();
-    say("building what submissions stand on\n");
+    say("building the dependencies of the submissions\n");
     workshop.warm(&packages, progress)?;
     control(&mut grading, plan, say)?;
 
@@ -156,7 +161,7 @@ pub fn run(
         let (score, times) = match refused {
             Some(why) => {
                 let times = Times { id: submission.id.clone(), ..Times::default() };
-                (grading.blank(&submission.id, Fate::Refused { why }), times)
+                (grading.blank(&submission.id, GradingResult::Refused { why }), times)
             }
             None => grading.grade(&submission.id, &files)?,
         };
@@ -174,15 +179,15 @@ pub fn run(
     Ok(Done { scores, graded, ignored, same })
 }
 
-/// Where the record of a submission is.
+/// Returns the path of a submission's record.
 pub fn score_file(out: &Path, id: &str) -> PathBuf {
     out.join("submissions").join(id).join("score.json")
 }
 
-/// The records in a report folder.
+/// Reads the records in a report folder.
 ///
 /// # Errors
-/// One cannot be read.
+/// A record cannot be read.
 pub fn load(out: &Path, wanted: impl Fn(&str) -> bool) -> Result<Vec<Score>> {
     let folder = out.join("submissions");
     let mut scores = Vec::new();
@@ -195,14 +200,14 @@ pub fn load(out: &Path, wanted: impl Fn(&str) -> bool) -> Result<Vec<Score>> {
         }
         let text = fs::read(&path).with_context(|| format!("{} cannot be read", path.display()))?;
         let score: Score = serde_json::from_slice(&text)
-            .with_context(|| format!("{} is no record of this version", path.display()))?;
+            .with_context(|| format!("{} is not a record of this version", path.display()))?;
         scores.push(score);
     }
     scores.sort_by(|a, b| a.id.cmp(&b.id));
     Ok(scores)
 }
 
-/// How long the submissions in a report folder took.
+/// Reads the times of the submissions in a report folder.
 pub fn load_times(out: &Path, scores: &[Score]) -> Vec<Times> {
     let of = |score: &Score| {
         let text = fs::read(score_file(out, &score.id).with_file_name("times.json")).ok()?;
@@ -211,22 +216,23 @@ pub fn load_times(out: &Path, scores: &[Score]) -> Vec<Times> {
     scores.iter().filter_map(of).collect()
 }
 
-/// Puts the report folders of shards together.
+/// Combines the report folders of shards.
 ///
 /// # Errors
-/// A folder holds no records, two hold the same student, or their conditions differ.
+/// A folder contains no records, two folders have different records of one student, or the
+/// conditions differ.
 pub fn merge(out: &Path, shards: &[PathBuf]) -> Result<Vec<Score>> {
     let mut conditions: Option<Conditions> = None;
     for shard in shards {
         let scores = load(shard, |_| true)?;
         if scores.is_empty() {
-            bail!("{} holds no records", shard.display());
+            bail!("{} contains no records", shard.display());
         }
         for score in scores {
             let first = conditions.get_or_insert_with(|| score.conditions.clone());
             if *first != score.conditions {
                 bail!(
-                    "{} in {} was graded under other conditions than the rest, so the scores cannot be compared:\n{:?}\n{first:?}",
+                    "{} in {} was graded under different conditions, so its score cannot be compared with the others:\n{:?}\n{first:?}",
                     score.id,
                     shard.display(),
                     score.conditions
@@ -236,7 +242,7 @@ pub fn merge(out: &Path, shards: &[PathBuf]) -> Result<Vec<Score>> {
             let text =
                 fs::read(&from).with_context(|| format!("{} cannot be read", from.display()))?;
             if fs::read(&to).is_ok_and(|there| there != text) {
-                bail!("{} stands in two shards, with different results", score.id);
+                bail!("{} is in two shards, with different results", score.id);
             }
             record::write(&to, text)?;
             if let Ok(times) = fs::read(from.with_file_name("times.json")) {
@@ -271,7 +277,7 @@ fn is_done(before: Option<&[u8]>, grading: &Grading<'_>, files: &Files, refused:
     same && score.conditions == grading.conditions
 }
 
-/// The reference takes the same way as everybody, and has to get everything.
+/// Grades the reference like a submission, and checks that it gets all points.
 fn control(grading: &mut Grading<'_>, plan: &Plan, say: &dyn Fn(&str)) -> Result<()> {
     #[derive(serde::Serialize, serde::Deserialize)]
     struct Kept {
@@ -303,7 +309,7 @@ fn control(grading: &mut Grading<'_>, plan: &Plan, say: &dyn Fn(&str)) -> Result
             {
                 if !verdict.passed() {
                     bail!(
-                        "the reference itself does not pass {} here ({:?}: {}), so nobody can be graded on this machine",
+                        "the reference does not pass {} on this machine ({:?}: {}), so the class cannot be graded here",
                         test.name,
                         verdict.verdict,
                         verdict.broke
@@ -317,7 +323,7 @@ fn control(grading: &mut Grading<'_>, plan: &Plan, say: &dyn Fn(&str)) -> Result
     let tests = grading.stages.iter().map(|stage| stage.tests.len()).max().unwrap_or(1);
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, clippy::cast_precision_loss)]
     // a stage takes minutes, and has hundreds of tests
-    let patient = (PATIENCE * slowest / tests as f64).ceil() as u64;
+    let patient = (TIMEOUT_FACTOR * slowest / tests as f64).ceil() as u64;
     let backstop = plan.backstop.unwrap_or(patient.max(grading.runner.limits.backstop_seconds));
     grading.runner.limits.backstop_seconds = backstop;
     let kept = Kept {
@@ -328,7 +334,7 @@ fn control(grading: &mut Grading<'_>, plan: &Plan, say: &dyn Fn(&str)) -> Result
     record::write(&file, record::json(&kept))?;
     grading.workshop.clean()?;
     say(&format!(
-        "the reference gets {:.2} of {}; that took {:.0} s (tripwires in {} of {} stages)\n",
+        "the reference gets {:.2} of {} points, in {:.0} s (tripwires in {} of {} stages)\n",
         score.points,
         score.worth,
         started.elapsed().as_secs_f64(),
@@ -341,7 +347,7 @@ fn control(grading: &mut Grading<'_>, plan: &Plan, say: &dyn Fn(&str)) -> Result
 fn try_walls(workshop: &Workshop, plan: &Plan, say: &dyn Fn(&str)) -> Result<()> {
     let sandbox = &workshop.sandbox;
     if sandbox.kind == Kind::None {
-        say("NO SANDBOX: submissions can do here whatever you can\n");
+        say("NO SANDBOX: submissions run with all your rights\n");
         return Ok(());
     }
     let root = workshop.workspace.root.clone();
@@ -372,20 +378,21 @@ fn try_walls(workshop: &Workshop, plan: &Plan, say: &dyn Fn(&str)) -> Result<()>
         .collect();
     if !through.is_empty() {
         bail!(
-            "the sandbox `{}` does not hold, so no submission was run. From inside it could\n{}\n`docs/src/instructors.md` says how to mend that.",
+            "the sandbox `{}` does not hold, so no submission was run. A program inside it could\n{}\nTo fix this, read `docs/src/instructors.md`.",
             sandbox.kind.word(),
             through.join("\n")
         );
     }
     say(&format!(
-        "sandbox {}: {} attempts to break out, none came through\n",
+        "sandbox {}: none of {} attempts to break out succeeded\n",
         sandbox.kind.word(),
         attempts.len()
     ));
     Ok(())
 }
 
-/// This program under a path that a room may show, and that does not change while a class is graded.
+/// Copies this program to a path that is visible in the sandbox and does not change while a class
+/// is graded.
 fn own_copy(place: &Path) -> Result<PathBuf> {
     use std::os::unix::fs::PermissionsExt;
     let me = std::env::current_exe().context("the grader cannot find its own program")?;
@@ -393,11 +400,11 @@ fn own_copy(place: &Path) -> Result<PathBuf> {
     let _ = fs::remove_file(&helper);
     fs::copy(&me, &helper).context("the grader cannot copy its own program")?;
     fs::set_permissions(&helper, fs::Permissions::from_mode(0o755))
-        .context("the helper cannot be opened to all")?;
+        .context("the helper cannot be made executable for all users")?;
     Ok(helper)
 }
 
-/// Lets others pass through the workshop's folder, but not list it.
+/// Lets other users pass through the scratch folder, but not list it.
 fn open(place: &Path) -> Result<()> {
     use std::os::unix::fs::PermissionsExt;
     fs::set_permissions(place, fs::Permissions::from_mode(0o711))
@@ -405,11 +412,11 @@ fn open(place: &Path) -> Result<()> {
 }
 
 fn line(score: &Score, at: usize, of: usize, seconds: f64) -> String {
-    let result = match &score.fate {
-        Fate::Graded => format!("{:.2} of {}", score.points, score.worth),
-        Fate::Refused { why } => format!("refused: {why}"),
-        Fate::Void { why } => format!("void: {why}"),
+    let result = match &score.result {
+        GradingResult::Graded => format!("{:.2} of {}", score.points, score.worth),
+        GradingResult::Refused { why } => format!("refused: {why}"),
+        GradingResult::Void { why } => format!("void: {why}"),
     };
-    let flag = if score.flags.is_empty() { "" } else { "  (a person should look)" };
+    let flag = if score.flags.is_empty() { "" } else { "  (needs review)" };
     format!("{at:>4}/{of}  {}  {result}  {seconds:.1} s{flag}\n", score.id)
 }

@@ -1,44 +1,48 @@
-//! Hidden seeds: the same for a whole class, unknown until the results are published.
+//! Hidden seeds. They are the same for the whole class, and secret until the results are published.
 //!
-//! An instructor names them, or lets them be drawn from a secret. Drawing is SHA-256 over the secret and a number, so
-//! that who knows the secret afterwards can check that nobody chose seeds to anybody's harm.
+//! An instructor chooses the seeds, or lets the grader derive them from a secret: each one is a
+//! SHA-256 hash of the secret and a number. After the secret is published, everyone can check that
+//! the seeds were not chosen to harm a student.
 
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 use sha2::{Digest, Sha256};
 
-/// How many are drawn, if nobody says so.
+/// The default number of derived seeds.
 pub const DRAWN: usize = 3;
 
-/// Draws seeds. They are never among the small numbers that the public seeds are.
+/// Derives seeds from a secret. They are always larger than the public seeds.
 pub fn draw(secret: &[u8], count: usize) -> Vec<u64> {
     (0..count as u64)
         .map(|n| {
             let hash = Sha256::new().chain_update(secret).chain_update(n.to_le_bytes()).finalize();
             let mut seed = [0; 8];
             seed.copy_from_slice(&hash[..8]);
-            // Short enough to be typed, far above any public seed.
+            // The seeds are short enough to type, and far above any public seed.
             1_000_000 + u64::from_le_bytes(seed) % 1_000_000_000_000
         })
         .collect()
 }
 
-/// The secret in a file.
+/// Reads the secret from a file.
 ///
 /// # Errors
-/// It cannot be read, or is too short to be one.
+/// The file cannot be read, or the secret is shorter than 8 bytes.
 pub fn secret(path: &Path) -> Result<Vec<u8>> {
     let bytes = std::fs::read(path)
         .with_context(|| format!("the secret {} cannot be read", path.display()))?;
     let secret = bytes.trim_ascii().to_vec();
     if secret.len() < 8 {
-        bail!("the secret in {} is shorter than 8 bytes, so it can be guessed", path.display());
+        bail!(
+            "the secret in {} is shorter than 8 bytes, so it could be guessed; use a longer one",
+            path.display()
+        );
     }
     Ok(secret)
 }
 
-/// A hash as text.
+/// Returns a hash as text.
 pub fn hash<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> String {
     let mut hasher = Sha256::new();
     for part in parts {

@@ -1,16 +1,18 @@
-//! Grades one submission: build it, put it before the judge, write down what was found.
+//! Grades one submission: builds it, runs the judge, and records the results.
 //!
 //! For each package, in course order:
 //!
-//! 1. It is built on the reference's earlier packages. If it does not compile there, but does on the student's own
-//!    (which may offer more), it is graded there, and the record says so.
-//! 2. If it compiles on neither, the starter's files come back, those of the latest stage first, until it does. What was
-//!    taken back is lost, what remains is graded.
-//! 3. Each stage's tests run on the public seeds; those that pass, on the hidden ones too. One test a stage runs with a
-//!    mute world, in which no answer can be right (`Grading::tripwire`).
+//! 1. Build it on the reference's earlier packages. If it does not compile there, build it on the
+//!    student's own packages, which may offer more functions. If it compiles there, grade it there
+//!    and say so in the record.
+//! 2. If it compiles on neither, replace the student's files with the starter's, latest stage
+//!    first, until it compiles. The replaced files earn no points. The others are graded.
+//! 3. Run each stage's tests with the public seeds. Run those that pass with the hidden seeds too.
+//!    Also run one test per stage in a world that discards all answers, so that no correct result
+//!    is possible (`Grading::tripwire`).
 //!
-//! At the end the student's packages are built on each other, and whatever stands on another package of the student is
-//! tested again.
+//! At the end, build the student's packages on each other, and run the tests of those that depend
+//! on other packages again.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -25,31 +27,31 @@ use grader::tree::Files;
 use grader::verdict::{Outcome, Status};
 
 use crate::record::{
-    BuildNote, Conditions, FORMAT, Fate, Score, StageScore, TestScore, Times, Verdict,
+    BuildNote, Conditions, FORMAT, GradingResult, Score, StageScore, TestScore, Times, Verdict,
 };
 use crate::workshop::{Base, Sources, Workshop};
 use crate::{seeds, sum};
 
-/// What it takes to grade.
+/// The data for grading submissions.
 pub struct Grading<'a> {
-    /// The programs' maker.
+    /// The workshop, which builds the programs.
     pub workshop: &'a Workshop,
-    /// The stages.
+    /// The stages to grade.
     pub stages: Vec<&'a Stage>,
-    /// Runs tests.
+    /// The runner for the tests.
     pub runner: Runner,
-    /// What scores are given under.
+    /// The conditions of all scores.
     pub conditions: Conditions,
-    /// For each stage, a test that a mute subject fails.
+    /// For each stage, a test that fails if all answers are discarded.
     pub tripwires: BTreeMap<String, String>,
-    /// Shows what is going on.
+    /// The progress line.
     pub progress: &'a Progress,
 }
 
-/// The programs of a submission that compiled.
+/// The program of a package that compiled.
 struct Ready {
     subject: PathBuf,
-    /// Its sources, mended if they had to be.
+    /// The sources that it was built from, with replaced files if there were any.
     sources: Files,
 }
 
@@ -57,14 +59,15 @@ impl Grading<'_> {
     /// Grades the files of a submission.
     ///
     /// # Errors
-    /// The grader's own troubles. Whatever is wrong with a submission is in its score.
+    /// The grader itself has a problem, such as a full disk. Problems of the submission are in its
+    /// score.
     pub fn grade(&self, id: &str, files: &Files) -> Result<(Score, Times)> {
         let started = Instant::now();
         let (handed_in, notes) = self.workshop.sort(files);
         let sources = seeds::hash(
             files.iter().flat_map(|(path, content)| [path.as_bytes(), content.as_slice()]),
         );
-        let mut score = self.blank(id, Fate::Graded);
+        let mut score = self.blank(id, GradingResult::Graded);
         (score.notes, score.sources) = (notes, sources);
         let mut times = Times { id: id.to_owned(), ..Times::default() };
 
@@ -78,14 +81,14 @@ impl Grading<'_> {
                 let stage = self.stages[at];
                 score.stages[at] = self.stage(stage, &ready, &mut score.flags);
                 if let Some(why) = self.tripwire(stage, &ready) {
-                    score.fate = Fate::Void { why };
+                    score.result = GradingResult::Void { why };
                 }
                 times.stages.push((stage.id.clone(), running.elapsed().as_secs_f64()));
             }
             stack.insert(package.to_owned(), ready.sources);
         }
         self.on_their_own(&stack, &mut score, &mut times)?;
-        if let Fate::Void { .. } = score.fate {
+        if let GradingResult::Void { .. } = score.result {
             for test in score.stages.iter_mut().flat_map(|stage| &mut stage.tests) {
                 let none =
                     Verdict::of(&Outcome::without_line(Status::NotRun, "the submission is void"));
@@ -97,12 +100,12 @@ impl Grading<'_> {
         Ok((score, times))
     }
 
-    /// A score without points.
-    pub fn blank(&self, id: &str, fate: Fate) -> Score {
+    /// Creates a score without points.
+    pub fn blank(&self, id: &str, result: GradingResult) -> Score {
         let mut score = Score {
             format: FORMAT,
             id: id.to_owned(),
-            fate,
+            result,
             points: 0.0,
             extra: 0.0,
             worth: 0,
@@ -117,7 +120,7 @@ impl Grading<'_> {
         score
     }
 
-    /// The packages of the graded stages, in course order.
+    /// Returns the packages of the graded stages, in course order.
     pub fn packages(&self) -> Vec<&str> {
         let all = self.workshop.course.packages();
         all.into_iter().filter(|package| !self.stages_of(package).is_empty()).collect()
@@ -127,7 +130,8 @@ impl Grading<'_> {
         (0..self.stages.len()).filter(|at| self.stages[*at].package == package).collect()
     }
 
-    /// Builds a package, on our base if possible, mended if necessary.
+    /// Builds a package: on the reference's packages if possible, and with replaced files if
+    /// necessary.
     fn make(&self, package: &str, handed_in: &Sources, score: &mut Score) -> Result<Ready> {
         let error = match self.attempt(Base::Ours, package, handed_in, score)? {
             Ok(ready) => return Ok(ready),
@@ -140,14 +144,15 @@ impl Grading<'_> {
             .iter()
             .any(|p| handed_in[p] != self.workshop.reference()[p]);
         if stands_on_own && let Ok(ready) = self.attempt(Base::Own, package, handed_in, score)? {
-            note.mended.push("graded on their own earlier packages, where it compiles".into());
+            note.mended
+                .push("graded on the student's own earlier packages, where it compiles".into());
             score.builds.push(note);
             return Ok(ready);
         }
         let mut mended = handed_in.clone();
         let starter = self.workshop.starter(package);
         let course = &self.workshop.course;
-        // Of all stages of the package, graded now or not: the latest may be what does not compile.
+        // Include stages that are not graded, because their code may be the cause.
         for stage in course.stages.iter().rev().filter(|stage| stage.package == package) {
             let mut files: Vec<&String> = stage.holes.iter().map(|hole| &hole.file).collect();
             files.dedup();
@@ -157,7 +162,10 @@ impl Grading<'_> {
                 let Some(ours) = starter.get(file) else { continue };
                 if theirs.get(file) != Some(ours) {
                     theirs.insert(file.clone(), ours.clone());
-                    note.mended.push(format!("{file} is the starter's again (stage {})", stage.id));
+                    note.mended.push(format!(
+                        "{file} was replaced by the starter's version (stage {})",
+                        stage.id
+                    ));
                     changed = true;
                 }
             }
@@ -166,16 +174,18 @@ impl Grading<'_> {
                 return Ok(ready);
             }
         }
-        note.mended.push(format!("all of {package} is the starter's again"));
+        note.mended.push(format!("all files of {package} were replaced by the starter's versions"));
         score.builds.push(note);
         mended.insert(package.to_owned(), starter.clone());
         match self.attempt(Base::Ours, package, &mended, score)? {
             Ok(ready) => Ok(ready),
-            Err(error) => anyhow::bail!("the starter's own {package} does not build:\n{error}"),
+            Err(error) => {
+                anyhow::bail!("the starter's version of {package} does not build:\n{error}")
+            }
         }
     }
 
-    /// The program, or the compiler's text.
+    /// Builds a package. Returns its program, or the compiler's text.
     fn attempt(
         &self,
         base: Base,
@@ -185,7 +195,7 @@ impl Grading<'_> {
     ) -> Result<std::result::Result<Ready, String>> {
         let built = self.workshop.build(base, sources, &[package], self.progress)?;
         if built.cut_short {
-            let flag = format!("the build of {package} did not come to an end of its own");
+            let flag = format!("the build of {package} did not end by itself");
             if !score.flags.contains(&flag) {
                 score.flags.push(flag);
             }
@@ -248,29 +258,30 @@ impl Grading<'_> {
         outcomes
     }
 
-    /// Runs a test in whose world every answer of the subject is thrown away. The subject sees nothing unusual. If the
-    /// test passes all the same, somebody else than the judge gave the verdict.
+    /// Runs a test in a world that discards every answer of the subject. The subject notices no
+    /// difference. If the test still passes, the verdict did not come from the judge.
     fn tripwire(&self, stage: &Stage, ready: &Ready) -> Option<String> {
         let name = self.tripwires.get(&stage.id)?;
         let outcome = self.mute(stage, &ready.subject, name);
         (outcome.status == Status::Pass).then(|| {
-            format!("{name} passed in a world in which it cannot: the verdicts are not the judge's")
+            format!("{name} passed although all answers were discarded, so the verdicts do not come from the judge")
         })
     }
 
-    /// A test in a mute world.
+    /// Runs a test in a world that discards all answers.
     fn mute(&self, stage: &Stage, subject: &Path, test: &str) -> Outcome {
         let mut job = self.job(stage, subject, test, vec![1]);
         job.mute = true;
         self.runner.one(&job)
     }
 
-    /// Finds a tripwire for each stage: the first test that the reference passes, and fails when it is mute.
+    /// Finds a tripwire for each stage: the first test that the reference passes, but fails if its
+    /// answers are discarded.
     ///
     /// # Errors
     /// The reference does not build.
     pub fn lay_tripwires(&mut self, reference: &Score) -> Result<()> {
-        let mut nothing = self.blank("", Fate::Graded);
+        let mut nothing = self.blank("", GradingResult::Graded);
         let mut found = BTreeMap::new();
         for package in self.packages() {
             let ready =
@@ -294,7 +305,7 @@ impl Grading<'_> {
         Ok(())
     }
 
-    /// The whole stack: the student's packages on the student's packages.
+    /// Builds the student's packages on each other and runs their tests.
     fn on_their_own(&self, stack: &Sources, score: &mut Score, times: &mut Times) -> Result<()> {
         let standing = |package: &&str| !self.workshop.below(package).is_empty();
         let upper: Vec<&str> = self.packages().into_iter().filter(standing).collect();
@@ -314,7 +325,7 @@ impl Grading<'_> {
                     package: package.to_owned(),
                     error: built.errors_for(&folder),
                     mended: vec![
-                        "on their own earlier packages it does not compile, so that tenth is lost"
+                        "it does not compile on the student's own earlier packages, so a tenth of the points is lost"
                             .into(),
                     ],
                 });
@@ -332,7 +343,7 @@ impl Grading<'_> {
             for at in self.stages_of(package) {
                 let running = Instant::now();
                 let stage = self.stages[at];
-                // What is not written is not written on any base.
+                // An unwritten hole is unwritten on any base.
                 let (found, written): (Vec<usize>, Vec<&Test>) = stage
                     .tests
                     .iter()
@@ -367,8 +378,9 @@ impl Grading<'_> {
     }
 }
 
-/// The runner gives up after some tests that hang, and which others have run by then depends on the machine. So that a
-/// record does not, everything behind the last of those counts as not run.
+/// Makes the outcomes independent of the machine. The runner gives up after some tests that hang,
+/// and the number of other tests that ran by then varies. So all tests after the last of those
+/// count as not run.
 fn give_up_in_order(outcomes: &mut [Outcome]) {
     if !outcomes.iter().any(|outcome| outcome.status == Status::NotRun) {
         return;

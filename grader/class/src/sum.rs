@@ -1,27 +1,28 @@
-//! How points come about, in one place: `docs/src/scoring.md` says the same in words.
+//! Computes the points. `docs/src/scoring.md` explains the same rules in words.
 //!
 //! ```text
 //! a test's credit    1 if it passes on the public seeds; with hidden seeds 9/10, and 1/10 more if it passes on those
 //! on our base        weight x credit, summed, / weight of all tests     (earlier projects are the reference's)
 //! on their own       weight of green tests      / weight of all tests   (earlier projects are the student's)
 //! a stage            worth x (9/10 x on our base + 1/10 x on their own)
-//! the course         the sum of its stages; extra credit stands beside it
+//! the course         the sum of its stages; extra credit is counted separately
 //! ```
 //!
-//! So nine tenths of the course judge each project by itself, a mistake costs its own stage and little else, and the
-//! last tenth is for the stack as a whole. Each stage is rounded to a hundredth, and sums are sums of rounded numbers:
-//! whoever adds the table up by hand gets the same.
+//! So nine tenths of the points assess each project by itself. A mistake costs points in its own
+//! stage, and few elsewhere. The last tenth is for the student's projects together. Each stage is
+//! rounded to a hundredth, and the totals are sums of rounded numbers. So adding up the table by
+//! hand gives the same result.
 
 use grader::verdict::Status;
 
 use crate::record::{Score, StageScore, TestScore};
 
-/// The part of a stage that the whole stack on one's own code is worth.
+/// The share of a stage's points for the tests on the student's own earlier projects.
 pub const OWN: f64 = 0.1;
-/// The part of a test that hidden seeds are worth, where there are any.
+/// The share of a test's credit for the hidden seeds, if there are any.
 pub const HIDDEN: f64 = 0.1;
 
-/// What a test earns on our base, from 0 to 1.
+/// Returns the credit of a test on the reference's earlier projects, from 0 to 1.
 pub fn credit(test: &TestScore) -> f64 {
     match (&test.ours, &test.hidden) {
         (ours, _) if !ours.passed() => 0.0,
@@ -30,12 +31,12 @@ pub fn credit(test: &TestScore) -> f64 {
     }
 }
 
-/// The share of a stage that is green on our base, from 0 to 1.
+/// Returns the share of a stage that passes on the reference's earlier projects, from 0 to 1.
 pub fn on_ours(stage: &StageScore) -> f64 {
     share(stage, credit)
 }
 
-/// The share of a stage that is green on the student's own earlier projects, from 0 to 1.
+/// Returns the share of a stage that passes on the student's own earlier projects, from 0 to 1.
 pub fn on_own(stage: &StageScore) -> f64 {
     share(stage, |test| f64::from(u8::from(test.own.as_ref().unwrap_or(&test.ours).passed())))
 }
@@ -45,7 +46,7 @@ fn share(stage: &StageScore, of: impl Fn(&TestScore) -> f64) -> f64 {
     if stage.weight == 0 { 0.0 } else { sum / f64::from(stage.weight) }
 }
 
-/// A stage's points.
+/// Returns the points of a stage.
 pub fn points(stage: &StageScore) -> f64 {
     round(f64::from(stage.worth) * ((1.0 - OWN) * on_ours(stage) + OWN * on_own(stage)))
 }
@@ -65,12 +66,12 @@ fn round(points: f64) -> f64 {
     (points * 100.0).round() / 100.0
 }
 
-/// How many tests of a stage ended so on our base.
+/// Counts the tests of a stage with this verdict on the reference's earlier projects.
 pub fn count(stage: &StageScore, status: Status) -> usize {
     stage.tests.iter().filter(|test| test.ours.verdict == status).count()
 }
 
-/// The sum behind the points, to be checked by hand.
+/// Shows how the points were calculated, so that a reader can check them by hand.
 pub fn why(score: &Score) -> String {
     let mut text =
         String::from("a stage = worth x (0.9 x share on our base + 0.1 x share on their own)\n");

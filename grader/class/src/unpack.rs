@@ -1,15 +1,17 @@
-//! Takes the sources out of a submission, into memory and no further.
+//! Reads the sources of a submission into memory.
 //!
-//! What a submission is allowed to bring is little: Rust files below the `src` folders of the student crates. So an
-//! archive is never unpacked to disk; it is read entry by entry, and only entries that count are kept. Nothing here
-//! trusts a size, a name or a kind that an archive claims:
+//! A submission may only contain Rust files in the `src` folders of the student crates. So an
+//! archive is never unpacked to disk. It is read entry by entry, and only the relevant entries are
+//! kept. Sizes, names and types in an archive are not trusted:
 //!
-//! - an absolute name, or one with `..` in it, is an attempt to get out: the whole submission is refused;
-//! - a link, a pipe or a device where a source file should be is refused, and never opened;
-//! - bytes are counted as they come out, so that a small file that unpacks to ten gigabytes is dropped after 256 MiB;
-//! - the number of entries, the size of one file and the sum of all files have limits of their own.
+//! - An absolute name, or one with `..`, leads out of the submission. The whole submission is
+//!   refused.
+//! - A link, a pipe or a device in the place of a source file is refused and never opened.
+//! - The bytes are counted while they are unpacked. So a small file that unpacks to ten gigabytes
+//!   is refused after 256 MiB.
+//! - The number of entries, the size of each file, and the size of all files together are limited.
 //!
-//! A refusal is one sentence for the student, and the class goes on.
+//! A refusal is one sentence for the student. The next submission is graded as usual.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -20,17 +22,18 @@ use flate2::read::GzDecoder;
 use grader::submission::LARGEST;
 use grader::tree::Files;
 
-/// Entries of an archive, or files of a folder.
+/// The maximum number of entries in an archive, or of files in a folder.
 const ENTRIES: usize = 50_000;
-/// Bytes that an archive may unpack to, whatever they are.
+/// The maximum number of bytes that an archive may unpack to, including irrelevant files.
 const UNPACKED: u64 = 256 << 20;
-/// Bytes of all sources together.
+/// The maximum size of all sources together, in bytes.
 const SOURCES: usize = 16 << 20;
 
-/// The sources of a submission, by their paths in the course; `folders` are the source folders of the student crates.
+/// Returns the sources of a submission, by their paths in the course. `folders` are the source
+/// folders of the student crates.
 ///
 /// # Errors
-/// Why it is refused, in a sentence.
+/// The submission is refused. The error is the reason, in one sentence.
 pub fn read(path: &Path, folders: &[String]) -> Result<Files, String> {
     let mut taken =
         Taken { folders, files: Files::new(), tops: BTreeSet::new(), bytes: 0, entries: 0 };
@@ -51,7 +54,7 @@ pub fn read(path: &Path, folders: &[String]) -> Result<Files, String> {
 struct Taken<'a> {
     folders: &'a [String],
     files: Files,
-    /// What stands before the course's own paths, such as `starter/`.
+    /// The text before the course's own paths, such as `starter/`.
     tops: BTreeSet<String>,
     bytes: usize,
     entries: usize,
@@ -62,13 +65,14 @@ impl Taken<'_> {
         self.entries += 1;
         if self.entries > ENTRIES {
             return Err(format!(
-                "it has more than {ENTRIES} files; hand in the sources, without `target`"
+                "it has more than {ENTRIES} files; submit the sources without `target`"
             ));
         }
         Ok(())
     }
 
-    /// Where an entry belongs in the course, and what stands before; `None` if it is of no interest.
+    /// Returns the path before the course and the path of an entry in the course. Returns `None` if
+    /// the entry is not relevant.
     fn place(&self, name: &str) -> Result<Option<(String, String)>, String> {
         let name = name.replace('\\', "/");
         let leaves = name.starts_with('/') || name.split('/').any(|part| part == "..");
@@ -96,12 +100,14 @@ impl Taken<'_> {
         read.map_err(|e| format!("{path} cannot be read: {e}"))?;
         if bytes.len() as u64 > LARGEST {
             return Err(format!(
-                "{path} has more than {LARGEST} bytes; nobody writes such a source file"
+                "{path} has more than {LARGEST} bytes, which is the limit for a source file"
             ));
         }
         self.bytes += bytes.len();
         if self.bytes > SOURCES {
-            return Err(format!("its sources have more than {SOURCES} bytes together"));
+            return Err(format!(
+                "its sources have more than {SOURCES} bytes in total, which is the limit"
+            ));
         }
         self.tops.insert(top);
         self.files.insert(path, bytes);
@@ -111,23 +117,23 @@ impl Taken<'_> {
     fn finish(self) -> Result<Files, String> {
         match self.tops.len() {
             0 => Err(format!(
-                "it has no source of any project crate; it should hold {} and its brothers",
+                "it has no source of any project crate; it should contain {} and the other project folders",
                 self.folders.first().map_or("src", String::as_str)
             )),
             1 => Ok(self.files),
             _ => {
                 let tops: Vec<String> = self.tops.iter().map(|top| format!("{top:?}")).collect();
-                Err(format!("it holds more than one copy of the course: below {}", tops.join(", ")))
+                Err(format!("it contains more than one copy of the course: in {}", tops.join(", ")))
             }
         }
     }
 }
 
 fn link(name: &str) -> String {
-    format!("{name} is a link or no plain file; a submission consists of files")
+    format!("{name} is a link or another special file; submit ordinary files")
 }
 
-/// Looks three folders deep for the course: `alice/starter/project1-...`.
+/// The depth to which the course is searched for, as in `alice/starter/project1-...`.
 const DEPTH: usize = 3;
 
 fn walk(folder: &Path, at: &str, depth: usize, taken: &mut Taken<'_>) -> Result<(), String> {
@@ -142,7 +148,7 @@ fn walk(folder: &Path, at: &str, depth: usize, taken: &mut Taken<'_>) -> Result<
         taken.count()?;
         let within = taken.folders.iter().any(|folder| {
             let path = format!("/{path}/");
-            // On the way to a source folder, or inside of one.
+            // The folder is on the way to a source folder, or inside one.
             path.contains(&format!("/{folder}/"))
                 || folder
                     .match_indices('/')
@@ -153,7 +159,7 @@ fn walk(folder: &Path, at: &str, depth: usize, taken: &mut Taken<'_>) -> Result<
                 walk(&entry.path(), &format!("{path}/"), depth + 1, taken)?;
             }
         } else if let Some(place) = taken.place(&path)? {
-            // A pipe would never end, a link could lead anywhere.
+            // Reading a pipe might never end, and a link may lead anywhere.
             if !kind.is_file() {
                 return Err(link(&place.1));
             }
@@ -169,7 +175,7 @@ fn walk(folder: &Path, at: &str, depth: usize, taken: &mut Taken<'_>) -> Result<
 }
 
 fn from_zip(file: File, taken: &mut Taken<'_>) -> Result<(), String> {
-    let bad = |e: zip::result::ZipError| format!("it is no zip file that can be read: {e}");
+    let bad = |e: zip::result::ZipError| format!("it cannot be read as a zip file: {e}");
     let mut archive = zip::ZipArchive::new(file).map_err(bad)?;
     let mut declared = 0_u64;
     for at in 0..archive.len() {
@@ -196,14 +202,14 @@ fn from_zip(file: File, taken: &mut Taken<'_>) -> Result<(), String> {
 }
 
 fn too_large() -> String {
-    format!("it unpacks to more than {} MiB; hand in the sources, without `target`", UNPACKED >> 20)
+    format!("it unpacks to more than {} MiB; submit the sources without `target`", UNPACKED >> 20)
 }
 
 fn from_tar(stream: impl Read, taken: &mut Taken<'_>) -> Result<(), String> {
     let mut archive = tar::Archive::new(Counted { stream, left: UNPACKED });
     let bad = |e: io::Error| match e.kind() {
         io::ErrorKind::FileTooLarge => too_large(),
-        _ => format!("it is no tar file that can be read: {e}"),
+        _ => format!("it cannot be read as a tar file: {e}"),
     };
     for entry in archive.entries().map_err(bad)? {
         let entry = entry.map_err(bad)?;
@@ -222,7 +228,7 @@ fn from_tar(stream: impl Read, taken: &mut Taken<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// A stream that fails when too much comes out of it.
+/// A stream that returns an error after a certain number of bytes.
 struct Counted<R> {
     stream: R,
     left: u64,

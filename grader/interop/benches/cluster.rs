@@ -1,12 +1,17 @@
-//! Durable puts into three processes, beside etcd and beside the disk: `cargo bench -p interop --bench cluster`.
+//! Measures durable puts into three `raftkv` processes, compared with etcd and with the disk:
+//! `cargo bench -p interop --bench cluster`.
 //!
-//! Three `raftkv` and three `etcd` processes (Debian's package `etcd-server`) on loopback, on the same disk, both with an
-//! fsync on a majority before an answer. The same client for both: tonic, each client one call after the other, all of
-//! them to the leader, over at most eight connections. The two are measured in turns of a second or two, since a machine's
-//! mood changes, and what counts is the ratio. Between the turns a bare loop says what one `fdatasync` costs at that
-//! moment.
+//! Three `raftkv` and three `etcd` processes (Debian's package `etcd-server`) run on loopback and
+//! on the same disk. Both sync each write on a majority before they answer. Both get the same load
+//! from tonic clients. Each client sends one call after the other to the leader, over at most eight
+//! shared connections.
 //!
-//! `CLUSTER_ROUNDS` turns each (3), `CLUSTER_CLIENTS` at a time ("1,16,64,256"), `CLUSTER_RIVALS` ("ours,etcd").
+//! The two are measured in turns of about two seconds, because the speed of a machine changes. So
+//! the ratio is the result that counts. Before each turn, a simple loop measures the current cost
+//! of one `fdatasync`.
+//!
+//! Variables: `CLUSTER_ROUNDS` is the number of turns for each (3), `CLUSTER_CLIENTS` the numbers
+//! of concurrent clients ("1,16,64,256"), and `CLUSTER_RIVALS` the systems ("ours,etcd").
 
 mod rivals;
 
@@ -17,14 +22,15 @@ use tempfile::TempDir;
 use tonic::transport::Channel;
 
 use rivals::{
-    Door, Etcd, EtcdDoor, Point, Puts, TURN, VALUE, doors, fdatasync, pair, turn, wanted,
+    Connection, Etcd, EtcdConnection, Point, Puts, TURN, VALUE, connect_to_leader, fdatasync, pair,
+    turn, wanted,
 };
 
-/// A connection to a member of ours.
+/// A connection to a `raftkv` member.
 #[derive(Clone)]
-struct OurDoor(TikvClient<Channel>);
+struct OurConnection(TikvClient<Channel>);
 
-impl Puts for OurDoor {
+impl Puts for OurConnection {
     async fn nth(&mut self, n: u64) -> bool {
         let (key, value) = pair(n);
         let put = RawPutRequest { key: key.into(), value: value.into(), ..Default::default() };
@@ -33,7 +39,7 @@ impl Puts for OurDoor {
     }
 }
 
-impl Door for OurDoor {
+impl Connection for OurConnection {
     async fn leads(&mut self) -> bool {
         self.nth(0).await
     }
@@ -41,7 +47,7 @@ impl Door for OurDoor {
 
 #[tokio::main]
 async fn main() {
-    // `cargo test --benches` runs this too, and wants to know only whether it starts.
+    // `cargo test --benches` also runs this program, but only to check that it starts.
     if !std::env::args().any(|arg| arg == "--bench") {
         return;
     }
@@ -50,18 +56,20 @@ async fn main() {
     let clients = wanted("CLUSTER_CLIENTS", "1,16,64,256");
     let clients: Vec<usize> = clients.iter().map(|n| n.parse().expect("a number")).collect();
 
-    let disk = TempDir::new().expect("there is room for a file");
+    let disk = TempDir::new().expect("a temporary directory can be created");
     let has = |name: &str| rivals.iter().any(|rival| rival == name);
     let ours = has("ours").then(|| Group::start(3, &["--log", "warn"]));
     let etcd = has("etcd").then(Etcd::start).flatten();
-    let (mut our_doors, mut etcds_doors) = (Vec::new(), Vec::new());
+    let (mut our_connections, mut etcds_connections) = (Vec::new(), Vec::new());
     if let Some(ours) = &ours {
-        let door = |channel| OurDoor(TikvClient::new(channel));
-        our_doors = doors(ours.addresses(), door).await;
+        let connection = |channel| OurConnection(TikvClient::new(channel));
+        our_connections = connect_to_leader(ours.addresses(), connection).await;
     }
     match &etcd {
-        Some(etcd) => etcds_doors = doors(&etcd.addresses, EtcdDoor::new).await,
-        None => println!("without etcd: `apt-get install etcd-server` to measure beside it"),
+        Some(etcd) => {
+            etcds_connections = connect_to_leader(&etcd.addresses, EtcdConnection::new).await;
+        }
+        None => println!("etcd is not installed: `apt-get install etcd-server` to compare"),
     }
 
     println!("{VALUE}-byte values, {rounds} turns of {TURN:?} each; times in ms");
@@ -70,16 +78,16 @@ async fn main() {
         let (mut ours, mut etcds, mut syncs) =
             (Point::default(), Point::default(), Point::default());
         for _ in 0..rounds {
-            if !our_doors.is_empty() {
+            if !our_connections.is_empty() {
                 syncs.micros.extend(fdatasync(&disk));
-                turn(&our_doors, clients, &mut ours).await;
+                turn(&our_connections, clients, &mut ours).await;
             }
-            if !etcds_doors.is_empty() {
+            if !etcds_connections.is_empty() {
                 syncs.micros.extend(fdatasync(&disk));
-                turn(&etcds_doors, clients, &mut etcds).await;
+                turn(&etcds_connections, clients, &mut etcds).await;
             }
         }
-        let base = if etcds_doors.is_empty() { ours.rate() } else { etcds.rate() };
+        let base = if etcds_connections.is_empty() { ours.rate() } else { etcds.rate() };
         for (who, point) in [("raftkv", &ours), ("etcd", &etcds)] {
             if point.micros.is_empty() {
                 continue;

@@ -1,9 +1,8 @@
-//! What the engine costs over bare redb, on the same work: `cargo bench -p interop`.
+//! Compares the engine with bare redb on the same work: `cargo bench -p interop`.
 //!
-//! Both sides have one table of a hundred thousand keys in a file of their own, the same cache, and
-//! do the same reads and writes in the same order. The engine should be at most a tenth slower:
-//! what it adds is a name for a column family, batches that are collected first, and errors that
-//! say who must act.
+//! Each side has a file with one table of a hundred thousand keys and the same cache. Both do the
+//! same reads and writes in the same order. The engine should be at most a tenth slower. It adds
+//! names of column families, batches that are collected first, and errors that say who must act.
 
 use std::hint::black_box;
 
@@ -28,13 +27,13 @@ fn value(n: u64) -> Vec<u8> {
     value
 }
 
-/// Keys in an order that visits all of them and looks random: a step that shares no factor with
-/// their number.
+/// Returns all keys in an order that looks random. The step has no common factor with their number,
+/// so each key has its turn.
 fn shuffled() -> impl Iterator<Item = u64> {
     (0..u64::MAX).map(|n| n.wrapping_mul(61_803) % KEYS)
 }
 
-/// The next thousand pairs to write.
+/// Returns the next thousand pairs to write.
 fn next_batch(order: &mut impl Iterator<Item = u64>) -> Vec<(Vec<u8>, Vec<u8>)> {
     order.take(usize::try_from(BATCH).expect("a thousand")).map(|n| (key(n), value(n))).collect()
 }
@@ -63,7 +62,7 @@ fn write(engine: &Engine, pairs: &[(Vec<u8>, Vec<u8>)], durability: Durability) 
     engine.write(&batch, durability).unwrap();
 }
 
-/// Both sides, filled alike.
+/// Creates both sides with the same data.
 fn filled(dir: &TempDir) -> (Engine, Bare) {
     let options = Options { cache_bytes: CACHE, ..Options::default() };
     let engine = Engine::open(dir.path(), "engine.redb", &options).unwrap();
@@ -82,7 +81,7 @@ fn engine_against_bare_redb(criterion: &mut Criterion) {
     let dir = TempDir::new().unwrap();
     let (engine, bare) = filled(&dir);
 
-    // As a RawGet does it: a snapshot, then one key.
+    // A `RawGet` also takes a snapshot and then reads one key.
     let mut group = criterion.benchmark_group("get");
     let mut order = shuffled().map(key);
     group.bench_function("engine", |b| {

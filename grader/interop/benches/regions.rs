@@ -1,14 +1,19 @@
-//! Durable puts into a cluster of many regions, beside etcd; and what idle regions cost:
-//! `cargo bench -p interop --bench regions`.
+//! Measures durable puts into a cluster with many regions, compared with etcd, and the cost of idle
+//! regions: `cargo bench -p interop --bench regions`.
 //!
-//! A scheduler and three stores of `tinykv`, each region on all three, and three processes of etcd, as in the bench
-//! `cluster`. 64 clients put into 1, 4, 16 and 64 regions in turn with etcd. Beside the rates stand the fsyncs of all
-//! processes of a rival, as they count them themselves, for one put: the more regions share a log, the fewer they should
-//! be. Then a store of its own is cut into so many regions, left alone until they sleep, and its memory and its work are
-//! read from `/proc`.
+//! A scheduler and three stores of `tinykv` run next to three etcd processes, as in the bench
+//! `cluster`. Each region has a replica on every store. 64 clients put into 1, 4, 16 and 64
+//! regions, in turns with etcd.
 //!
-//! `REGIONS` ("1,4,16,64"; empty: no puts), `REGIONS_ROUNDS` turns each (3), `REGIONS_IDLE` ("1000"; empty: none; 10000
-//! takes minutes).
+//! The table also shows the number of fsyncs per put, as counted by the processes of each side. It
+//! should be lower when more regions share a log.
+//!
+//! Then a separate cluster with one store is split into many regions. When they sleep, the store's
+//! memory and CPU time are read from `/proc`.
+//!
+//! Variables: `REGIONS` has the numbers of regions ("1,4,16,64"; empty: no puts), `REGIONS_ROUNDS`
+//! the number of turns for each (3), and `REGIONS_IDLE` the numbers of idle regions ("1000"; empty:
+//! none; 10000 takes minutes).
 
 mod rivals;
 mod tinykv;
@@ -24,28 +29,31 @@ use tempfile::TempDir;
 use tokio::time::sleep;
 use tonic::transport::Channel;
 
-use rivals::{Etcd, EtcdDoor, Point, Puts, TURN, VALUE, doors, fdatasync, pair, turn, wanted};
+use rivals::{
+    Etcd, EtcdConnection, Point, Puts, TURN, VALUE, connect_to_leader, fdatasync, pair, turn,
+    wanted,
+};
 use tinykv::{Cluster, metric};
 
 const CLIENTS: usize = 64;
 
-/// Idle for so long, a region sleeps (10 s), and more.
+/// The time until all regions are certainly asleep. A region sleeps after 10 s without requests.
 const UNTIL_ASLEEP: Duration = Duration::from_secs(25);
 
-/// How long idleness is watched.
+/// The time for which the idle regions are measured.
 const WATCHED: Duration = Duration::from_secs(20);
 
-/// The first key of a region.
+/// Returns the first key of a region.
 fn first_key(region: usize) -> Vec<u8> {
     format!("r{region:05}").into_bytes()
 }
 
-/// A raw key of a region.
+/// Returns a raw key in a region.
 fn key_in(region: usize, key: &[u8]) -> Vec<u8> {
     [&first_key(region)[..], key].concat()
 }
 
-/// A client that knows where regions are, and asks again when it was wrong.
+/// A client that remembers the leader of each region, and asks PD again after an error.
 #[derive(Clone)]
 struct Client {
     cluster: Arc<Cluster>,
@@ -54,14 +62,14 @@ struct Client {
 }
 
 impl Client {
-    /// Knows a line to each region, so that a turn need not begin with questions.
+    /// Finds the leaders of all regions, so that the measured turns do not include this search.
     async fn start(cluster: &Arc<Cluster>, regions: usize) -> Client {
         let mut client = Client { cluster: cluster.clone(), regions, lines: BTreeMap::new() };
         for region in 0..regions {
             let mut looks = 0;
             while !client.look(region).await {
                 looks += 1;
-                assert!(looks < 300, "half a minute was not enough for region {region}'s leader");
+                assert!(looks < 300, "region {region} has no leader after half a minute");
                 sleep(Duration::from_millis(100)).await;
             }
         }
@@ -69,7 +77,8 @@ impl Client {
     }
 
     async fn look(&mut self, region: usize) -> bool {
-        // Not of the first key: where a region begins is an encoding, and that lies behind the bare key.
+        // Do not ask for the first key. A region's boundary is an encoded key, which is greater
+        // than the raw key.
         let Some(line) = self.cluster.leader(&key_in(region, b"k")).await else { return false };
         self.lines.insert(region, line);
         true
@@ -96,7 +105,7 @@ impl Puts for Client {
     }
 }
 
-/// Commits of the logs and of the data that were synced, all stores together.
+/// Returns the number of synced commits of logs and data, for all stores together.
 fn our_syncs(cluster: &Cluster) -> f64 {
     cluster.metric("tikv_raftstore_append_log_duration_seconds_count")
         + cluster.metric("multiraft_kv_flush_duration_seconds_count")
@@ -111,27 +120,28 @@ fn etcds_syncs(etcd: &Etcd) -> f64 {
     etcd.addresses.iter().map(of_one).sum()
 }
 
-/// One turn; returns the syncs for a put, those of the warm-up's puts not counted on either side.
+/// Runs one turn and returns the number of syncs per put. Syncs and puts of the warm-up do not
+/// count.
 async fn counted<P: Puts>(clients: &[P], point: &mut Point, syncs: impl Fn() -> f64) -> f64 {
     let (before, began, already) = (syncs(), Instant::now(), point.micros.len());
     turn(clients, CLIENTS, point).await;
     #[allow(clippy::cast_precision_loss)]
     let puts = (point.micros.len() - already).max(1) as f64;
-    // A turn has a warm-up, whose puts are not counted, and whose syncs are: the share of the time.
+    // The counters include the syncs of the warm-up. Subtract its share of the time.
     let share = TURN.as_secs_f64() / began.elapsed().as_secs_f64();
     (syncs() - before) * share / puts
 }
 
 async fn puts(regions: &[usize], rounds: usize) {
-    let disk = TempDir::new().expect("there is room for a file");
+    let disk = TempDir::new().expect("a temporary directory can be created");
     let cluster = Arc::new(Cluster::start(3).await);
     let etcd = Etcd::start();
     let mut theirs = Vec::new();
     match &etcd {
         Some(etcd) => {
-            theirs = doors(&etcd.addresses, EtcdDoor::new).await;
+            theirs = connect_to_leader(&etcd.addresses, EtcdConnection::new).await;
         }
-        None => println!("without etcd: `apt-get install etcd-server` to measure beside it"),
+        None => println!("etcd is not installed: `apt-get install etcd-server` to compare"),
     }
     println!(
         "{CLIENTS} clients, {VALUE}-byte values, {rounds} turns of {TURN:?} each; times in ms"
@@ -144,7 +154,7 @@ async fn puts(regions: &[usize], rounds: usize) {
         let keys: Vec<Vec<u8>> = (cut..regions).map(first_key).collect();
         cluster.split(&keys).await;
         cut = cut.max(regions);
-        // Leaders go where balance wants them.
+        // The scheduler may now move leaders.
         sleep(Duration::from_secs(2)).await;
         let client = Client::start(&cluster, regions).await;
         let clients = vec![client; CLIENTS];
@@ -176,13 +186,14 @@ async fn puts(regions: &[usize], rounds: usize) {
     }
 }
 
-/// Resident bytes of a process, and the time that it has worked, in seconds.
+/// Returns the resident memory of a process in bytes, and its CPU time in seconds.
 fn usage(process: u32) -> Option<(u64, f64)> {
     let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
     let kib = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
     let kib: u64 = kib.trim().strip_suffix("kB")?.trim().parse().ok()?;
     let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
-    // Behind the name, which may hold anything: utime and stime are the 12th and 13th, in hundredths of a second.
+    // The name may contain spaces, so start after it. utime and stime are the 12th and 13th fields
+    // from there, in hundredths of a second.
     let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
     let ticks = |at: usize| fields.get(at)?.parse::<u32>().ok().map(f64::from);
     Some((kib << 10, (ticks(11)? + ticks(12)?) / 100.))
@@ -192,7 +203,7 @@ async fn idle(regions: usize) {
     let cluster = Cluster::start(1).await;
     sleep(Duration::from_secs(3)).await;
     let Some((before, _)) = usage(cluster.process(0)) else {
-        println!("this system does not say what a process uses");
+        println!("this system does not report the memory of a process");
         return;
     };
     let began = Instant::now();
@@ -222,7 +233,7 @@ fn numbers(name: &str, default: &str) -> Vec<usize> {
 
 #[tokio::main]
 async fn main() {
-    // `cargo test --benches` runs this too, and wants to know only whether it starts.
+    // `cargo test --benches` also runs this program, but only to check that it starts.
     if !std::env::args().any(|arg| arg == "--bench") {
         return;
     }

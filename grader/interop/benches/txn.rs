@@ -1,18 +1,34 @@
-//! A bank beside etcd, and one store beside bare redb: `cargo bench -p interop --bench txn`.
+//! Compares a bank on three stores with etcd, and one store with bare redb: `cargo bench -p interop
+//! --bench txn`.
 //!
-//! *The bank* has a thousand accounts. Nine of ten operations move money between two of them, and one reads all in one
-//! snapshot; a sum that is not what it was ends the run. Ours is `tinykv bench bank` against a scheduler and three stores:
-//! a timestamp, a read of both accounts, locks in one round, another timestamp, the commit of the primary, and that of the
-//! other key behind the user's back; with `--one-pc` the store commits at once. The rival is three processes of etcd: a transaction reads both accounts, another one compares their
-//! revisions and writes, so that it is one write of its log where ours are three (with 1PC, one). On either side an answer means an fsync on
-//! a majority, and a transfer that somebody has overtaken begins again, within its own time.
+//! # The bank
 //!
-//! *One store* is `tinykv bench raw-a` (half reads, half updates of 100 bytes, 10,000 records) against one process with one
-//! disk, over loopback. The rival is redb in this process, without a network: as many threads as there are clients, an
-//! update a durable commit. It has one writer, and so has the store, which puts those that wait into one commit.
+//! The bank has a thousand accounts. Nine of ten operations transfer money between two accounts.
+//! One of ten reads all accounts in one snapshot; a wrong total ends the run.
 //!
-//! The two of a table are measured in turns, and what stands there are the medians of the turns. `TXN_ROUNDS` turns each
-//! (3), of `TXN_SECONDS` (4), `TXN_CLIENTS` at a time ("1,16,64"), `TXN_TABLES` ("bank,raw").
+//! Our side is `tinykv bench bank` with a scheduler and three stores. A transfer gets a timestamp,
+//! reads both accounts, locks them in one round, gets another timestamp, and commits the primary.
+//! The other key is committed in the background. With `--one-pc`, the store commits at once.
+//!
+//! The other side is three etcd processes. One transaction reads both accounts. A second one
+//! compares their revisions and writes. So a transfer needs one write to etcd's log, but three to
+//! ours (one with 1PC).
+//!
+//! On both sides, each answer waits for an fsync on a majority. A transfer that fails because of a
+//! conflict starts again, and its time includes the retries.
+//!
+//! # One store
+//!
+//! `tinykv bench raw-a` (half reads and half updates of 100 bytes, 10,000 records) runs over
+//! loopback against one process with one disk. The other side is redb in this process, without a
+//! network. It has one thread per client, and each update is a durable commit. redb allows only one
+//! writer. The same is true for the store, but it merges waiting writes into one commit.
+//!
+//! # Settings
+//!
+//! The two sides of a table are measured in turns, and the table shows the medians. `TXN_ROUNDS` is
+//! the number of turns for each (3), `TXN_SECONDS` their length (4), `TXN_CLIENTS` the numbers of
+//! concurrent clients ("1,16,64"), and `TXN_TABLES` the tables ("bank,raw").
 
 #[allow(dead_code)] // the other benches need more of it
 mod rivals;
@@ -32,7 +48,7 @@ use tempfile::TempDir;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use rivals::{Etcd, EtcdDoor, Point, doors, fdatasync, wanted};
+use rivals::{Etcd, EtcdConnection, Point, connect_to_leader, fdatasync, wanted};
 use tinykv::Cluster;
 
 const ACCOUNTS: u64 = 1_000;
@@ -41,7 +57,7 @@ const RECORDS: u64 = 10_000;
 const VALUE: usize = 100;
 const TABLE: TableDefinition<&[u8], &[u8]> = TableDefinition::new("records");
 
-/// What of etcd's API a transaction takes, by hand: see `rivals`.
+/// The parts of etcd's API for transactions, written by hand as in `rivals`.
 mod wire {
     #[derive(Clone, PartialEq, prost::Message)]
     pub struct Range {
@@ -73,7 +89,7 @@ mod wire {
         pub value: Vec<u8>,
     }
 
-    /// One of the two.
+    /// One of the two operations.
     #[derive(Clone, PartialEq, prost::Message)]
     pub struct Op {
         #[prost(message, optional, tag = "1")]
@@ -82,7 +98,7 @@ mod wire {
         pub put: Option<Put>,
     }
 
-    /// With `target` 2, the revision at which a key was last changed is this (`result` 0: equal).
+    /// With `target` 2, requires that a key was last changed at this revision (`result` 0: equal).
     #[derive(Clone, PartialEq, prost::Message)]
     pub struct Compare {
         #[prost(int32, tag = "2")]
@@ -116,19 +132,19 @@ mod wire {
     }
 }
 
-/// What one turn measured.
+/// The results of one turn.
 #[derive(Debug, Clone, Copy, Default)]
 struct Turn {
     per_second: f64,
-    /// In milliseconds.
+    /// The latencies, in milliseconds.
     p50: f64,
     p99: f64,
-    /// Transactions that began again, a second.
+    /// The number of transactions per second that started again.
     conflicts: f64,
 }
 
 impl Turn {
-    /// Of a JSON of `tinykv bench`.
+    /// Reads the results from the JSON output of `tinykv bench`.
     fn of(outcome: &Value, operation: &str) -> Turn {
         let times = match operation {
             "all" => &outcome["all"],
@@ -143,7 +159,7 @@ impl Turn {
         }
     }
 
-    /// Of times in microseconds.
+    /// Calculates the results from latencies in microseconds.
     fn measured(micros: Vec<u64>, took: Duration, conflicts: u64) -> Turn {
         let point = Point { micros, took };
         #[allow(clippy::cast_precision_loss)]
@@ -167,7 +183,7 @@ impl Turn {
     }
 }
 
-/// Chance: splitmix64.
+/// A pseudorandom generator (splitmix64).
 struct Dice(u64);
 
 impl Dice {
@@ -180,7 +196,7 @@ impl Dice {
     }
 }
 
-/// `tinykv bench`: what it says in JSON.
+/// Runs `tinykv bench` and returns its JSON output.
 fn bench(pd: &str, workload: &str, clients: usize, seconds: u64, more: &[&str]) -> Value {
     let (clients, seconds) = (clients.to_string(), seconds.to_string());
     let mut command = Command::new(binary::build_of("txn", "tinykv"));
@@ -196,14 +212,14 @@ fn bench(pd: &str, workload: &str, clients: usize, seconds: u64, more: &[&str]) 
     outcome
 }
 
-/// The bank on etcd's transactions.
+/// The bank with etcd's transactions.
 #[derive(Clone)]
-struct EtcdBank(EtcdDoor);
+struct EtcdBank(EtcdConnection);
 
 impl EtcdBank {
     async fn txn(&mut self, txn: wire::Txn) -> wire::TxnDone {
         let done = self.0.call(txn, "/etcdserverpb.KV/Txn").await;
-        done.expect("etcd answers: without that there is nothing to measure")
+        done.expect("etcd answers")
     }
 
     async fn open(&mut self) {
@@ -214,7 +230,7 @@ impl EtcdBank {
         }
     }
 
-    /// Moves money, and returns how often somebody was faster.
+    /// Transfers money, and returns the number of conflicts.
     async fn transfer(&mut self, from: u64, to: u64, amount: i64) -> u64 {
         for overtaken in 0.. {
             let success = [from, to].map(|n| get(account(n), Vec::new())).to_vec();
@@ -233,7 +249,7 @@ impl EtcdBank {
                 return overtaken;
             }
         }
-        unreachable!("it begins again until it is done")
+        unreachable!("the loop ends only with a success")
     }
 
     async fn sum(&mut self) {
@@ -267,14 +283,19 @@ fn pairs(done: wire::OpDone) -> Vec<wire::KeyValue> {
     done.range.map(|range| range.kvs).unwrap_or_default()
 }
 
-/// One turn of etcd's bank: the times of its transfers.
-async fn etcd_turn(doors: &[EtcdDoor], clients: usize, seconds: u64, seed: u64) -> Turn {
+/// Runs one turn of etcd's bank and returns the results of its transfers.
+async fn etcd_turn(
+    connections: &[EtcdConnection],
+    clients: usize,
+    seconds: u64,
+    seed: u64,
+) -> Turn {
     let stop = Arc::new(AtomicBool::new(false));
     let conflicts = Arc::new(AtomicU64::new(0));
     let began = Instant::now();
     let mut tasks = JoinSet::new();
     for client in 0..clients {
-        let mut bank = EtcdBank(doors[client % doors.len()].clone());
+        let mut bank = EtcdBank(connections[client % connections.len()].clone());
         let (stop, conflicts) = (stop.clone(), conflicts.clone());
         let mut dice = Dice(seed << 32 | client as u64);
         tasks.spawn(async move {
@@ -301,7 +322,7 @@ async fn etcd_turn(doors: &[EtcdDoor], clients: usize, seconds: u64, seed: u64) 
     Turn::measured(micros, began.elapsed(), conflicts.load(Ordering::Relaxed))
 }
 
-/// One process with one disk.
+/// A single process with one store and one disk.
 struct Solo {
     process: Child,
     pd: String,
@@ -310,7 +331,7 @@ struct Solo {
 
 impl Solo {
     fn start() -> Solo {
-        let dir = TempDir::new().expect("there is room for a small disk");
+        let dir = TempDir::new().expect("a temporary directory can be created");
         let any = "127.0.0.1:0";
         let mut process = Command::new(binary::build_of("txn", "tinykv"))
             .args(["playground", "--stores", "1", "--log", "error"])
@@ -324,7 +345,7 @@ impl Solo {
         let stdout = process.stdout.take().expect("it is piped");
         BufReader::new(stdout).read_line(&mut banner).expect("the banner is text");
         let pd = banner.split_whitespace().find_map(|word| word.strip_prefix("pd-addr="));
-        let pd = pd.expect("it is ready, or says why not").to_owned();
+        let pd = pd.expect("the playground is ready").to_owned();
         Solo { process, pd, _dir: dir }
     }
 }
@@ -336,7 +357,7 @@ impl Drop for Solo {
     }
 }
 
-/// redb, with nothing around it.
+/// A bare redb database.
 struct Bare {
     database: Database,
     _dir: TempDir,
@@ -344,7 +365,7 @@ struct Bare {
 
 impl Bare {
     fn new() -> Bare {
-        let dir = TempDir::new().expect("there is room for a small disk");
+        let dir = TempDir::new().expect("a temporary directory can be created");
         let database = Database::builder().set_cache_size(64 << 20).create(dir.path().join("redb"));
         let bare = Bare { database: database.expect("a new file"), _dir: dir };
         bare.write((0..RECORDS).map(|n| (record(n), vec![b'v'; VALUE])));
@@ -401,12 +422,12 @@ impl Bare {
     }
 }
 
-/// The key of a record, as long as those of `tinykv bench`.
+/// Returns the key of a record. It is as long as the keys of `tinykv bench`.
 fn record(n: u64) -> Vec<u8> {
     format!("user{:016x}", n.wrapping_mul(0x9e37_79b9_7f4a_7c15)).into_bytes()
 }
 
-/// How much, how long.
+/// The settings of a run.
 struct Plan {
     rounds: u64,
     seconds: u64,
@@ -442,12 +463,12 @@ async fn bank(plan: &Plan, disk: &TempDir) {
     let mut theirs = Vec::new();
     match &etcd {
         Some(etcd) => {
-            theirs = doors(&etcd.addresses, EtcdDoor::new).await;
+            theirs = connect_to_leader(&etcd.addresses, EtcdConnection::new).await;
             EtcdBank(theirs[0].clone()).open().await;
         }
-        None => println!("without etcd: `apt-get install etcd-server` to measure beside it"),
+        None => println!("etcd is not installed: `apt-get install etcd-server` to compare"),
     }
-    // Opens the accounts.
+    // This opens the accounts.
     bench(cluster.pd_addr(), "bank", 1, 1, &[]);
     println!("\na bank of {ACCOUNTS} accounts on three stores: transfers; {}", plan.says());
     println!("{HEAD}");
@@ -474,7 +495,7 @@ async fn bank(plan: &Plan, disk: &TempDir) {
 
 fn raw(plan: &Plan, disk: &TempDir) {
     let (solo, bare) = (Solo::start(), Bare::new());
-    // Writes the records.
+    // This writes the records.
     bench(&solo.pd, "raw-a", 1, 1, &[]);
     println!("\n{RECORDS} records on one store, half reads, half updates; {}", plan.says());
     println!("{HEAD}");
@@ -503,7 +524,7 @@ fn raw(plan: &Plan, disk: &TempDir) {
 
 #[tokio::main]
 async fn main() {
-    // `cargo test --benches` runs this too, and wants to know only whether it starts.
+    // `cargo test --benches` also runs this program, but only to check that it starts.
     if !std::env::args().any(|arg| arg == "--bench") {
         return;
     }
@@ -516,7 +537,7 @@ async fn main() {
         seconds: numbers("TXN_SECONDS", "4")[0].max(1),
         clients: clients.map(|n| usize::try_from(n).expect("a few")).collect(),
     };
-    let disk = TempDir::new().expect("there is room for a file");
+    let disk = TempDir::new().expect("a temporary directory can be created");
     for table in wanted("TXN_TABLES", "bank,raw") {
         match table.as_str() {
             "bank" => bank(&plan, &disk).await,

@@ -1,5 +1,5 @@
-//! Finds the sources of the official client among cargo's downloads. Nothing is copied: the code
-//! is compiled from where it lies, and the path to it stays in the build directory.
+//! Finds the official client's sources among cargo's downloads. Nothing is copied: the code is
+//! compiled in place, and only the build directory contains the path.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,7 +8,7 @@ use std::{env, fs};
 use prost::Message as _;
 
 fn main() {
-    // The version is pinned there.
+    // The workspace's manifest pins the client's version.
     println!("cargo::rerun-if-changed=../../../Cargo.toml");
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets it"));
     let client = find_client(&out);
@@ -25,9 +25,11 @@ fn main() {
     println!("cargo::metadata=descriptors={}", descriptors.display());
 }
 
-/// The directory of the tikv-client that this workspace is locked to. Cargo knows it, but has to be
-/// asked by a package: a workspace of its own that depends on nothing else, since the real one may
-/// depend on things that nobody has downloaded yet.
+/// Returns the directory of the `tikv-client` version in this workspace's lock file.
+///
+/// Only cargo knows this directory, and `cargo metadata` needs a package. So this function creates
+/// a small package that depends only on `tikv-client`. The real workspace may have dependencies
+/// that are not downloaded yet.
 fn find_client(out: &Path) -> PathBuf {
     let asking = out.join("asking");
     fs::create_dir_all(asking.join("src")).expect("the build directory can be written to");
@@ -59,11 +61,11 @@ fn find_client(out: &Path) -> PathBuf {
         .flatten()
         .find(|package| package["name"] == "tikv-client")
         .and_then(|package| package["manifest_path"].as_str())
-        .expect("it is what was asked about");
+        .expect("the new workspace depends on it");
     Path::new(manifest).parent().expect("a manifest lies in a directory").to_owned()
 }
 
-/// Compiles the `.proto` files that the client ships, those that we have a counterpart of.
+/// Compiles those of the client's `.proto` files that have a counterpart here.
 fn compile(protos: &Path) -> Vec<u8> {
     let roots = [
         "deadlock.proto",

@@ -1,43 +1,52 @@
-//! The real binaries. Cargo tells a test where its own package's are, but not another's, so that whoever wants one first
-//! asks cargo to build it; unless `TINYKV_BINARIES` says that it was built a moment ago, as `cargo test --workspace` does.
+//! Finds the servers' binaries.
+//!
+//! Cargo tells a test the paths of its own package's binaries, but not of other packages. So this
+//! module asks cargo to build them, unless `TINYKV_BINARIES` says that `cargo test --workspace` has
+//! just done so.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 
-/// The packages whose binaries are asked for.
+/// The packages that contain the binaries.
 const PACKAGES: [&str; 4] = ["standalone", "raftkv", "multiraft", "txn"];
 
-/// If set, binaries without features of their own are those that lie beside this program's folder, and are not built again. For
-/// whoever has just built the whole workspace: one binary by itself has other features, and takes a minute more.
+/// The variable that skips the build. If it is set, binaries without extra features are taken from
+/// cargo's target folder.
+///
+/// Set it after building the whole workspace. Building a single binary selects other features and
+/// thus takes a minute longer.
 const FRESH: &str = "TINYKV_BINARIES";
 
-/// The path of the binary `name` of the package of that name, built in the profile of whoever asks.
+/// Builds the binary `name` of the package with the same name, and returns its path. Uses the
+/// profile of the calling program.
 pub fn build(name: &'static str) -> PathBuf {
     build_of(name, name)
 }
 
-/// The path of the binary `name` of another package.
+/// Builds the binary `name` of another package, and returns its path.
 pub fn build_of(package: &str, name: &'static str) -> PathBuf {
     build_with(package, name, &[])
 }
 
-/// The same for a binary that needs these features. Its name must tell that it has them: all lie in one folder.
+/// Builds a binary with these features, and returns its path. All binaries are in one folder, so
+/// such a binary needs a name of its own.
 pub fn build_with(package: &str, name: &'static str, features: &[&str]) -> PathBuf {
     static BUILT: Mutex<BTreeMap<&str, PathBuf>> = Mutex::new(BTreeMap::new());
-    // Held while cargo runs, so that it runs once.
+    // Locked while cargo runs, so that each binary is built only once.
     let mut built = BUILT.lock().unwrap_or_else(PoisonError::into_inner);
     built.entry(name).or_insert_with(|| cargo_build(package, name, features)).clone()
 }
 
 fn cargo_build(package: &str, name: &str, features: &[&str]) -> PathBuf {
     if features.is_empty() && std::env::var_os(FRESH).is_some() {
-        return beside(name);
+        return finished(name);
     }
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    let mut cargo = cargo();
     cargo.args(["build", "--bin", name, "--message-format", "json-render-diagnostics"]);
-    // Whichever is built, all are named: so that what they share has more often the same features, and is compiled once.
+    // Name all packages, whichever binary is needed. Then their common dependencies more often have
+    // the same features and are compiled only once.
     for package in PACKAGES {
         cargo.args(["--package", package]);
     }
@@ -47,7 +56,6 @@ fn cargo_build(package: &str, name: &str, features: &[&str]) -> PathBuf {
     if !cfg!(debug_assertions) {
         cargo.arg("--release");
     }
-    cargo.current_dir(Path::new(env!("CARGO_MANIFEST_DIR"))).stderr(Stdio::inherit());
     let output = cargo.output().expect("cargo runs: it has started this program");
     assert!(output.status.success(), "{name} does not build: see cargo's text above");
     let messages = String::from_utf8(output.stdout).expect("cargo writes JSON");
@@ -58,15 +66,30 @@ fn cargo_build(package: &str, name: &str, features: &[&str]) -> PathBuf {
     executable.expect("cargo says where the binary is")
 }
 
-/// Where cargo has put the binary `name` when it built this program, which lies in `deps`.
-fn beside(name: &str) -> PathBuf {
-    let own = std::env::current_exe().expect("a program knows where it lies");
-    let folder = own.ancestors().nth(2).expect("cargo builds tests and benches in PROFILE/deps");
-    let path = folder.join(name).with_extension(std::env::consts::EXE_EXTENSION);
+/// Returns the path of the binary `name` in the target folder. Cargo documents that it puts final
+/// binaries in `TARGET/PROFILE`. The folder of test programs, such as this one, depends on the
+/// version of cargo.
+fn finished(name: &str) -> PathBuf {
+    let mut cargo = cargo();
+    cargo.args(["metadata", "--no-deps", "--format-version", "1"]);
+    let output = cargo.output().expect("cargo runs: it has started this program");
+    assert!(output.status.success(), "cargo does not describe the workspace: see its text above");
+    let metadata: serde_json::Value =
+        serde_json::from_slice(&output.stdout).expect("cargo writes JSON");
+    let target = metadata["target_directory"].as_str().expect("cargo names its target folder");
+    let profile = if cfg!(debug_assertions) { "debug" } else { "release" };
+    let path =
+        Path::new(target).join(profile).join(name).with_extension(std::env::consts::EXE_EXTENSION);
     assert!(
         path.is_file(),
-        "{FRESH} is set, and there is no {}: build the workspace first",
+        "{FRESH} is set, but {} does not exist. Build the whole workspace first, or unset {FRESH}.",
         path.display()
     );
     path
+}
+
+fn cargo() -> Command {
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo.current_dir(Path::new(env!("CARGO_MANIFEST_DIR"))).stderr(Stdio::inherit());
+    cargo
 }

@@ -1,8 +1,9 @@
-//! A headless Chromium, driven over a pipe: pages are looked at by the program that readers use.
+//! Controls a headless Chromium over a pipe, so that tests see pages as readers do.
 //!
-//! The DevTools protocol on file descriptors 3 and 4 (`--remote-debugging-pipe`): messages are JSON, each ended by a zero
-//! byte. So there is no port to find, no socket, and no crate; a shell puts our two pipes in their places. Whoever drops a
-//! [`Browser`] ends it.
+//! This uses the DevTools protocol on the file descriptors 3 and 4 (`--remote-debugging-pipe`).
+//! Each message is JSON and ends with a zero byte. So the tests need no free port, no socket and no
+//! extra crate; a shell moves our two pipes to these descriptors. Dropping a [`Browser`] ends its
+//! process.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -14,8 +15,8 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-/// Everything here ends by then, whatever the browser does.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The time limit for each operation.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A browser with one page.
 pub struct Browser {
@@ -27,7 +28,8 @@ pub struct Browser {
     _profile: TempDir,
 }
 
-/// Where Chromium is: what `TINYKV_CHROMIUM` names, or the first known name on the PATH.
+/// Returns the path of Chromium: the value of `TINYKV_CHROMIUM`, or the first known name on the
+/// PATH.
 pub fn chromium() -> Option<PathBuf> {
     if let Some(named) = std::env::var_os("TINYKV_CHROMIUM") {
         return Some(PathBuf::from(named));
@@ -40,10 +42,10 @@ pub fn chromium() -> Option<PathBuf> {
 }
 
 impl Browser {
-    /// Starts the browser with a page of this size that shows nothing yet.
+    /// Starts the browser with an empty page of this size.
     ///
     /// # Panics
-    /// When it does not start: a test cannot go on.
+    /// The browser does not start.
     pub fn start(program: &Path, width: u32, height: u32) -> Self {
         let profile = tempfile::tempdir().expect("a folder for the browser's profile");
         let mut child = Command::new("sh")
@@ -90,17 +92,17 @@ impl Browser {
         browser
     }
 
-    /// The page's size, in pixels.
+    /// Sets the page's size, in pixels.
     pub fn resize(&mut self, width: u32, height: u32) {
         let size =
             json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
         self.call("Emulation.setDeviceMetricsOverride", size);
     }
 
-    /// Calls a method of the protocol; the answer's result.
+    /// Calls a method of the protocol and returns its result.
     ///
     /// # Panics
-    /// When it is refused, or not answered in time.
+    /// The browser returns an error, or does not answer in time.
     pub fn call(&mut self, method: &str, parameters: Value) -> Value {
         self.next += 1;
         let mut message = json!({ "id": self.next, "method": method, "params": parameters });
@@ -116,21 +118,21 @@ impl Browser {
     }
 
     fn wait_for(&self, what: &str, is_it: impl Fn(&Value) -> bool) -> Value {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
             match self.from.recv_timeout(left) {
                 Ok(value) if is_it(&value) => return value,
                 Ok(_) => {}
-                Err(e) => panic!("{what}: no word from the browser: {e}"),
+                Err(e) => panic!("{what}: the browser does not answer: {e}"),
             }
         }
     }
 
-    /// Opens an address, and waits until it is loaded; how long that took.
+    /// Opens an address, waits until the page is loaded, and returns how long that took.
     ///
     /// # Panics
-    /// As [`Browser::call`].
+    /// As for [`Browser::call`].
     pub fn open(&mut self, url: &str) -> Duration {
         let begun = Instant::now();
         self.call("Page.navigate", json!({ "url": url }));
@@ -138,10 +140,11 @@ impl Browser {
         begun.elapsed()
     }
 
-    /// The value of an expression in the page; a promise is awaited.
+    /// Evaluates an expression in the page and returns its value. If the value is a promise, waits
+    /// for its result.
     ///
     /// # Panics
-    /// As [`Browser::call`], and when the expression throws.
+    /// As for [`Browser::call`], and if the expression throws.
     pub fn eval(&mut self, expression: &str) -> Value {
         let parameters =
             json!({ "expression": expression, "awaitPromise": true, "returnByValue": true });
@@ -154,19 +157,19 @@ impl Browser {
     /// Waits until an expression is true in the page.
     ///
     /// # Panics
-    /// When it never is.
+    /// The expression is not true in time.
     pub fn until(&mut self, expression: &str) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while self.eval(expression) != json!(true) {
             assert!(Instant::now() < deadline, "never true: {expression}");
             thread::sleep(Duration::from_millis(20));
         }
     }
 
-    /// Presses a key, as the page sees it (`ArrowRight`, `v`).
+    /// Presses a key. `key` is its name in JavaScript (`ArrowRight`, `v`).
     ///
     /// # Panics
-    /// As [`Browser::call`].
+    /// As for [`Browser::call`].
     pub fn press(&mut self, key: &str) {
         for kind in ["keyDown", "keyUp"] {
             self.call("Input.dispatchKeyEvent", json!({ "type": kind, "key": key }));

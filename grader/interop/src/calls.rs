@@ -1,10 +1,12 @@
-//! The official client calls every method of our services, in memory.
+//! Calls every method of our services with the official client, in memory.
 //!
-//! A call's address is a path, `/tikvpb.Tikv/KvGet`, that each side has made from the names in its
-//! own `.proto` files. The client (tonic 0.10) builds a request; `Bridge` carries the path over to
-//! our service (tonic 0.14), whose stub answers with the name of the method it was reached by. A
-//! path that our service does not know is answered UNIMPLEMENTED by tonic itself. That both sides
-//! agree on what is a stream, and of what, is a matter of types: the table would not compile.
+//! The path of a call, such as `/tikvpb.Tikv/KvGet`, comes from the names in the `.proto` files,
+//! and each side has its own. The client (tonic 0.10) builds a request. `Bridge` passes its path to
+//! our service (tonic 0.14), and our stub answers with the name of the method that was reached. If
+//! our service does not know the path, tonic answers UNIMPLEMENTED.
+//!
+//! Both sides must also agree on the types and on which methods are streams. Otherwise the
+//! generated table does not compile.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -17,8 +19,9 @@ use tonic::codegen::{BoxFuture, http as http_1};
 
 include!(concat!(env!("OUT_DIR"), "/calls.rs"));
 
-/// A channel of the official client that ends in a service of ours, without a network. It carries
-/// the path there and the status back; the messages are for `trip` to compare.
+/// A channel of the official client that leads to one of our services, without a network. It passes
+/// on the path of the request and the status of the response. [`trip`](crate::trip) compares the
+/// messages.
 struct Bridge<S>(S);
 
 impl<S> Service<http_02::Request<BoxBody>> for Bridge<S>
@@ -39,14 +42,14 @@ where
     }
 
     fn call(&mut self, request: http_02::Request<BoxBody>) -> Self::Future {
-        // An empty message in gRPC's frame is five zero bytes.
+        // In a gRPC frame, an empty message is five zero bytes.
         let mut ours = http_1::Request::new(Body::new("\0\0\0\0\0".to_owned()));
         *ours.method_mut() = http_1::Method::POST;
         *ours.uri_mut() = request.uri().path().parse().expect("a path is a URI");
         let answer = self.0.call(ours);
         Pin::from(Box::new(async move {
             let answer = answer.await?;
-            // An error has no body: its status is in the headers.
+            // An error has no body. Its status is in the headers.
             let mut theirs = http_02::Response::new(empty_body());
             for (name, value) in answer.headers() {
                 theirs.headers_mut().insert(

@@ -1,18 +1,19 @@
-//! Messages to try: each field alone, everything at once, and seeded random ones.
+//! Creates test messages: with a single field, with all fields, and with random fields from a seed.
 //!
-//! Built from a description and not from types, so that no field can be forgotten. The values are
-//! chosen to show a difference of type: numbers that need all their bits, negative ones where the
-//! sign counts, bytes that are no text, and each value used once, so that a swap shows.
+//! They are built from the descriptors, so no field can be forgotten. The values reveal a
+//! difference of types: numbers that need all their bits, negative numbers for signed types, and
+//! bytes that are not valid UTF-8. Each value is used only once, so swapped fields are found, too.
 
 use prost_reflect::{
     DynamicMessage, EnumDescriptor, FieldDescriptor, Kind, MapKey, MessageDescriptor, Value,
 };
 
-/// Nothing in kvproto is nested as deep as this. Below it, random messages stay empty.
+/// The maximum nesting depth. Messages at this depth stay empty. No kvproto message needs that many
+/// levels.
 const DEEPEST: u32 = 12;
 
-/// One message for each field, with nothing but that field set; for an enum, one for each value
-/// (but 0, which is not sent) and one for a value that nobody knows yet.
+/// Returns one message per field, with only that field set. An enum field gets one message per
+/// value (except 0, which is not encoded), and one with an unknown value.
 pub fn each_field(message: &MessageDescriptor) -> Vec<(FieldDescriptor, DynamicMessage)> {
     let mut samples = Vec::new();
     for field in message.fields() {
@@ -31,8 +32,8 @@ pub fn each_field(message: &MessageDescriptor) -> Vec<(FieldDescriptor, DynamicM
     samples
 }
 
-/// Messages with every field set, as many as it takes for every enum value and every arm of a
-/// oneof to have its turn.
+/// Returns messages with every field set. There are enough of them to contain each enum value and
+/// each arm of a oneof.
 pub fn everything(message: &MessageDescriptor) -> Vec<DynamicMessage> {
     let fields = message.fields().map(|field| variants(&field));
     let arms = message.oneofs().map(|oneof| oneof.fields().count());
@@ -40,7 +41,7 @@ pub fn everything(message: &MessageDescriptor) -> Vec<DynamicMessage> {
     (0..turns).map(|turn| Filler::new(turn).message(message, 0)).collect()
 }
 
-/// A message with some fields set, the same for the same seed.
+/// Returns a message with some fields set. The same seed gives the same message.
 pub fn random(message: &MessageDescriptor, seed: u64) -> DynamicMessage {
     Random(seed).message(message, 0)
 }
@@ -52,9 +53,9 @@ fn variants(field: &FieldDescriptor) -> usize {
     }
 }
 
-/// Sets everything, each time to another value.
+/// Sets every field, each to a different value.
 struct Filler {
-    /// Which enum values and which arms of oneofs it is the turn of.
+    /// Selects the enum values and the arms of oneofs.
     turn: usize,
     count: u64,
 }
@@ -114,7 +115,7 @@ impl Filler {
             Kind::Uint64 | Kind::Fixed64 => Value::U64(u64::MAX - n),
             Kind::Bool => Value::Bool(true),
             Kind::String => Value::String(format!("text {n} \u{e9}\u{1f980}")),
-            // 0xff is in no text.
+            // No UTF-8 text contains 0xff.
             Kind::Bytes => Value::Bytes(
                 format!("bytes {n}").into_bytes().into_iter().chain([0, 0xff]).collect(),
             ),
@@ -127,7 +128,8 @@ impl Filler {
     }
 }
 
-/// Sets what chance says (`SplitMix64`, which needs no other state than its seed).
+/// Sets random fields to random values. `SplitMix64` generates the numbers; its only state is the
+/// seed.
 struct Random(u64);
 
 impl Random {
@@ -143,7 +145,7 @@ impl Random {
         usize::try_from(self.next() % end).expect("ends are small")
     }
 
-    /// Mostly edges, for that is where encodings differ.
+    /// Returns mostly extreme values, because encodings differ there.
     fn number(&mut self) -> u64 {
         match self.below(6) {
             0 => 0,
@@ -159,7 +161,7 @@ impl Random {
         if depth == DEEPEST {
             return filled;
         }
-        // A later arm of a oneof takes the place of an earlier one.
+        // A later arm of a oneof replaces an earlier one.
         for field in message.fields() {
             if self.below(8) < 5 {
                 filled.set_field(&field, self.field(&field, depth));
@@ -188,7 +190,7 @@ impl Random {
     #[allow(clippy::cast_possible_truncation, clippy::cast_possible_wrap)] // any bits will do
     fn value(&mut self, kind: &Kind, depth: u32) -> Value {
         match kind {
-            // No NaN: it is not equal to itself.
+            // NaN is left out because it is not equal to itself.
             Kind::Double => Value::F64(f64::from(self.next() as u32) / 8.0),
             Kind::Float => Value::F32(f32::from(self.next() as u16) / 8.0),
             Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => Value::I32(self.number() as i32),

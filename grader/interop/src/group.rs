@@ -1,8 +1,9 @@
-//! A group of `raftkv` members, each a process of its own.
+//! Starts a group of `raftkv` members, each as a separate process.
 //!
-//! Members must know each other's addresses before any of them listens, and keep them over a restart. So a port that
-//! the system picks will not do: while a member is down, anybody's outgoing connection could take it. But all of
-//! `127.0.0.0/8` is this machine; each group takes addresses there that nobody else uses, and always the same port.
+//! Members must know each other's addresses before any of them listens, and must keep them when
+//! they restart. Ports that the system chooses do not work: while a member is down, any outgoing
+//! connection could take its port. But all addresses in `127.0.0.0/8` belong to this machine. So
+//! each group has its own addresses there, with a fixed port.
 
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader};
@@ -16,7 +17,7 @@ use crate::binary;
 
 const PORT: u16 = 20160;
 
-/// Some members of one group, and their disks.
+/// The members of a group, with their data.
 pub struct Group {
     binary: PathBuf,
     dir: TempDir,
@@ -25,7 +26,7 @@ pub struct Group {
     members: Vec<Option<Child>>,
 }
 
-/// `size` addresses that no other group uses, in this process or another one.
+/// Returns `size` addresses that no other group uses, neither in this process nor in another one.
 pub fn addresses(size: usize, port: u16) -> Vec<String> {
     static TAKEN: AtomicU32 = AtomicU32::new(0);
     let (process, group) = (std::process::id(), TAKEN.fetch_add(1, Ordering::Relaxed) % 31);
@@ -36,12 +37,13 @@ pub fn addresses(size: usize, port: u16) -> Vec<String> {
 }
 
 impl Group {
-    /// Starts `size` members (at most 7) on new disks, with these flags beside those that say who they are. They serve
-    /// when they have found each other, in a moment.
+    /// Starts `size` members (at most 7) with empty data directories. `flags` are passed to each
+    /// member, in addition to its id and the addresses. The group serves as soon as it has elected
+    /// a leader.
     pub fn start(size: usize, flags: &[&str]) -> Group {
         let mut group = Group {
             binary: binary::build("raftkv"),
-            dir: TempDir::new().expect("there is room for a few small disks"),
+            dir: TempDir::new().expect("a temporary directory can be created"),
             addresses: addresses(size, PORT),
             flags: flags.iter().map(|&flag| flag.to_owned()).collect(),
             members: (0..size).map(|_| None).collect(),
@@ -52,17 +54,18 @@ impl Group {
         group
     }
 
-    /// Where clients find it: each member's address, which is also that of its PD.
+    /// Returns the addresses for clients. Each member has one, for its store and its PD.
     pub fn addresses(&self) -> &[String] {
         &self.addresses
     }
 
-    /// Where a member's data is.
+    /// Returns a member's data directory.
     pub fn disk(&self, member: usize) -> PathBuf {
         self.dir.path().join(format!("member-{}", member + 1))
     }
 
-    /// The memory that a running member uses, in bytes; `None` where the system does not say.
+    /// Returns the memory that a running member uses, in bytes. Returns `None` if the member is
+    /// down or the operating system does not report it.
     pub fn resident(&self, member: usize) -> Option<u64> {
         let process = self.members[member].as_ref()?.id();
         let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
@@ -71,7 +74,7 @@ impl Group {
         Some(kib << 10)
     }
 
-    /// kill -9: no handler runs, nothing is flushed.
+    /// Kills a member with SIGKILL: no handler runs, nothing is flushed.
     pub fn kill(&mut self, member: usize) {
         if let Some(mut child) = self.members[member].take() {
             child.kill().expect("it runs");
@@ -79,8 +82,8 @@ impl Group {
         }
     }
 
-    /// Starts a member that is down, on its old disk, and returns when it listens; if it has ended instead, see
-    /// [`Group::ended`].
+    /// Restarts a member that is down, with its old data. Returns when the member listens or has
+    /// ended; for the second case, see [`Group::ended`].
     pub fn revive(&mut self, member: usize) {
         let peers: Vec<String> =
             self.addresses.iter().zip(1..).map(|(address, id)| format!("{id}={address}")).collect();
@@ -93,7 +96,7 @@ impl Group {
             .env("NO_COLOR", "1")
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
-            .stderr(log.expect("there is room for a log"))
+            .stderr(log.expect("the log file can be created"))
             .spawn()
             .expect("the member starts");
         let mut banner = String::new();
@@ -102,13 +105,13 @@ impl Group {
         self.members[member] = Some(child);
     }
 
-    /// Waits for a member to end by itself.
+    /// Waits until a member ends by itself.
     pub fn ended(&mut self, member: usize) -> ExitStatus {
         let mut child = self.members[member].take().expect("it was started");
         child.wait().expect("it is our child")
     }
 
-    /// What a member said on standard error in all its lives.
+    /// Returns everything that a member has written to standard error, including earlier runs.
     pub fn said(&self, member: usize) -> String {
         fs::read_to_string(self.log(member)).unwrap_or_default()
     }
@@ -122,14 +125,14 @@ impl Drop for Group {
     fn drop(&mut self) {
         for member in 0..self.members.len() {
             if let Some(mut child) = self.members[member].take() {
-                // It may have ended by itself.
+                // The member may have ended by itself.
                 let _ = child.kill();
                 let _ = child.wait();
             }
             let said = self.said(member);
             if std::thread::panicking() {
                 let tail: Vec<&str> = said.lines().rev().take(20).collect();
-                eprintln!("member {} said, last first:\n{}", member + 1, tail.join("\n"));
+                eprintln!("member {} wrote, newest line first:\n{}", member + 1, tail.join("\n"));
             } else {
                 assert!(!said.contains("panicked"), "member {} panicked: {said}", member + 1);
             }

@@ -1,31 +1,34 @@
-//! Our servers against the official TiKV client: the proof that we speak its language.
+//! Tests our servers with the official TiKV clients, to show that they speak the same protocol.
 //!
-//! The `.proto` files of this course are written afresh, so nothing but a test keeps them in step
-//! with TiKV's. A wrong field number does not fail loudly: the other side takes the field for one
-//! that it does not know and skips it, and a key arrives empty. Hence this crate. It holds the
-//! comparing, `tests/` holds the rules:
+//! The `.proto` files of this course are our own, so only a test can keep them in step with TiKV's.
+//! A wrong field number causes no error: the other side skips the field as unknown, and a key
+//! arrives empty. This crate contains the comparisons, and `tests/` uses them:
 //!
-//! - [`schema`] lays the two descriptions (compiled `.proto` files) side by side: names, numbers,
-//!   types, enum values, methods. It explains best, but trusts what it reads.
-//! - [`trip`] believes bytes only. It sends messages, each field of ours set in turn ([`fill`]),
-//!   through the type that the official client really uses, and looks at what comes back. A field
-//!   that the client does not know, or knows under another number or type, is lost on the way or
-//!   fails. Two fields that have changed places come back unharmed, so the names under which each
-//!   side prints its fields are compared, too. The same the other way round: the client's messages
-//!   come to us with everything in them, what we leave out as well.
-//! - [`calls`] lets the official client call every method of our services, to see that each call
-//!   arrives at the method it was meant for.
+//! - [`schema`] compares the compiled `.proto` files of both sides: names, numbers, types, enum
+//!   values and methods. It gives the best explanations, but does not check what the code really
+//!   sends.
+//! - [`trip`] compares bytes. It sends messages, with each of our fields set in turn ([`fill`]),
+//!   through the official client's type and back. A field is lost or fails if the client does not
+//!   know it or has another number or type for it. Two swapped fields would come back intact, so
+//!   `trip` also compares the names under which each side prints its fields. In the other
+//!   direction, it sends the client's messages through our types, including fields that we leave
+//!   out.
+//! - [`calls`] calls every method of our services with the official client, and checks that each
+//!   call reaches the right method.
 //!
-//! [`browser`] looks at our pages. [`binary`], [`group`] and [`cluster`] start the real servers as processes, for the tests
-//! and the benches that need them; [`picture`] draws what became of a cluster.
+//! [`browser`] opens our pages. [`binary`], [`group`] and [`cluster`] start the real servers as
+//! processes, for tests and benches. [`refusal`] starts a server that must refuse to serve, and
+//! returns its error. [`picture`] draws a cluster's history.
 //!
-//! The official types come from a crate beside this one, `official`, and are another generation
-//! of the same libraries (prost 0.12 and tonic 0.10, not 0.14): an independent encoder.
+//! The official types come from the crate `official`, in a subfolder. They use older versions of
+//! the same libraries (prost 0.12 and tonic 0.10 instead of 0.14), and thus an independent encoder.
 //!
-//! Left out: kvproto has more messages than we do, and nothing here says that ours are enough. That
-//! is for the tests that run a server against the client.
+//! kvproto has more messages than we do. Nothing here checks that the client needs no others. The
+//! tests that run a server with the client check this.
 
 use prost_reflect::DescriptorPool;
+use prost_reflect::prost::Message as _;
+use prost_reflect::prost_types::FileDescriptorSet;
 
 pub mod binary;
 pub mod browser;
@@ -35,24 +38,43 @@ pub mod fill;
 pub mod group;
 pub mod pair;
 pub mod picture;
+pub mod refusal;
 pub mod schema;
 pub mod trip;
 
-/// The examples of the README: they must compile.
+/// Compiles the examples in the README.
 #[cfg(doctest)]
 #[doc = include_str!("../../../README.md")]
 struct Readme;
 
-/// Messages and services that only we have, by full name. There are none: whatever `.proto` files
-/// of ours define, kvproto defines, `eraftpb` (raft-rs's) included.
-pub const ONLY_OURS: &[&str] = &[];
+/// The full names of messages and services that the official client does not have. All of them are
+/// from a newer kvproto, because kvproto (with raft-rs's `eraftpb`) defines everything that our
+/// `.proto` files define, except for the packages in [`FOREIGN`].
+pub const ONLY_OURS: &[&str] = &["kvrpcpb.TxnLockNotFound"];
 
-/// Our `.proto` files.
+/// Fields of kvproto that the official client does not know yet, each as message and field. They
+/// are not compared.
+pub const NEWER_FIELDS: &[(&str, &str)] =
+    &[("KeyError", "txn_lock_not_found"), ("RawCASRequest", "delete")];
+
+/// Packages that etcd and gRPC define. The official Rust client does not have them.
+/// `tests/wire/foreign.rs` compares them with bytes from the original libraries.
+pub const FOREIGN: &[&str] = &["etcdserverpb", "grpc.health.v1", "mvccpb"];
+
+/// Returns the descriptors of our `.proto` files, without the [`FOREIGN`] packages and
+/// [`NEWER_FIELDS`].
 pub fn ours() -> DescriptorPool {
-    DescriptorPool::decode(proto::FILE_DESCRIPTOR_SET).expect("the build has checked it")
+    let mut set =
+        FileDescriptorSet::decode(proto::FILE_DESCRIPTOR_SET).expect("the build has checked it");
+    set.file.retain(|file| !FOREIGN.contains(&file.package()));
+    for message in set.file.iter_mut().flat_map(|file| &mut file.message_type) {
+        let name = message.name().to_owned();
+        message.field.retain(|field| !NEWER_FIELDS.contains(&(name.as_str(), field.name())));
+    }
+    DescriptorPool::from_file_descriptor_set(set).expect("no other package uses them")
 }
 
-/// The official client's `.proto` files.
+/// Returns the descriptors of the official client's `.proto` files.
 pub fn official() -> DescriptorPool {
     DescriptorPool::decode(official::FILE_DESCRIPTOR_SET).expect("the build has checked it")
 }

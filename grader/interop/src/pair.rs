@@ -1,9 +1,9 @@
-//! One message as two Rust types, ours and the official client's, and the table of all of them.
+//! Pairs each of our message types with the official client's type, and lists all pairs.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-/// One message in two types. Bytes are all that passes between them.
+/// A message with two Rust types, ours and the official one. They exchange only bytes.
 pub struct Pair {
     /// The message's full name, such as `kvrpcpb.GetRequest`.
     pub name: &'static str,
@@ -12,19 +12,19 @@ pub struct Pair {
     equal: fn(&[u8], &[u8]) -> Result<bool, String>,
 }
 
-/// What a type made of some bytes.
+/// The result of decoding some bytes with one of the types.
 pub struct Seen {
     /// The message, encoded again.
     pub bytes: Vec<u8>,
-    /// What each field looks like when it is printed, by Rust name. The arms of a oneof share one.
+    /// The printed form of each field, by its Rust name. The arms of a oneof share one entry.
     pub fields: BTreeMap<String, String>,
 }
 
-/// Every message that both sides have.
+/// All messages that both sides have.
 pub static PAIRS: &[Pair] = include!(concat!(env!("OUT_DIR"), "/pairs.rs"));
 
 impl Pair {
-    /// Declares that `O`, a type of ours, and `T`, one of theirs, are the message `name`.
+    /// Pairs our type `O` and the official type `T` of the message `name`.
     pub const fn of<O, T>(name: &'static str) -> Pair
     where
         O: prost::Message + Default + PartialEq + Debug,
@@ -36,7 +36,7 @@ impl Pair {
     /// Decodes with our type.
     ///
     /// # Errors
-    /// The bytes are no such message to us; the decoder's own words.
+    /// Our type cannot decode the bytes; the error is the decoder's text.
     pub fn ours(&self, bytes: &[u8]) -> Result<Seen, String> {
         (self.ours)(bytes)
     }
@@ -44,15 +44,15 @@ impl Pair {
     /// Decodes with the official type.
     ///
     /// # Errors
-    /// The bytes are no such message to them; the decoder's own words.
+    /// The official type cannot decode the bytes; the error is the decoder's text.
     pub fn official(&self, bytes: &[u8]) -> Result<Seen, String> {
         (self.official)(bytes)
     }
 
-    /// Are both the same message to our type?
+    /// Returns whether our type decodes both to the same message.
     ///
     /// # Errors
-    /// One of them is none at all.
+    /// One of them cannot be decoded.
     pub fn equal(&self, a: &[u8], b: &[u8]) -> Result<bool, String> {
         (self.equal)(a, b)
     }
@@ -74,8 +74,8 @@ fn equal<M: prost::Message + Default + PartialEq>(a: &[u8], b: &[u8]) -> Result<
     Ok(a == b)
 }
 
-/// Takes the pretty `Debug` form of a struct apart: a line that is indented once opens a field,
-/// deeper ones belong to it.
+/// Splits the pretty `Debug` output of a struct into fields. A line with one level of indentation
+/// starts a field, and deeper lines belong to it.
 fn fields(message: &impl Debug) -> BTreeMap<String, String> {
     let mut fields = BTreeMap::new();
     let mut open: Option<String> = None;

@@ -1,28 +1,29 @@
-//! The picture of a cluster's life: how many peers and leaders each store has, over time.
+//! Draws a cluster's history: the number of peers and leaders on each store over time.
 //!
-//! Two charts above each other, a line a store, steps and not slopes (between two samples nothing is known). What happened
-//! stands as numbered marks; the numbers are explained by whoever shows the picture. The result is an SVG of a few
-//! kilobytes: a line has a corner where something changed, and none where nothing did.
+//! The picture has two charts, one above the other, with a line for each store. The lines have
+//! steps instead of slopes, because nothing is known about the time between two samples. Events are
+//! numbered marks; the caller explains the numbers. The result is an SVG of a few kilobytes, since
+//! a line has a corner only where a value changed.
 
 use std::fmt::Write as _;
 
-/// What one store had.
+/// The number of peers and leaders on a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Shelf {
-    /// Which store.
+pub struct StoreCounts {
+    /// The store's id.
     pub store: u64,
-    /// Peers on it.
+    /// The number of peers on the store.
     pub regions: u64,
-    /// How many of them lead.
+    /// The number of leaders among them.
     pub leaders: u64,
 }
 
-/// What was seen of a cluster's life, in the order of time. Times are seconds since its beginning.
+/// A cluster's history, sorted by time. Times are in seconds since the start.
 #[derive(Debug, Clone, Default)]
 pub struct Life {
-    /// What each store had, and when.
-    pub samples: Vec<(f64, Vec<Shelf>)>,
-    /// What happened, and when.
+    /// The state of all stores at each sample time.
+    pub samples: Vec<(f64, Vec<StoreCounts>)>,
+    /// The events, with their times.
     pub events: Vec<(f64, String)>,
 }
 
@@ -30,30 +31,31 @@ const WIDTH: f64 = 760.;
 const LEFT: f64 = 48.;
 const RIGHT: f64 = 738.;
 
-/// The height of a chart, and what lies between two.
+/// The height of a chart, the gap between the two, and the space above the first.
 const HEIGHT: f64 = 150.;
 const GAP: f64 = 66.;
 const TOP: f64 = 44.;
 
-/// By store, in the order of their ids; a seventh store begins again.
+/// The colours of the stores, in the order of their ids. The seventh store has the first colour
+/// again.
 const COLOURS: [&str; 6] = ["#1b6ca8", "#c2452d", "#3b8f4a", "#8a4fa3", "#c98a10", "#4a4a4a"];
 
 impl Life {
-    /// The picture.
+    /// Returns the picture as SVG.
     pub fn svg(&self) -> String {
         let height = TOP + 2. * HEIGHT + GAP + 60.;
         let mut svg = format!(
             "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {height}\" \
              font-family=\"sans-serif\" font-size=\"12\">\n<rect width=\"{WIDTH}\" height=\"{height}\" fill=\"#fff\"/>\n"
         );
-        self.chart(&mut svg, TOP, "peers on each store", |shelf| shelf.regions);
-        self.chart(&mut svg, TOP + HEIGHT + GAP, "leaders on each store", |shelf| shelf.leaders);
+        self.chart(&mut svg, TOP, "peers on each store", |counts| counts.regions);
+        self.chart(&mut svg, TOP + HEIGHT + GAP, "leaders on each store", |counts| counts.leaders);
         self.legend(&mut svg, height - 12.);
         svg.push_str("</svg>\n");
         svg
     }
 
-    /// When the last thing was seen.
+    /// Returns the time of the last sample or event.
     fn end(&self) -> f64 {
         let samples = self.samples.iter().map(|(at, _)| *at);
         samples.chain(self.events.iter().map(|(at, _)| *at)).fold(1., f64::max)
@@ -63,18 +65,18 @@ impl Life {
         LEFT + at / self.end() * (RIGHT - LEFT)
     }
 
-    /// All stores that were ever there, by id.
+    /// Returns the ids of all stores that appear in any sample, sorted.
     fn stores(&self) -> Vec<u64> {
         let mut stores: Vec<u64> =
-            self.samples.iter().flat_map(|(_, shelves)| shelves).map(|shelf| shelf.store).collect();
+            self.samples.iter().flat_map(|(_, stores)| stores).map(|counts| counts.store).collect();
         stores.sort_unstable();
         stores.dedup();
         stores
     }
 
-    fn chart(&self, svg: &mut String, top: f64, title: &str, of: impl Fn(&Shelf) -> u64) {
+    fn chart(&self, svg: &mut String, top: f64, title: &str, of: impl Fn(&StoreCounts) -> u64) {
         let bottom = top + HEIGHT;
-        let most = self.samples.iter().flat_map(|(_, shelves)| shelves).map(&of).max().unwrap_or(0);
+        let most = self.samples.iter().flat_map(|(_, stores)| stores).map(&of).max().unwrap_or(0);
         let (step, most) = scale(most);
         let y = |value: u64| bottom - as_float(value) / as_float(most) * HEIGHT;
         line(
@@ -107,7 +109,7 @@ impl Life {
         }
         for (number, (at, _)) in self.events.iter().enumerate() {
             let x = self.x(*at);
-            // Two heights, so that marks side by side can be told apart.
+            // Neighbouring numbers have different heights, so they do not overlap.
             let above = if number % 2 == 0 { 3. } else { 13. };
             line(
                 svg,
@@ -121,9 +123,9 @@ impl Life {
             );
         }
         for (place, store) in self.stores().into_iter().enumerate() {
-            // Lines that lie over each other would hide each other: each is drawn a little off.
+            // Equal values would hide each other's lines, so each line is moved a little.
             let off = as_float(place as u64) * 1.3 - 2.6;
-            let path = self.steps(store, |shelf| y(of(shelf)) + off);
+            let path = self.steps(store, |counts| y(of(counts)) + off);
             let colour = COLOURS[place % COLOURS.len()];
             line(
                 svg,
@@ -134,13 +136,14 @@ impl Life {
         }
     }
 
-    /// A store's line: to the right as long as nothing changes, then up or down.
-    fn steps(&self, store: u64, y: impl Fn(&Shelf) -> f64) -> String {
+    /// Returns the path of a store's line: horizontal while the value stays the same, vertical
+    /// where it changes.
+    fn steps(&self, store: u64, y: impl Fn(&StoreCounts) -> f64) -> String {
         let mut path = String::new();
         let mut last = None;
-        for (at, shelves) in &self.samples {
+        for (at, stores) in &self.samples {
             let (x, here) =
-                (self.x(*at), shelves.iter().find(|shelf| shelf.store == store).map(&y));
+                (self.x(*at), stores.iter().find(|counts| counts.store == store).map(&y));
             if here == last {
                 continue;
             }
@@ -182,7 +185,8 @@ fn line(svg: &mut String, text: &str) {
     svg.push('\n');
 }
 
-/// Between two lines of the grid, and where it ends: at most eight lines, at a round number.
+/// Returns the distance between two grid lines and the value of the last one. Both are round
+/// numbers, and there are at most eight steps.
 fn scale(most: u64) -> (u64, u64) {
     let rounds = (0..).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
     let step = rounds.into_iter().find(|step| most.div_ceil(*step) <= 8).unwrap_or(1);
@@ -199,20 +203,20 @@ fn as_float(n: u64) -> f64 {
 mod tests {
     use super::*;
 
-    fn shelf(store: u64, regions: u64, leaders: u64) -> Shelf {
-        Shelf { store, regions, leaders }
+    fn counts(store: u64, regions: u64, leaders: u64) -> StoreCounts {
+        StoreCounts { store, regions, leaders }
     }
 
     #[test]
     fn a_line_has_a_corner_where_something_changed() {
         let samples = vec![
-            (0., vec![shelf(1, 4, 4)]),
-            (5., vec![shelf(1, 4, 4), shelf(2, 0, 0)]),
-            (10., vec![shelf(1, 2, 4), shelf(2, 2, 0)]),
+            (0., vec![counts(1, 4, 4)]),
+            (5., vec![counts(1, 4, 4), counts(2, 0, 0)]),
+            (10., vec![counts(1, 2, 4), counts(2, 2, 0)]),
         ];
         let life = Life { samples, events: vec![(5., "a second store".into())] };
-        assert_eq!(life.steps(1, |shelf| as_float(shelf.regions)), "M48.0 4.0H738.0V2.0H738.0");
-        assert_eq!(life.steps(2, |shelf| as_float(shelf.regions)), "M393.0 0.0H738.0V2.0H738.0");
+        assert_eq!(life.steps(1, |counts| as_float(counts.regions)), "M48.0 4.0H738.0V2.0H738.0");
+        assert_eq!(life.steps(2, |counts| as_float(counts.regions)), "M393.0 0.0H738.0V2.0H738.0");
         let svg = life.svg();
         assert_eq!(svg.matches("<path ").count(), 4, "two stores, two charts");
         assert_eq!(svg.matches("stroke-dasharray").count(), 2, "one event, two charts");

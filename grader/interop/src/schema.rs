@@ -1,15 +1,15 @@
-//! Two descriptions side by side: what ours says must be what the official one says.
+//! Compares our `.proto` files with the official ones.
 //!
-//! Ours may say less, never something else. What it leaves out it must reserve, so that nobody
-//! gives the number another meaning here.
+//! Ours may leave things out, but must not contradict the official files. We reserve the numbers of
+//! fields and values that we leave out, so that no later change reuses them.
 
 use prost_reflect::{
     Cardinality, DescriptorPool, EnumDescriptor, FieldDescriptor, MessageDescriptor,
     MethodDescriptor, ServiceDescriptor,
 };
 
-/// All that ours says otherwise than the official one, in plain words. Messages and services in
-/// `only_ours` need no counterpart.
+/// Returns a description of each difference between our files and the official ones. Messages and
+/// services in `only_ours` need no counterpart.
 pub fn compare(
     ours: &DescriptorPool,
     official: &DescriptorPool,
@@ -132,8 +132,7 @@ fn signature(method: &MethodDescriptor) -> String {
     )
 }
 
-/// What we say about a field, and what the other side's message says about its number and its
-/// name.
+/// Describes our field, and the official fields with the same number and with the same name.
 pub fn both_sides(ours: &FieldDescriptor, official: &MessageDescriptor) -> String {
     let by_number = match official.get_field(ours.number()) {
         Some(theirs) => format!("has `{}`", describe(&theirs)),
@@ -152,14 +151,15 @@ pub fn both_sides(ours: &FieldDescriptor, official: &MessageDescriptor) -> Strin
     )
 }
 
-/// A field as one would write it down.
+/// Formats a field roughly as in a `.proto` file.
 fn describe(field: &FieldDescriptor) -> String {
     let (mut words, name) = outline(field);
     words.push(format!("{name} = {}", field.number()));
     words.join(" ")
 }
 
-/// All that must be the same about a field beside its number: what it is, and its name.
+/// Returns the properties that must be the same on both sides, except the number: the type and the
+/// name.
 fn outline(field: &FieldDescriptor) -> (Vec<String>, String) {
     let mut words = Vec::new();
     if let Some(oneof) = field.containing_oneof() {

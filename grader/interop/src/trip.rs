@@ -1,4 +1,5 @@
-//! There and back: messages as bytes through the type of the other side.
+//! Checks that messages keep their content between our types and the official ones: encodes each
+//! message with one type, and passes it through the other.
 
 use std::collections::BTreeMap;
 
@@ -8,17 +9,17 @@ use crate::fill;
 use crate::pair::{Pair, Seen};
 use crate::schema::both_sides;
 
-/// How many random messages of each kind travel in each direction.
+/// The number of random messages per type and direction.
 const RANDOM: u64 = 20;
 
-/// Sends messages of one kind in both directions, and says in plain words what was amiss with each
-/// field. The descriptions serve to build the messages and to word the findings.
+/// Sends messages of one type in both directions, and returns a description of each difference. The
+/// descriptors are used to build the messages and to name the fields.
 pub fn check(pair: &Pair, ours: &MessageDescriptor, official: &MessageDescriptor) -> Vec<String> {
     let mut findings = Vec::new();
     for (field, sample) in fill::each_field(ours) {
         let compare = match field.kind() {
-            // Nested messages print more fields there than here, and official types keep bytes in
-            // a Vec, which prints otherwise.
+            // A nested message has more fields in the official type than in ours. And the official
+            // types keep bytes in a `Vec`, which prints differently.
             Kind::Message(_) | Kind::Bytes => Compare::Names,
             _ => Compare::Text,
         };
@@ -26,8 +27,8 @@ pub fn check(pair: &Pair, ours: &MessageDescriptor, official: &MessageDescriptor
             findings.push(format!("{}: {why}", both_sides(&field, official)));
         }
     }
-    // A field that fails alone fails in company; what follows can only add what depends on others,
-    // and of that one example in each direction will do.
+    // A field that fails alone would also fail in a larger message. The tests below can only find
+    // problems that depend on several fields. One example per direction is enough for those.
     if !findings.is_empty() {
         return findings;
     }
@@ -49,18 +50,19 @@ pub fn check(pair: &Pair, ours: &MessageDescriptor, official: &MessageDescriptor
     findings
 }
 
-/// How closely to look at what the two types made of one message, beside its bytes.
+/// How to compare the decoded fields of the two types, in addition to the bytes.
 #[derive(Clone, Copy, PartialEq)]
 enum Compare {
-    /// Not at all.
+    /// Do not compare the fields.
     Bytes,
-    /// The same fields must have changed from what they are in an empty message.
+    /// The same fields must differ from an empty message.
     Names,
-    /// And they must print alike: the same number, the same name of an enum value.
+    /// These fields must also print the same text: the same number, or the same name of an enum
+    /// value.
     Text,
 }
 
-/// We send, they decode and encode, we receive.
+/// Encodes a message with our type, passes it through the official type, and decodes it again.
 fn outward(pair: &Pair, sample: &DynamicMessage, compare: Compare) -> Result<(), String> {
     use prost_reflect::prost::Message as _;
     let sent = sample.encode_to_vec();
@@ -87,14 +89,15 @@ fn outward(pair: &Pair, sample: &DynamicMessage, compare: Compare) -> Result<(),
     Ok(())
 }
 
-/// The fields that are not as in an empty message.
+/// Returns the fields that differ from an empty message.
 fn changed(seen: &Seen, empty: &Seen) -> BTreeMap<String, String> {
     let mut fields = seen.fields.clone();
     fields.retain(|name, text| empty.fields.get(name) != Some(text));
     fields
 }
 
-/// Of a printed oneof, which arm it is. Of anything else, nothing.
+/// Returns the name of the variant in a printed `oneof` field, or an empty string for any other
+/// text.
 fn arm(text: &str) -> String {
     let mut lines = text.lines().map(str::trim);
     match (lines.next(), lines.next()) {
@@ -103,10 +106,10 @@ fn arm(text: &str) -> String {
     }
 }
 
-/// Which fields are not what was sent.
+/// Returns the names of the fields that differ from the message that was sent.
 fn lost(sample: &DynamicMessage, back: &[u8]) -> String {
     let Ok(back) = DynamicMessage::decode(sample.descriptor(), back) else {
-        return "so much that it cannot be read any more".to_owned();
+        return "so much that the message can no longer be decoded".to_owned();
     };
     let descriptor = sample.descriptor();
     let fields = descriptor.fields().filter(|f| sample.get_field(f) != back.get_field(f));
@@ -114,7 +117,8 @@ fn lost(sample: &DynamicMessage, back: &[u8]) -> String {
     fields.join(", ")
 }
 
-/// They send, we decode and encode, they receive: the same, but for what we leave out.
+/// Encodes a message with the official type, and passes it through our type. Only the fields that
+/// our type does not have may be lost.
 fn inward(pair: &Pair, sample: &DynamicMessage, ours: &MessageDescriptor) -> Result<(), String> {
     use prost_reflect::prost::Message as _;
     let descriptor = sample.descriptor();
@@ -134,7 +138,7 @@ fn inward(pair: &Pair, sample: &DynamicMessage, ours: &MessageDescriptor) -> Res
     Ok(())
 }
 
-/// Clears the fields that we do not have.
+/// Clears the fields that our type does not have.
 fn leave_out(message: &mut DynamicMessage, ours: &MessageDescriptor) {
     let known: Vec<_> = message.descriptor().fields().collect();
     for field in known {
@@ -155,7 +159,7 @@ fn leave_out(message: &mut DynamicMessage, ours: &MessageDescriptor) {
                     }
                 }
             }
-            // The only map here is one of texts.
+            // The only map here has strings as values.
             _ => {}
         }
     }

@@ -1,21 +1,22 @@
-//! How many attempts of a call were sent, and never answered.
+//! Counts the attempts of a call that were sent and never answered.
 //!
-//! The official client tries again by itself when a connection breaks or a server says that it does not know what became
-//! of a request, and tells nobody but its log. Each such attempt may take effect, now or later: a checker must know of
-//! it. So tests read that log. A line of it does not say which call it is about; but a thread with one runtime and one
-//! call at a time can tell.
+//! The official client retries when a connection breaks, or when a server does not know the result
+//! of a request. It reports this only in its log. Each such attempt may take effect now or later,
+//! so a checker must know about it. That is why the tests read the log. A log line does not name
+//! its call, so the attempts are counted for each thread. A count belongs to one call only if the
+//! thread has its own runtime and makes one call at a time.
 
 use std::cell::Cell;
 
 use log::{LevelFilter, Log, Metadata, Record};
 
-/// Where the client looks at what came of an attempt.
+/// The log target of the client's code that handles the result of an attempt.
 const WHERE: &str = "tikv_client::request::plan";
 
-/// What it says of an attempt without an answer.
+/// The log text for an attempt without an answer.
 const UNANSWERED: &str = "single_shard_handler:execute: grpc error";
 
-/// And of one that never left: nobody was there to connect to.
+/// The additional text if the attempt was never sent, because the connection failed.
 const UNSENT: &str = "error trying to connect";
 
 thread_local! {
@@ -26,7 +27,7 @@ fn is_unanswered(line: &str) -> bool {
     line.starts_with(UNANSWERED) && !line.contains(UNSENT)
 }
 
-/// Reads the client's log, and keeps none of it.
+/// Reads the client's log without keeping it.
 struct Reader;
 
 impl Log for Reader {
@@ -46,14 +47,14 @@ impl Log for Reader {
     fn flush(&self) {}
 }
 
-/// From now on attempts are counted.
+/// Starts to count attempts.
 pub fn count() {
-    // A second test of this process finds that the first has done it.
+    // This fails if another test in this process has already set the logger.
     let _ = log::set_logger(&Reader);
     log::set_max_level(LevelFilter::Debug);
 }
 
-/// How many attempts on this thread were never answered since somebody asked this.
+/// Returns the number of unanswered attempts on this thread since the last call of this function.
 pub fn unanswered() -> usize {
     COUNT.take()
 }
@@ -66,8 +67,8 @@ async fn what_a_dead_store_does_not_answer_is_counted() {
     count();
     unanswered();
     client.put("key".to_owned(), "value").await.expect("it serves");
-    assert_eq!(unanswered(), 0, "what is answered does not count");
-    // Of many that are under way when it dies, some were sent. Who comes later finds nobody.
+    assert_eq!(unanswered(), 0, "answered attempts do not count");
+    // When the store dies, some of these calls have been sent. Later calls cannot connect.
     let mut writing = tokio::task::JoinSet::new();
     for _ in 0..64 {
         let client = client.clone();
@@ -76,7 +77,10 @@ async fn what_a_dead_store_does_not_answer_is_counted() {
     tokio::time::sleep(std::time::Duration::from_millis(200)).await;
     group.kill(0);
     writing.join_all().await;
-    assert!(unanswered() > 0, "somebody was waiting for an answer when the store died");
+    assert!(unanswered() > 0, "some calls were waiting when the store died");
     let refused = "GrpcAPI(Status { code: Unavailable, message: \"error trying to connect: tcp";
-    assert!(!is_unanswered(&format!("{UNANSWERED}: {refused}")), "what was never sent counts");
+    assert!(
+        !is_unanswered(&format!("{UNANSWERED}: {refused}")),
+        "an attempt that was never sent counts"
+    );
 }

@@ -1,7 +1,7 @@
-//! BatchCommands: calls over one stream, as the Go client makes them.
+//! Tests BatchCommands: many calls over one stream, as the Go client sends them.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::stream;
 use proto::kvrpcpb::{
@@ -12,6 +12,7 @@ use proto::tikvpb::batch_commands_request::{Request, request::Cmd};
 use proto::tikvpb::batch_commands_response::response::Cmd as Answer;
 use proto::tikvpb::tikv_client::TikvClient;
 use proto::tikvpb::{BatchCommandsEmptyRequest, BatchCommandsRequest, BatchCommandsResponse};
+use standalone::server::net::GRACE;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
 use tonic::Streaming;
@@ -19,14 +20,14 @@ use tonic::transport::Endpoint;
 
 use crate::process::Server;
 
-/// How long an answer may take that should be there at once.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// The time limit for an answer that should arrive at once.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A stream, and what came out of it.
+/// A BatchCommands stream and its responses.
 struct Stream {
     commands: Option<UnboundedSender<BatchCommandsRequest>>,
     answers: Streaming<BatchCommandsResponse>,
-    /// By number, in the order of their arrival.
+    /// The request's number and the response, in the order of arrival.
     arrived: Vec<(u64, Option<Answer>)>,
 }
 
@@ -43,7 +44,7 @@ impl Stream {
         Stream { commands: Some(commands), answers, arrived: Vec::new() }
     }
 
-    /// Sends one frame.
+    /// Sends one frame with these commands.
     fn send(&self, commands: impl IntoIterator<Item = (u64, Cmd)>) {
         let commands = commands.into_iter();
         let commands = commands.map(|(number, cmd)| (number, Request { cmd: Some(cmd) }));
@@ -51,22 +52,22 @@ impl Stream {
         self.send_frame(BatchCommandsRequest { requests, request_ids });
     }
 
-    /// Sends a frame as it is, also one that no client of sense would send.
+    /// Sends a frame as it is, even an invalid one.
     fn send_frame(&self, frame: BatchCommandsRequest) {
         self.commands.as_ref().expect("the stream is open").send(frame).expect("it is read");
     }
 
-    /// The next frame; `None`: the stream has ended.
+    /// Reads the next frame. Returns `None` if the stream has ended.
     async fn next(&mut self) -> Option<()> {
-        let frame = timeout(PATIENCE, self.answers.message()).await.expect("an answer in time");
+        let frame = timeout(TIMEOUT, self.answers.message()).await.expect("an answer in time");
         let frame = frame.expect("the stream is well")?;
-        assert_eq!(frame.request_ids.len(), frame.responses.len(), "one number an answer");
+        assert_eq!(frame.request_ids.len(), frame.responses.len(), "each answer has one number");
         let answers = frame.responses.into_iter().map(|answer| answer.cmd);
         self.arrived.extend(frame.request_ids.into_iter().zip(answers));
         Some(())
     }
 
-    /// Reads until so many answers have arrived in all.
+    /// Reads until `count` answers have arrived, including earlier ones.
     async fn until(&mut self, count: usize) {
         while self.arrived.len() < count {
             self.next().await.expect("the stream goes on");
@@ -97,7 +98,8 @@ fn empty(test_id: u64, delay_time: u64) -> Cmd {
     Cmd::Empty(BatchCommandsEmptyRequest { test_id, delay_time })
 }
 
-/// Numbers are the client's, whatever they are; each has one answer, of the kind that was asked for.
+/// The client can choose any request numbers. Each command gets exactly one answer, of the matching
+/// type.
 #[tokio::test]
 async fn each_command_has_one_answer() {
     let server = Server::playground(None);
@@ -133,7 +135,7 @@ async fn each_command_has_one_answer() {
     assert!(matches!(stream.answer(3), Some(Answer::Empty(a)) if a.test_id == 77));
 }
 
-/// A command that waits, for a lock or for a time, holds up none that came behind it.
+/// A command that waits for a lock or for a delay does not block the commands behind it.
 #[tokio::test]
 async fn a_command_that_waits_is_overtaken() {
     let server = Server::playground(None);
@@ -168,8 +170,10 @@ async fn a_command_that_waits_is_overtaken() {
     assert!(refused.is_some_and(is_locked), "{refused:?}");
 }
 
-/// A command that nobody serves, one that says nothing, one that is wrong, one whose call would end in a status: each has
-/// its answer, and so have the good ones beside and behind them.
+/// A bad command gets an answer of its own, and so do the good commands beside and behind it. The
+/// bad ones here are an empty command, one that the server does not support, and one with an
+/// unknown column family. The fourth has an answer that is too large. A normal call would end with
+/// a gRPC status there.
 #[tokio::test]
 async fn a_bad_command_is_its_own_affair() {
     let server = Server::playground(None);
@@ -195,7 +199,8 @@ async fn a_bad_command_is_its_own_affair() {
     stream.until(6).await;
     assert_eq!((stream.answer(2), stream.answer(3), stream.answer(5)), (None, None, None));
     assert!(matches!(stream.answer(4), Some(Answer::RawGet(a)) if a.error.contains("colour")));
-    // More numbers than commands, and the other way round: what has both is answered.
+    // If there are more numbers than commands or the other way round, the complete pairs are
+    // answered.
     let requests = vec![Request { cmd: Some(get("good")) }];
     stream.send_frame(BatchCommandsRequest { requests, request_ids: vec![7, 8, 9] });
     stream.send([(10, get("good"))]);
@@ -205,7 +210,47 @@ async fn a_bad_command_is_its_own_affair() {
     }
 }
 
-/// The client ends its half: what it has asked is answered first, then the stream ends.
+/// A client with gRPC's default limit of 4 MiB keeps its stream, however many large answers are
+/// ready at the same time.
+#[tokio::test]
+async fn large_answers_do_not_share_a_frame() {
+    let server = Server::playground(None);
+    let mut stream = Stream::open(&server).await;
+    let value = vec![7; 1 << 20];
+    let large = RawPutRequest { key: "large".into(), value: value.into(), ..Default::default() };
+    stream.send([(0, Cmd::RawPut(large))]);
+    stream.until(1).await;
+    stream.send((1..33).map(|n| (n, get("large"))));
+    stream.until(33).await;
+    for n in 1..33 {
+        let got = stream.answer(n);
+        assert!(matches!(got, Some(Answer::RawGet(a)) if a.value.len() == 1 << 20), "{n}");
+    }
+}
+
+/// The servers of projects 1 to 3 have only the raw calls. They serve these in a BatchCommands
+/// stream, too.
+#[tokio::test]
+async fn a_raw_store_runs_raw_commands() {
+    let server = Server::in_memory();
+    let mut stream = Stream::open(&server).await;
+    stream.send([(1, put("k"))]);
+    stream.until(1).await;
+    stream.send([(2, get("k")), (3, Cmd::Get(GetRequest::default())), (4, empty(4, 0))]);
+    stream.until(4).await;
+    assert!(matches!(stream.answer(1), Some(Answer::RawPut(a)) if a.error.is_empty()));
+    assert!(matches!(stream.answer(2), Some(Answer::RawGet(a)) if a.value == "v"));
+    assert_eq!(stream.answer(3), None, "there are no transactions");
+    assert!(matches!(stream.answer(4), Some(Answer::Empty(a)) if a.test_id == 4));
+    // The stream is still open, but does not delay the server's shutdown.
+    let began = Instant::now();
+    // The client must keep running, because the server tells it to close the connection.
+    let ended = tokio::task::spawn_blocking(|| server.terminate()).await.unwrap();
+    assert!(ended.success());
+    assert!(began.elapsed() < GRACE, "the server waited for {:?}", began.elapsed());
+}
+
+/// When the client closes its side, the server first answers all requests and then ends the stream.
 #[tokio::test]
 async fn the_stream_ends_after_the_last_answer() {
     let server = Server::playground(None);
@@ -218,11 +263,11 @@ async fn the_stream_ends_after_the_last_answer() {
     assert_eq!(numbers.len(), 100);
 }
 
-/// So many commands of a stream are under way, and no more: the rest waits where it came from. And a server that ends does not wait for
-/// a client that keeps its stream open.
+/// A stream has a limited number of commands in progress; the others wait in the connection. A
+/// server that shuts down does not wait for a client that keeps its stream open.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stream_has_bounds() {
-    // The service's own bound.
+    // The service's own limit.
     const IN_FLIGHT: u64 = 256;
     let server = Server::playground(None);
     let mut stream = Stream::open(&server).await;
@@ -230,10 +275,10 @@ async fn a_stream_has_bounds() {
     stream.send((0..slow).map(|n| (n, empty(n, 700))));
     stream.send([(last, get("none"))]);
     stream.until(usize::try_from(slow).expect("small") + 1).await;
-    // The first half had all the places, the second half was before it.
+    // The first 256 slow commands used up the limit, and the other 256 were sent before this one.
     let place = stream.position(last) as u64;
     assert!(place > IN_FLIGHT, "answered as number {place}");
-    let ended = timeout(PATIENCE, tokio::task::spawn_blocking(|| server.terminate())).await;
+    let ended = timeout(TIMEOUT, tokio::task::spawn_blocking(|| server.terminate())).await;
     assert!(ended.expect("it ends in time").unwrap().success());
     assert_eq!(stream.next().await, None);
 }

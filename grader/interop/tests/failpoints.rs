@@ -1,8 +1,10 @@
-//! Real stores that die at chosen places, under load: before and behind each write, in the middle of a split, with a snapshot
-//! half-way.
+//! Kills real stores under load at chosen places: before and after each write, during a split, and
+//! while a snapshot is created or applied.
 //!
-//! One store after the other is started with a failpoint, and runs into it. It comes back on its old disk without one. What tasks
-//! saw meanwhile must be linearizable, and what was acknowledged must be there.
+//! A *failpoint* is a named place in the code where a store can be made to die. The stores take
+//! turns: each one is started with a failpoint and dies there. Then it restarts with its old data
+//! and without a failpoint. The results that the tasks saw must be linearizable, and all
+//! acknowledged writes must be there.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +19,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::tasks::{Crew, Recorder, connect};
 
-/// The places, and how often a store passes each before it dies there.
+/// The failpoints. The number says how often the store passes each of them before it dies there.
 const POINTS: [(&str, u32); 8] = [
     ("raft_before_save", 20),
     ("raft_after_save", 20),
@@ -31,33 +33,34 @@ const POINTS: [(&str, u32); 8] = [
 
 const SCHEDULE: &str = "[schedule]\nregion-schedule-policy = \"count\"\n";
 
-/// Small regions, so that some are always being cut, and logs so short that who was away needs snapshots.
+/// The regions are small, so splits happen all the time. The logs are short, so a store that was
+/// down needs snapshots.
 const FLAGS: [&str; 4] = ["--split-mib", "1", "--log-entries", "60"];
 
-/// How long a store may take to come to its failpoint.
-const PATIENCE: Duration = Duration::from_secs(90);
+/// The time limit until a store reaches its failpoint.
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 const STORES: usize = 3;
 const LOADERS: u64 = 4;
 const TASKS: u64 = 4;
 
-/// More than this is never written: it is 160 MB.
+/// The maximum number of keys to load, which is 160 MB of data.
 const MOST: u64 = 40_000;
 
-/// Between two writes of a loader: a load, and no flood.
+/// The pause between two writes of a loader. It keeps the load moderate.
 const PAUSE: Duration = Duration::from_millis(20);
 
 fn key(n: u64) -> String {
     format!("load/{n:08}")
 }
 
-/// Four kilobytes that say whose they are.
+/// Returns a value of four kilobytes that contains the key's number.
 fn value(n: u64) -> String {
     format!("{n:>4096}")
 }
 
-/// Writes one key after the other, so that the last region grows and is cut again and again. Each is written until it is
-/// acknowledged.
+/// Writes keys in ascending order, so that the last region grows and is split again and again.
+/// Repeats each write until it is acknowledged.
 async fn load(
     mut client: RawClient,
     pd: Vec<String>,
@@ -72,7 +75,7 @@ async fn load(
         }
         while let Err(error) = client.put(key(n), value(n)).await {
             recorder.failed(&error);
-            client = connect(&pd, PATIENCE).await;
+            client = connect(&pd, TIMEOUT).await;
         }
         if *stop.borrow() {
             return;
@@ -81,7 +84,7 @@ async fn load(
     }
 }
 
-/// Waits until the loaders have come so far from here.
+/// Waits until the loaders have started `more` further keys.
 async fn loaded(next: &AtomicU64, more: u64) {
     let until = next.load(Ordering::Relaxed) + more;
     let waiting = async {
@@ -89,10 +92,10 @@ async fn loaded(next: &AtomicU64, more: u64) {
             sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(PATIENCE, waiting).await.expect("two of three stores serve");
+    timeout(TIMEOUT, waiting).await.expect("two of three stores serve");
 }
 
-/// Waits until every region is on every store, so that one may die.
+/// Waits until every region is on every store, so that one store may fail.
 async fn whole(cluster: &Cluster) {
     let waiting = async {
         loop {
@@ -103,10 +106,11 @@ async fn whole(cluster: &Cluster) {
             sleep(Duration::from_millis(100)).await;
         }
     };
-    timeout(PATIENCE, waiting).await.expect("each region gets three peers");
+    timeout(TIMEOUT, waiting).await.expect("each region gets three peers");
 }
 
-/// Waits until a store has died, or the loaders have come so far.
+/// Waits until the store has died, or the loaders have started `more` further keys. Returns whether
+/// the store has died.
 async fn dies(cluster: &mut Cluster, store: usize, next: &AtomicU64, more: u64) -> bool {
     let until = next.load(Ordering::Relaxed) + more;
     let began = Instant::now();
@@ -114,7 +118,7 @@ async fn dies(cluster: &mut Cluster, store: usize, next: &AtomicU64, more: u64) 
         if cluster.has_ended(store) {
             return true;
         }
-        assert!(began.elapsed() < PATIENCE, "two of three stores serve");
+        assert!(began.elapsed() < TIMEOUT, "two of three stores serve");
         sleep(Duration::from_millis(20)).await;
     }
     false
@@ -123,12 +127,13 @@ async fn dies(cluster: &mut Cluster, store: usize, next: &AtomicU64, more: u64) 
 #[tokio::test(flavor = "multi_thread")]
 async fn stores_die_at_each_failpoint_and_lose_nothing() {
     let mut cluster = Cluster::with_failpoints(STORES, SCHEDULE, &FLAGS);
-    let client = connect(cluster.pd(), PATIENCE).await;
-    // Before there is a load: later something is always under way. What is cut off then has three peers from the start.
+    let client = connect(cluster.pd(), TIMEOUT).await;
+    // Wait before the load starts. Later, some operator of the scheduler is always running, and
+    // `whole` would not return. New regions get three peers from the split.
     whole(&cluster).await;
     let recorder = Recorder::new();
     let (stop, stopped) = watch::channel(false);
-    let crew = Crew::start(TASKS, cluster.pd(), PATIENCE, &recorder).await;
+    let crew = Crew::start(TASKS, cluster.pd(), TIMEOUT, &recorder).await;
     let mut loaders = JoinSet::new();
     let next = Arc::new(AtomicU64::new(0));
     for _ in 0..LOADERS {
@@ -145,10 +150,10 @@ async fn stores_die_at_each_failpoint_and_lose_nothing() {
         let armed = Instant::now();
         let mut others = [1, 2].into_iter().map(|other| (victim + other) % STORES).cycle();
         while !dies(&mut cluster, victim, &next, 100).await {
-            assert!(armed.elapsed() < PATIENCE, "store {victim} did not come to {point}");
+            assert!(armed.elapsed() < TIMEOUT, "store {victim} did not reach {point}");
             if point == "region_gen_snap" {
-                // Somebody must need a snapshot from a leader on this store. If the region that grows is led on the third one,
-                // that is the next to go.
+                // Another store must need a snapshot from a leader on this one. If the growing
+                // region's leader is on the third store, kill that one next.
                 let other = others.next().expect("they take turns");
                 cluster.kill(other);
                 let died = dies(&mut cluster, victim, &next, 200).await;
@@ -166,8 +171,8 @@ async fn stores_die_at_each_failpoint_and_lose_nothing() {
     stop.send_replace(true);
     crew.stop().await;
     loaders.join_all().await;
-    let client = connect(cluster.pd(), PATIENCE).await;
-    // The loaders have ended behind what they wrote last.
+    let client = connect(cluster.pd(), TIMEOUT).await;
+    // Each loader ends after its last key was acknowledged.
     let written = next.load(Ordering::Relaxed).min(MOST);
     for first in (0..written).step_by(400) {
         let keys: Vec<u64> = (first..written.min(first + 400)).collect();
@@ -178,12 +183,12 @@ async fn stores_die_at_each_failpoint_and_lose_nothing() {
         for n in keys {
             let is_there =
                 found.get(key(n).as_bytes()).is_some_and(|v| *v == value(n).into_bytes());
-            assert!(is_there, "{} was acknowledged, and is not there as it was written", key(n));
+            assert!(is_there, "{} was acknowledged, but is lost or has another value", key(n));
         }
     }
     let (ops, acknowledged) = recorder.judge(&client).await;
     println!(
-        "{ops} operations linearizable, {acknowledged} other writes and {written} loaded keys all there"
+        "{ops} linearizable operations, {acknowledged} writes and {written} loaded keys, all there"
     );
     for (error, times) in recorder.errors() {
         println!("the client gave up {times} times: {error}");

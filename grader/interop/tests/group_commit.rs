@@ -1,4 +1,4 @@
-//! The write queue: what is merged, in which order, and who is told what.
+//! Tests the write queue: which writes are merged, in which order, and what each caller is told.
 
 use std::future::Future;
 use std::pin::{Pin, pin};
@@ -13,7 +13,7 @@ use standalone::storage::{MemReader, MemStorage};
 use standalone::{Error, Modify, Result, Storage, StorageReader as _};
 use tokio::sync::Semaphore;
 
-/// A storage in memory whose writes wait for permission, and which fails where it is told to.
+/// A storage in memory. Its writes wait for permission, and fail if `fail` returns an error.
 #[derive(Clone)]
 struct Gated {
     memory: Arc<MemStorage>,
@@ -34,12 +34,12 @@ impl Gated {
         }
     }
 
-    /// Returns when one more write has come to the gate.
+    /// Waits until another write has reached the storage.
     async fn entered(&self) {
         self.entered.acquire().await.unwrap().forget();
     }
 
-    /// How many changes each batch had that came to the gate.
+    /// Returns the number of changes in each batch that has reached the storage.
     fn batch_sizes(&self) -> Vec<usize> {
         self.batches.lock().unwrap().iter().map(Vec::len).collect()
     }
@@ -67,7 +67,7 @@ fn put(key: &str, value: &str) -> Vec<Modify> {
 
 type Writing<'s> = Pin<Box<dyn Future<Output = Result<()>> + Send + 's>>;
 
-/// A write that is in the queue: the first poll puts it there.
+/// Returns a write that is in the queue: the first poll puts it there.
 async fn queued<'s>(
     storage: &'s GroupCommit<Gated>,
     context: &'s Context,
@@ -78,8 +78,8 @@ async fn queued<'s>(
     writing
 }
 
-/// The storage, its queue in front, and a first write at the gate: whatever comes now has to wait
-/// in the queue.
+/// Returns a storage with a queue. A first write is in progress, so all further writes wait in the
+/// queue.
 async fn busy(fail: fn(&[Modify]) -> Result<()>) -> (Gated, Arc<GroupCommit<Gated>>) {
     let gated = Gated::new(fail);
     let storage = Arc::new(GroupCommit::new(gated.clone()).unwrap());
@@ -104,7 +104,7 @@ async fn what_waits_is_committed_together_in_the_order_of_coming() {
     }
     gated.permits.add_permits(2);
     assert!(join_all(writes).await.iter().all(Result::is_ok));
-    assert_eq!(gated.batch_sizes(), [1, 63], "sixty-four writes, two commits");
+    assert_eq!(gated.batch_sizes(), [1, 63], "sixty-four writes need two commits");
     assert_eq!(get(&storage, "k").await, Some(b"62".to_vec()), "the last in the queue wins");
 }
 
@@ -115,7 +115,7 @@ async fn nobody_is_answered_before_the_commit() {
     let mut write = queued(&storage, &context, put("k", "v")).await;
     gated.permits.add_permits(1);
     gated.entered().await;
-    assert!(poll!(write.as_mut()).is_pending(), "its commit is at the gate");
+    assert!(poll!(write.as_mut()).is_pending(), "its commit is not complete");
     gated.permits.add_permits(1);
     write.await.unwrap();
 }
@@ -136,7 +136,7 @@ async fn one_definite_refusal_is_not_everybodys() {
     assert!(good.await.is_ok());
     assert!(matches!(bad.await, Err(Error::Refused(_))));
     assert!(other.await.is_ok());
-    assert_eq!(gated.batch_sizes(), [1, 3, 1, 1, 1], "together, then each alone");
+    assert_eq!(gated.batch_sizes(), [1, 3, 1, 1, 1], "first together, then one by one");
     assert!(get(&storage, "before").await.is_some() && get(&storage, "after").await.is_some());
 }
 
@@ -155,7 +155,7 @@ async fn an_unknown_fate_is_everybodys() {
         let error = write.await.unwrap_err();
         assert!(!error.is_definite(), "{error}");
     }
-    assert_eq!(gated.batch_sizes(), [1, 2], "trying again could do it twice");
+    assert_eq!(gated.batch_sizes(), [1, 2], "a retry could apply the writes twice");
 }
 
 #[tokio::test]
@@ -189,7 +189,7 @@ async fn a_full_queue_makes_the_caller_wait() {
     let (gated, storage) = busy(|_| Ok(())).await;
     let context = Context::default();
     let mut writes = Vec::new();
-    // One more than the queue has places.
+    // One more than the capacity of the queue.
     for n in 0..=standalone::server::QUEUE {
         writes.push(queued(&storage, &context, put(&n.to_string(), "v")).await);
     }

@@ -1,8 +1,8 @@
-//! Bad input, from the network and from the disk: a clear error each, no panic, and the server
-//! lives on.
+//! Sends bad input to a server, from the network and from the disk. Each time the server must
+//! report a clear error, not panic, and go on serving.
 //!
-//! That it did not panic is checked where a [`Server`] is dropped. That it lives on is checked with
-//! an official client, after the damage was done.
+//! Dropping a [`Server`] checks that it did not panic. `lives_on` checks that the server still
+//! answers the official client.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -29,18 +29,18 @@ use tonic::transport::{Channel, Endpoint};
 
 use crate::process::Server;
 
-/// Bytes that look random and are always the same.
+/// A pseudorandom generator with a fixed sequence per seed.
 pub struct Noise(pub u64);
 
 impl Noise {
-    /// A number below this one.
+    /// Returns a number below `below`.
     pub fn draw(&mut self, below: usize) -> usize {
-        // Knuth's linear congruential generator; the high bits are the good ones.
+        // Knuth's linear congruential generator. Only its high bits are random enough.
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         usize::try_from(self.0 >> 33).expect("31 bits") % below
     }
 
-    /// So many bytes.
+    /// Returns `len` random bytes.
     pub fn bytes(&mut self, len: usize) -> Vec<u8> {
         (0..len).map(|_| self.draw(256).to_le_bytes()[0]).collect()
     }
@@ -57,7 +57,7 @@ async fn store(server: &Server) -> TikvClient<Channel> {
     TikvClient::new(Endpoint::from_shared(addr).unwrap().connect().await.unwrap())
 }
 
-// Requests that are well-formed and wrong.
+// Well-formed requests with invalid values.
 
 #[tokio::test]
 async fn an_unknown_column_family_is_named_in_the_answer() {
@@ -92,8 +92,8 @@ async fn an_unknown_column_family_is_named_in_the_answer() {
     lives_on(&server).await;
 }
 
-/// The official client's user is told which limit was passed, at once: it is no broken line, to be
-/// tried again.
+/// The official client reports at once which limit was exceeded. It must not take the error for a
+/// broken connection and try again.
 #[tokio::test]
 async fn over_large_keys_and_values_are_refused_with_the_limit() {
     let server = Server::in_memory();
@@ -108,13 +108,13 @@ async fn over_large_keys_and_values_are_refused_with_the_limit() {
     client.put(vec![b'k'; 8192], vec![0; 3 << 20]).await.unwrap();
     assert!(client.get(vec![b'k'; 8192]).await.unwrap().is_some_and(|v| v.len() == 3 << 20));
     let said = client.put(vec![0xff; 9], "v").await;
-    assert!(said.is_ok(), "below the tail region");
+    assert!(said.is_ok(), "the key is below the tail region");
     let said = client.put(vec![0xff; 10], "v").await.unwrap_err().to_string();
     assert!(said.contains("reserved"), "{said}");
 }
 
-/// A request over the limit for whole requests has no response to put a text into: a status says
-/// it.
+/// A request over the size limit fails with a gRPC status: its type of response may have no field
+/// for an error.
 #[tokio::test]
 async fn an_over_large_request_gets_a_status() {
     let server = Server::in_memory();
@@ -126,7 +126,7 @@ async fn an_over_large_request_gets_a_status() {
     lives_on(&server).await;
 }
 
-/// An answer that would not fit is refused as a whole, with a status that says what to do.
+/// A response over the size limit is refused as a whole. The status says what to do.
 #[tokio::test]
 async fn an_over_large_answer_gets_a_status() {
     let server = Server::in_memory();
@@ -146,13 +146,13 @@ async fn an_over_large_answer_gets_a_status() {
     lives_on(&server).await;
 }
 
-// Bytes that are no requests.
+// Bytes that are not valid requests.
 
-/// Sends bytes, says that there will be no more, and reads what comes until the server hangs up.
+/// Sends `bytes`, closes the sending side, and reads until the server closes the connection.
 fn throw(addr: &str, bytes: &[u8]) {
     let mut socket = TcpStream::connect(addr).unwrap();
     socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-    // The server may hang up in the middle: that is an answer, too.
+    // The server may close the connection before it has read everything.
     let _ = socket.write_all(bytes);
     let _ = socket.shutdown(Shutdown::Write);
     let mut answer = Vec::new();
@@ -161,7 +161,7 @@ fn throw(addr: &str, bytes: &[u8]) {
         assert_eq!(
             kind,
             std::io::ErrorKind::ConnectionReset,
-            "the server neither spoke nor hung up"
+            "the server neither answered nor closed the connection"
         );
     }
 }
@@ -181,7 +181,7 @@ async fn garbage_on_both_ports() {
     ]
     .map(<[u8]>::to_vec)
     .to_vec();
-    // Frames: a length of three bytes, a type, flags, a stream, then the payload.
+    // An HTTP/2 frame: a length of three bytes, a type, flags, a stream id, and the payload.
     let frame = |length: u32, kind: u8, flags: u8, stream: u32, payload: &[u8]| {
         [&length.to_be_bytes()[1..], &[kind, flags], &stream.to_be_bytes(), payload].concat()
     };
@@ -217,12 +217,13 @@ async fn garbage_on_both_ports() {
     lives_on(&server).await;
 }
 
-/// A gRPC message on the wire is a flag, a length, and so many bytes.
+/// Encodes a gRPC message: a flag, the declared length, and the bytes.
 pub fn message(flag: u8, declared: u32, bytes: &[u8]) -> Bytes {
     [&[flag], &declared.to_be_bytes()[..], bytes].concat().into()
 }
 
-/// Sends a body to a method and reads the answer to its end. The status that it carried, if any.
+/// Sends a body to a method, reads the whole response, and returns its gRPC status, if there is
+/// one.
 pub async fn call(
     sender: &h2::client::SendRequest<Bytes>,
     path: &str,
@@ -237,7 +238,7 @@ pub async fn call(
     }
     let request = request.body(()).expect("this is a request");
     let (response, mut sending) = sender.clone().ready().await?.send_request(request, false)?;
-    // The server may have answered already, without a look at the body.
+    // The server may have answered already, without reading the body.
     let _ = sending.send_data(body, true);
     let (parts, mut answer) = response.await?.into_parts();
     while let Some(bytes) = answer.data().await {
@@ -248,8 +249,8 @@ pub async fn call(
     Ok(status.map(|status| status.to_str().expect("it is a number").to_owned()))
 }
 
-/// Every method that we have, and some that we do not, with bodies that are no messages: each call
-/// ends with a status, on a connection that lives on.
+/// Calls every method that we have, and some that we do not have, with bodies that are not valid
+/// messages. Each call must end with a status, and the connection must stay open.
 #[tokio::test(flavor = "multi_thread")]
 async fn garbage_in_every_method() {
     let server = Server::in_memory();
@@ -295,11 +296,12 @@ async fn garbage_in_every_method() {
     lives_on(&server).await;
 }
 
-// Starting on what cannot be served.
+// Starting with arguments or files that the server cannot use.
 
-/// The server with these arguments ends with code 1 and one sentence that has all of `parts`.
+/// Checks that the server refuses to start with these arguments: with exit code 1 and one line of
+/// error that contains all of `parts`.
 fn refuses(args: &[&str], parts: &[&str]) {
-    let Err((status, said)) = Server::start(args) else { panic!("{args:?}: it serves") };
+    let Err((status, said)) = Server::start(args) else { panic!("{args:?}: the server started") };
     assert_eq!(status.code(), Some(1), "{args:?}: {said}");
     assert!(
         said.starts_with("error: ") && said.trim_end().lines().count() == 1,
@@ -320,24 +322,24 @@ fn a_data_directory_that_is_none() {
     refuses(&["--data", &text(&file)], &[&text(&file), "not a directory", "give --data"]);
     let below = text(&file.join("below"));
     refuses(&["--data", &below], &[&below, "cannot be used", "another directory"]);
-    // Not even root may write there.
+    // Not even root can write there.
     #[cfg(target_os = "linux")]
     refuses(&["--data", "/proc/tinykv"], &["/proc/tinykv", "cannot be used", "make it writable"]);
     let taken = dir.path().join("taken");
     fs::create_dir_all(taken.join("kv.redb")).unwrap();
     refuses(&["--data", &text(&taken)], &["kv.redb", "cannot be used"]);
-    assert_eq!(fs::read_to_string(&file).unwrap(), "not a directory", "it was left alone");
+    assert_eq!(fs::read_to_string(&file).unwrap(), "not a directory", "the file was changed");
 }
 
-/// The power went while the very first file was being made: what is left of it is no database, and nobody was
-/// promised anything, so the next start makes a new one.
+/// A power failure during the first start leaves an incomplete `kv.new`. It never held acknowledged
+/// data, so the next start creates a new database.
 #[tokio::test]
 async fn what_is_left_of_a_first_start_that_was_cut() {
     let data = TempDir::new().unwrap();
     fs::write(data.path().join("kv.new"), "half a header").unwrap();
     let server = Server::on(&data);
     lives_on(&server).await;
-    assert!(!data.path().join("kv.new").exists(), "it was left behind");
+    assert!(!data.path().join("kv.new").exists(), "kv.new was not removed");
 }
 
 #[tokio::test]
@@ -361,13 +363,14 @@ async fn addresses_that_cannot_be_had() {
     lives_on(&server).await;
 }
 
-// A database that was damaged.
+// Damaged database files.
 
 const FILE: &str = "kv.redb";
 const ROUNDS: usize = 10;
 
-/// A database of ten commits, each of a hundred keys in two column families: its bytes after it was
-/// closed in order, or those that a kill -9 would have left.
+/// Returns the bytes of a database with ten commits, each with a hundred keys in two column
+/// families. If `closed`, the engine was shut down cleanly; otherwise the bytes are as after a
+/// kill -9.
 fn database(closed: bool) -> Vec<u8> {
     let dir = TempDir::new().unwrap();
     let engine = Engine::open(dir.path(), FILE, &Options::default()).unwrap();
@@ -388,7 +391,7 @@ fn database(closed: bool) -> Vec<u8> {
     }
 }
 
-/// Each commit touches pages all over the tree.
+/// Returns the numbers of the keys in one commit. They are spread over the whole tree.
 fn in_round(round: usize) -> impl Iterator<Item = usize> {
     (round..1000).step_by(ROUNDS)
 }
@@ -401,7 +404,8 @@ fn value(n: usize) -> Vec<u8> {
     format!("the value of {n}").into_bytes().repeat(3)
 }
 
-/// Opens a file of these bytes: how many of the ten commits are in it, each of them whole.
+/// Opens a database file with these bytes and returns how many of the ten commits it contains.
+/// Checks that each of them is complete.
 fn commits(bytes: &[u8]) -> Result<usize, Error> {
     let dir = TempDir::new().unwrap();
     fs::write(dir.path().join(FILE), bytes).unwrap();
@@ -418,12 +422,12 @@ fn commits(bytes: &[u8]) -> Result<usize, Error> {
             assert!(cursor.advance()?, "{cf}: key {n} is missing");
             assert_eq!((cursor.key(), cursor.value()), (&key(n)[..], &value(n)[..]), "{cf}");
         }
-        assert!(!cursor.advance()?, "{cf}: a key too many");
+        assert!(!cursor.advance()?, "{cf}: there are more keys than expected");
     }
     Ok(rounds)
 }
 
-/// Every kind of damage, all over the file.
+/// Applies every kind of damage to the file, at many offsets.
 fn damage(healthy: &[u8], mut check: impl FnMut(&str, &[u8])) {
     let len = healthy.len();
     let with = |range: std::ops::Range<usize>, change: fn(u8) -> u8| {
@@ -444,7 +448,8 @@ fn damage(healthy: &[u8], mut check: impl FnMut(&str, &[u8])) {
     check("empty", b"");
 }
 
-/// A database that was closed in order is opened as it was, or refused as corrupt.
+/// A damaged database that was shut down cleanly opens with all its data, or is refused as
+/// corrupt.
 #[test]
 fn a_damaged_file_is_right_or_refused() {
     let healthy = database(true);
@@ -458,11 +463,14 @@ fn a_damaged_file_is_right_or_refused() {
         Err(Error::Corrupt { .. }) => refused += 1,
         Err(error) => panic!("{what}: {error}"),
     });
-    assert!(right > 0 && refused > 0, "the damage hit used and unused pages: {right}, {refused}");
+    assert!(
+        right > 0 && refused > 0,
+        "some damage must be harmless and some not: {right} opened, {refused} refused"
+    );
 }
 
-/// After a kill -9, damage in the last commit looks like a commit that was torn by the crash: the
-/// one before it is then the answer, as a whole.
+/// After a kill -9, damage in the last commit looks like an incomplete commit. Then the database
+/// opens at the commit before it, with all of that commit's data.
 #[test]
 fn a_damaged_file_after_a_crash_is_some_commit_or_refused() {
     let healthy = database(false);
@@ -474,7 +482,7 @@ fn a_damaged_file_after_a_crash_is_some_commit_or_refused() {
     });
 }
 
-/// What the operator sees.
+/// The error for a corrupt database names the file and says what to do.
 #[test]
 fn a_corrupt_database_file() {
     let healthy = database(true);

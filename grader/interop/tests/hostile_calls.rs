@@ -1,12 +1,18 @@
-//! Hostile calls: random messages and damaged ones, to every method of every service of a cluster. Whatever comes, no
-//! process panics, each call ends, and what others have written is there.
+//! Sends hostile calls to a cluster: random and damaged messages, to every method of every service.
+//! No process may panic, each call must end, and the data of other clients must stay intact.
 //!
-//! Two clusters are treated differently, since a cluster trusts its own members. To the first go all calls that clients make, and
-//! stores' calls from strangers: it must keep its data, and serve. To the second go the calls of stores and administrators as well, introduced
-//! as they should be: "region 1 is led by store 77 now" is believed by any scheduler, so that all that can be asked is that nothing
-//! panics or hangs. Safe points are among those, so that what must be refused of them is asked for by name at the end. (What a member may say to Raft itself is the business of `hostile_peer`.)
+//! There are two clusters under test, because a cluster trusts its own members:
 //!
-//! Some thousands here; a million with
+//! - The first gets every call that clients make, and store calls from senders that do not belong
+//!   to the cluster. It must keep its data and go on serving.
+//! - The second also gets the calls of stores and administrators, with valid credentials. Any
+//!   scheduler believes a message such as "store 77 now leads region 1". So this test only requires
+//!   that nothing panics or hangs.
+//!
+//! The calls to the second cluster include safe points. The tests at the end of this file check
+//! which safe points are refused. `hostile_peer` tests hostile Raft messages from members.
+//!
+//! By default, a few thousand calls are sent. This command sends a million:
 //!
 //! ```text
 //! HOSTILE_CASES=1000000 HOSTILE_AT_ONCE=256 cargo test --release -p interop --test main -- hostile_calls --nocapture
@@ -38,29 +44,33 @@ use crate::hostile::{Noise, call, message};
 use crate::hostile_peer::wanted_cases;
 use crate::process::Server;
 
-/// Calls that are under way at once. Most are held for a while, since they ask for what is not there.
+/// The number of concurrent calls. Most calls take a while, because the server waits for something
+/// that does not exist.
 fn at_once() -> usize {
     let wanted = std::env::var("HOSTILE_AT_ONCE").ok();
     wanted.map_or(32, |text| text.parse().expect("a number"))
 }
 
-/// Calls between two looks at what must be there.
+/// The number of hostile calls between two checks of the data.
 const ROUND: u64 = 1_000;
 
-/// The longest that a call may take: no server holds one for so long.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The time limit for a call. No server holds a call for that long.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How far ahead a store may be made to commit by itself, and some more.
+/// The longest time until a committed write is visible. Clients can push a store's own commit
+/// timestamps into the future, but by less than this.
 const SOON: Duration = Duration::from_secs(12);
 
-/// The most memory that the server may use, in bytes: three stores and a scheduler.
+/// The memory limit for the server process, in bytes. It runs three stores and a scheduler.
 const MEMORY: u64 = 2 << 30;
 
-/// What only members say, or administrators. The first cluster does not hear it.
-const INTERNAL: [&str; 13] = [
+/// The methods that only members and administrators call. The first cluster does not get these
+/// calls.
+const INTERNAL: [&str; 14] = [
     "pdpb.PD.RegionHeartbeat",
     "pdpb.PD.StoreHeartbeat",
     "pdpb.PD.PutStore",
+    "pdpb.PD.SyncMaxTS",
     "pdpb.PD.Bootstrap",
     "pdpb.PD.PutClusterConfig",
     "pdpb.PD.ReportSplit",
@@ -73,16 +83,16 @@ const INTERNAL: [&str; 13] = [
     "tikvpb.Tikv.RawDeleteRange",
 ];
 
-/// A key that clients wrote before, and no hostile message names.
+/// A key that honest clients write. No hostile message names it.
 const GUARD: &str = "guard";
 
-/// What a hostile client may know: it is no secret.
+/// The facts about a cluster that any client can learn.
 struct Known {
     methods: Vec<MethodDescriptor>,
     pd_addr: String,
     stores: Vec<String>,
     header: RequestHeader,
-    /// Where requests go right, as of the last look.
+    /// The correct contexts of requests, one per region, as of the last `look`.
     contexts: Vec<Context>,
     now: u64,
 }
@@ -104,12 +114,12 @@ impl Known {
                 sleep(Duration::from_millis(100)).await;
             }
         };
-        let stores = timeout(PATIENCE, stores).await.expect("three stores");
+        let stores = timeout(TIMEOUT, stores).await.expect("three stores");
         let pd_addr = server.pd_addr.clone();
         Known { methods, pd_addr, stores, header, contexts: Vec::new(), now: 0 }
     }
 
-    /// Looks at regions and time.
+    /// Updates the regions and the time.
     async fn look(&mut self) {
         let url = format!("http://{}", self.pd_addr);
         let mut pd = PdClient::new(Channel::from_shared(url).unwrap().connect().await.unwrap());
@@ -138,7 +148,7 @@ impl Known {
     }
 }
 
-/// Makes messages up.
+/// Generates hostile messages.
 struct Liar<'k> {
     noise: Noise,
     known: &'k Known,
@@ -170,7 +180,7 @@ impl Liar<'_> {
                 self.noise.bytes(len)
             }
             4 => vec![b'z'; self.noise.draw(10_000)],
-            // A boundary of regions, or nearly.
+            // A region boundary, or nearly one.
             5 => {
                 [&[b'm' + self.noise.draw(3).to_le_bytes()[0]; 8][..], b"\xff\0\0\0\0\0\0\0\0\xf7"]
                     .concat()
@@ -231,7 +241,7 @@ impl Liar<'_> {
         made
     }
 
-    /// A message's bytes, some of them damaged.
+    /// Returns an encoded message, in half of the cases with damage.
     fn payload(&mut self, of: &MessageDescriptor) -> Vec<u8> {
         let mut bytes = self.message(of, 0).encode_to_vec();
         match self.noise.draw(6) {
@@ -254,12 +264,14 @@ impl Liar<'_> {
             }
             _ => {}
         }
-        // It could be read as the guards' key by nothing but luck; that would be no finding.
+        // A message that names the guard key by chance may change it. Send an empty one instead.
         let named = |window: &[u8]| window == GUARD.as_bytes();
         if bytes.windows(GUARD.len()).any(named) { Vec::new() } else { bytes }
     }
 
-    /// A call: where, what, who, and the body, a message or some.
+    /// Returns a hostile call: the index of the server (0 is PD), the path, the metadata, and a
+    /// body with one or more messages. If `introduced` is true, the cluster id in the metadata is
+    /// the right one, as from a member.
     fn case(&mut self, introduced: bool) -> (usize, String, Vec<(&'static str, u64)>, Bytes) {
         let method = self.known.methods[self.noise.draw(self.known.methods.len())].clone();
         let to_pd = !method.full_name().starts_with("tikvpb.");
@@ -287,7 +299,7 @@ impl Liar<'_> {
     }
 }
 
-/// Throws so many calls at a cluster, a round at a time.
+/// Sends `cases` hostile calls to a cluster.
 async fn throw(known: &mut Known, seed: u64, cases: u64, introduced: bool) {
     known.look().await;
     let mut senders = Vec::new();
@@ -308,7 +320,7 @@ async fn throw(known: &mut Known, seed: u64, cases: u64, introduced: bool) {
         let (at, path, metadata, body) = liar.case(introduced);
         let sender = senders[at].clone();
         calls.spawn(async move {
-            let answer = timeout(PATIENCE, call(&sender, &path, &metadata, body.clone())).await;
+            let answer = timeout(TIMEOUT, call(&sender, &path, &metadata, body.clone())).await;
             let answer = answer.unwrap_or_else(|_| panic!("{path} {body:?} hangs"));
             let status = answer.unwrap_or_else(|e| panic!("{path} {body:?}: {e}"));
             assert!(status.is_some(), "{path} {body:?}: no status");
@@ -319,12 +331,12 @@ async fn throw(known: &mut Known, seed: u64, cases: u64, introduced: bool) {
     }
 }
 
-/// All methods but these.
+/// Returns all methods except `but`.
 fn methods(but: &[&str]) -> Vec<MethodDescriptor> {
     let all: Vec<MethodDescriptor> =
         ours().services().flat_map(|service| service.methods().collect::<Vec<_>>()).collect();
     let found = all.iter().filter(|method| but.contains(&method.full_name())).count();
-    assert_eq!(found, but.len(), "a method of these lists is called otherwise now");
+    assert_eq!(found, but.len(), "a method in these lists was renamed");
     all.into_iter().filter(|method| !but.contains(&method.full_name())).collect()
 }
 
@@ -334,7 +346,8 @@ fn report(what: &str, thrown: &AtomicU64, server: &Server) {
     assert!(resident < MEMORY, "the server uses {resident} bytes");
 }
 
-/// Clients, whoever they are, and strangers that claim to be stores: nothing that others have written is lost or changed.
+/// Hostile clients, and strangers that claim to be stores, do not change or delete the data of
+/// other clients.
 #[tokio::test(flavor = "multi_thread")]
 async fn hostile_clients_harm_nobody() {
     let server = Server::cluster();
@@ -353,21 +366,24 @@ async fn hostile_clients_harm_nobody() {
         assert_eq!(found, Some(raw_value.into_bytes()), "{seed}");
         let began = Instant::now();
         while read(&txn).await != Some(txn_value.clone().into_bytes()) {
-            assert!(began.elapsed() < SOON, "{seed}: what was committed does not appear");
+            assert!(began.elapsed() < SOON, "{seed}: a committed write is still not visible");
             sleep(Duration::from_millis(100)).await;
         }
     }
     report("hostile clients", &thrown, &server);
 }
 
-/// Writes in two phases and in one. Stores may have been made to believe that it is a little later than it is: what they commit by
-/// themselves then is seen when that time has come, and whoever writes before is told of a conflict, and tries again.
+/// Writes once in two phases and once in one phase.
+///
+/// A hostile client may have convinced the stores that it is slightly later than it is. Then a
+/// commit with a timestamp from the store becomes visible only when that time has come. Until then,
+/// other writers get a conflict and must try again.
 async fn write(client: &TransactionClient, value: &str) {
     for one_phase in [false, true] {
         let began = Instant::now();
         while let Err(error) = try_write(client, value, one_phase).await {
             let conflict = format!("{error:?}").contains("WriteConflict");
-            assert!(conflict && began.elapsed() < SOON, "{error}");
+            assert!(conflict && began.elapsed() < SOON, "no conflict, or for too long: {error}");
             sleep(Duration::from_millis(100)).await;
         }
     }
@@ -385,15 +401,17 @@ async fn try_write(
     txn.commit().await.map(drop)
 }
 
-/// A read at a time that has not come, if it were believed, would lift what stores choose as the time of a commit: nobody would see what
-/// was committed so until then, and whoever writes it next would meet a conflict. Half a minute ahead is refused.
+/// A read at a timestamp in the future is refused. Here it is 30 seconds ahead.
+///
+/// If the store accepted it, the store's next commit timestamps would be in the future, too. Until
+/// that time, readers would not see these commits, and writers would get a conflict.
 #[tokio::test(flavor = "multi_thread")]
 async fn who_reads_ahead_of_time_delays_nobody() {
     let server = Server::cluster();
     let txn = TransactionClient::new(vec![server.pd_addr.clone()]).await.unwrap();
     write(&txn, "before").await;
     let mut known = Known::learn(&server, methods(&INTERNAL)).await;
-    // Until a store has asked the scheduler for the first time, it believes anything.
+    // A store accepts any timestamp until it has first asked the scheduler for one.
     sleep(SOON).await;
     let (mut asked, mut refused) = (0, 0);
     for _ in 0..5 {
@@ -415,11 +433,14 @@ async fn who_reads_ahead_of_time_delays_nobody() {
             }
         }
     }
-    assert!(asked >= 5 && refused == asked, "of {asked} reads in the future {refused} are refused");
+    assert!(
+        asked >= 5 && refused == asked,
+        "only {refused} of {asked} reads in the future are refused"
+    );
     for round in 0..5 {
         for one_phase in [true, false] {
             let value = format!("{round} {one_phase}");
-            try_write(&txn, &value, one_phase).await.expect("nobody else writes it");
+            try_write(&txn, &value, one_phase).await.expect("there is no other writer");
             assert_eq!(read(&txn).await, Some(value.into_bytes()));
         }
     }
@@ -430,7 +451,7 @@ async fn read(client: &TransactionClient) -> Option<Vec<u8>> {
     client.snapshot(now, TransactionOptions::new_optimistic()).get(GUARD.to_owned()).await.unwrap()
 }
 
-/// Stores and administrators that have gone mad: nothing panics, nothing hangs, each call ends.
+/// Whatever stores and administrators send, no process panics and each call ends.
 #[tokio::test(flavor = "multi_thread")]
 async fn hostile_members_stop_nothing() {
     let server = Server::cluster();
@@ -441,12 +462,12 @@ async fn hostile_members_stop_nothing() {
         throw(&mut known, seed, ROUND, true).await;
     }
     report("hostile members", &thrown, &server);
-    // It ends in order, whatever it believes by now.
+    // The server can still shut down cleanly.
     assert!(server.terminate().success());
 }
 
-/// Safe points that no oracle can have handed out, given to PD and to the stores: they are refused in words, nothing is
-/// collected, and everybody can go on to write. One that came from the oracle is taken.
+/// PD and the stores refuse safe points that no timestamp oracle can have issued: they return an
+/// error, collect nothing, and accept later writes. A safe point from the oracle is accepted.
 async fn absurd_safe_points_are_refused(server: &Server) {
     let txn = TransactionClient::new(vec![server.pd_addr.clone()]).await.unwrap();
     write(&txn, "txn").await;
@@ -465,14 +486,12 @@ async fn absurd_safe_points_are_refused(server: &Server) {
         assert!(error.message.contains("from the future"), "{safe_point}: {error:?}");
         assert_eq!(said.new_safe_point, 0, "{safe_point}");
     }
-    // Holds of services: whatever they ask for, they hold back what they name, and time has an end.
+    // A service can only hold the safe point back, and its hold expires, whatever values it asks
+    // for.
     for (safe_point, ttl) in [(u64::MAX, i64::MAX), (0, i64::MIN), (u64::MAX, 0), (u64::MAX, -1)] {
         let service_id = b"absurd".to_vec().into();
         let ask = UpdateServiceGcSafePointRequest { header, service_id, ttl, safe_point };
-        // A solo PD has no such call.
-        if let Err(status) = pd.update_service_gc_safe_point(ask).await {
-            assert_eq!(status.code(), tonic::Code::Unimplemented, "{status}");
-        }
+        pd.update_service_gc_safe_point(ask).await.unwrap();
     }
     let ask = GetRegionRequest { header, region_key: Vec::new().into(), ..Default::default() };
     let found = pd.get_region(ask).await.unwrap().into_inner();
@@ -495,7 +514,7 @@ async fn absurd_safe_points_are_refused(server: &Server) {
     write(&txn, "more").await;
     assert_eq!(read(&txn).await, Some(b"more".to_vec()));
     let honest = txn.current_timestamp().await.unwrap();
-    assert!(txn.gc(honest).await.unwrap(), "a safe point of the oracle's");
+    assert!(txn.gc(honest).await.unwrap(), "a safe point from the oracle is accepted");
     assert_eq!(read(&txn).await, Some(b"more".to_vec()));
     write(&txn, "again").await;
 }

@@ -1,10 +1,12 @@
-//! A hostile peer: whatever bytes a member's connection brings, a store does not panic, does not stop, and keeps what it
-//! has applied.
+//! Sends hostile Raft messages to a store, as a faulty or malicious member would. The store must
+//! not panic or stop, and its applied index must not go back.
 //!
-//! Raft trusts its members: one that lies about its log can make a follower believe it, and no check can help. So what is
-//! asked here is what can be asked: three stores in memory talk to each other; each message, and each part of a
-//! snapshot, is also sent with fields changed and with bytes changed, to the store that it was meant for. Short here;
-//! a million cases with
+//! Raft trusts its members: a member that lies about its log can convince a follower, and no check
+//! prevents that. So this test does not check the data.
+//!
+//! Three stores in memory talk to each other. The test takes each message and each snapshot part,
+//! changes some fields or bytes, and sends the result to the same store as well. By default, it
+//! sends a few thousand messages. This command sends a million:
 //!
 //! ```text
 //! HOSTILE_CASES=1000000 cargo test --release -p interop --test main -- hostile_peer --nocapture
@@ -27,7 +29,7 @@ use tonic::codegen::Bytes;
 
 use crate::hostile::Noise;
 
-/// How many hostile messages a group lives through before the next one takes its place.
+/// The number of hostile messages to a group before a new group replaces it.
 const LIFE: u64 = 400;
 
 struct Member {
@@ -36,14 +38,14 @@ struct Member {
     log: Arc<dyn LogStore>,
 }
 
-enum Letter {
+enum Packet {
     Message(RaftMessage),
     Part(RaftMessage, Bytes),
 }
 
 struct Trio {
     members: Vec<Member>,
-    letters: VecDeque<Letter>,
+    packets: VecDeque<Packet>,
     now: u64,
 }
 
@@ -63,22 +65,22 @@ impl Trio {
             Member { store, kv, log }
         };
         let members = (1..=3).map(member).collect();
-        let mut trio = Trio { members, letters: VecDeque::new(), now: 0 };
+        let mut trio = Trio { members, packets: VecDeque::new(), now: 0 };
         trio.members[0].store.campaign().expect("it campaigns");
         trio
     }
 
-    /// A store goes on until it has nothing to do.
+    /// Runs a store until it has nothing to do.
     fn go_on(&mut self, at: usize) {
         let Member { store, kv, log } = &mut self.members[at];
         loop {
-            let effects = store.poll().expect("a store must not stop because of what it hears");
+            let effects = store.poll().expect("a message must not stop a store");
             if effects.is_empty() {
                 return;
             }
             for effect in effects {
                 match effect {
-                    Effect::Send(message) => self.letters.push_back(Letter::Message(*message)),
+                    Effect::Send(message) => self.packets.push_back(Packet::Message(*message)),
                     Effect::WriteLog(write) => {
                         log.commit(&write.batch).expect("memory");
                         store.log_written(write.id).expect("memory");
@@ -94,7 +96,7 @@ impl Trio {
                         let mut parts = stream.source.parts();
                         while let Some(part) = parts.next_part().expect("memory") {
                             let part = part.encode().into();
-                            self.letters.push_back(Letter::Part(stream.message.clone(), part));
+                            self.packets.push_back(Packet::Part(stream.message.clone(), part));
                         }
                     }
                 }
@@ -102,28 +104,28 @@ impl Trio {
         }
     }
 
-    fn deliver(&mut self, letter: Letter) {
+    fn deliver(&mut self, packet: Packet) {
         let of = |message: &RaftMessage| message.to_peer.map_or(0, |peer| peer.store_id);
-        let to = match &letter {
-            Letter::Message(message) | Letter::Part(message, _) => of(message),
+        let to = match &packet {
+            Packet::Message(message) | Packet::Part(message, _) => of(message),
         };
-        // The edge finds no connection to anybody else.
+        // The transport has no connection to any other store.
         let Some(at) = (1..=3).position(|id| id == to) else { return };
         let store = &mut self.members[at].store;
         let before = store.peer().applied();
-        let heard = match letter {
-            Letter::Message(message) => store.message(message),
-            Letter::Part(message, part) => store.snapshot_part(message, &part),
+        let heard = match packet {
+            Packet::Message(message) => store.message(message),
+            Packet::Part(message, part) => store.snapshot_part(message, &part),
         };
-        heard.expect("a store must not stop because of what it hears");
+        heard.expect("a message must not stop a store");
         self.go_on(at);
-        assert!(self.members[at].store.peer().applied() >= before, "applied is never taken back");
+        assert!(self.members[at].store.peer().applied() >= before, "the applied index went back");
     }
 
     fn tick(&mut self) {
         self.now += 50_000;
         for at in 0..3 {
-            self.members[at].store.tick(self.now).expect("a tick stops nobody");
+            self.members[at].store.tick(self.now).expect("a tick must not fail");
             self.go_on(at);
         }
     }
@@ -137,13 +139,13 @@ impl Trio {
             let (callback, _) = callback();
             let request = Request::Write(cmd::write_request(header, batch.clone()), callback);
             let (store, now) = (&mut self.members[at].store, self.now);
-            store.request(request, now, now + 1_000_000).expect("a request stops nobody");
+            store.request(request, now, now + 1_000_000).expect("a request must not fail");
             self.go_on(at);
         }
     }
 }
 
-/// A number that somebody might not have thought of.
+/// Returns a number that the code may not expect: an extreme value, or one close to `was`.
 pub fn number(noise: &mut Noise, was: u64) -> u64 {
     match noise.draw(9) {
         0 => 0,
@@ -233,7 +235,8 @@ fn twist_message(noise: &mut Noise, message: &mut Message) {
     }
 }
 
-/// The same message, with something wrong; `None` if its bytes say nothing any more, and the edge hangs up.
+/// Returns the message with some changes, or `None` if it no longer decodes. In that case a real
+/// server closes the connection.
 pub fn hostile(noise: &mut Noise, message: &RaftMessage) -> Option<RaftMessage> {
     let mut message = message.clone();
     for _ in 0..=noise.draw(2) {
@@ -254,7 +257,7 @@ pub fn hostile(noise: &mut Noise, message: &RaftMessage) -> Option<RaftMessage> 
     Some(message)
 }
 
-/// How many cases to run.
+/// Returns the number of hostile messages to send.
 pub fn wanted_cases() -> u64 {
     let wanted = std::env::var("HOSTILE_CASES").ok();
     wanted.map_or(4_000, |text| text.parse().expect("a number"))
@@ -269,21 +272,22 @@ fn whatever_a_member_says_no_store_panics() {
         let mut trio = Trio::new(life);
         trio.go_on(0);
         let (end, mut step) = (cases + LIFE, 0);
-        // A group whose terms were driven to their end may be silent for good: another one takes its place.
+        // The hostile messages can drive a group's terms to the maximum, and then it may stay
+        // silent. So the number of steps is limited, and a new group replaces it.
         while cases < end && step < 10 * LIFE {
             step += 1;
-            match trio.letters.pop_front() {
-                Some(letter) => {
+            match trio.packets.pop_front() {
+                Some(packet) => {
                     for _ in 0..=noise.draw(2) {
-                        let bad = match &letter {
-                            Letter::Message(message) => {
-                                hostile(&mut noise, message).map(Letter::Message)
+                        let bad = match &packet {
+                            Packet::Message(message) => {
+                                hostile(&mut noise, message).map(Packet::Message)
                             }
-                            Letter::Part(message, part) => {
+                            Packet::Part(message, part) => {
                                 let mut part = part.to_vec();
                                 let at = noise.draw(part.len());
                                 part[at] ^= 1 << noise.draw(8);
-                                hostile(&mut noise, message).map(|m| Letter::Part(m, part.into()))
+                                hostile(&mut noise, message).map(|m| Packet::Part(m, part.into()))
                             }
                         };
                         cases += 1;
@@ -291,7 +295,7 @@ fn whatever_a_member_says_no_store_panics() {
                             trio.deliver(bad);
                         }
                     }
-                    trio.deliver(letter);
+                    trio.deliver(packet);
                 }
                 None => trio.tick(),
             }

@@ -1,6 +1,10 @@
-//! A hostile store of a cluster of many regions: as in `hostile_peer`, with project 3's stores. Here a message can also give
-//! birth to a peer, end one, wake a region, or claim a range; and the scheduler's orders are twisted, too. The little world
-//! around the stores is written out here again: the two projects' stores are two types, with other effects.
+//! Sends hostile messages, which are changed at random, to a store with many regions. This is the
+//! test of `hostile_peer` for the stores of project 3.
+//!
+//! Here a message can also create or destroy a peer, wake a region, or claim a range. The test also
+//! changes the scheduler's orders. The code that runs the stores is similar to that of
+//! `hostile_peer`. They do not share it, because the stores of the two projects are different types
+//! with different effects.
 //!
 //! ```text
 //! HOSTILE_CASES=1000000 cargo test -p interop --test main -- hostile_store --nocapture
@@ -28,40 +32,46 @@ use tonic::codegen::Bytes;
 use crate::hostile::Noise;
 use crate::hostile_peer::{bytes, hostile, number, wanted_cases};
 
-/// How many hostile messages a cluster lives through before the next one takes its place.
+/// The number of hostile messages to a cluster before a new cluster replaces it.
 const LIFE: u64 = 400;
 
-const REGION: u64 = 1;
+pub const REGION: u64 = 1;
 
-enum Letter {
+pub enum Packet {
     Message(RaftMessage),
     Part(RaftMessage, Bytes),
 }
 
-impl Letter {
+impl Packet {
     fn message(&self) -> &RaftMessage {
         match self {
-            Letter::Message(message) | Letter::Part(message, _) => message,
+            Packet::Message(message) | Packet::Part(message, _) => message,
         }
     }
 }
 
-struct Member {
-    store: Store,
-    kv: Engine,
-    log: Arc<dyn LogStore>,
+pub struct Member {
+    pub store: Store,
+    pub kv: Engine,
+    pub log: Arc<dyn LogStore>,
 }
 
-struct City {
-    members: Vec<Member>,
-    letters: VecDeque<Letter>,
+pub struct TestCluster {
+    pub members: Vec<Member>,
+    pub packets: VecDeque<Packet>,
     orders: Vec<(usize, RegionHeartbeatResponse)>,
     now: u64,
     ids: u64,
 }
 
-impl City {
-    fn new(seed: u64) -> City {
+impl TestCluster {
+    fn new(seed: u64) -> TestCluster {
+        TestCluster::with(seed, &[])
+    }
+
+    /// Creates three stores that share one region. A store also gets each region of `others` that
+    /// has a peer on it.
+    pub fn with(seed: u64, others: &[Region]) -> TestCluster {
         let options = Options { cache_bytes: 1 << 20, ..Options::default() };
         let peers = (1..=3).map(|store_id| Peer { id: 10 + store_id, store_id, ..Peer::default() });
         let region = Region {
@@ -77,31 +87,36 @@ impl City {
             let log: Arc<dyn LogStore> =
                 Arc::new(RedbLog::new(Engine::in_memory(&logs).expect("memory")));
             let mut config = Config::new(id, 1);
-            config.first_regions = vec![region.clone()];
+            config.first_regions = [std::slice::from_ref(&region), others].concat();
             (config.raft.seed, config.hold, config.part_bytes) = (seed + id, 0, 64);
             (config.gc.entries, config.heartbeat_ticks, config.stale_ticks) = (20, 20, 20);
             let store = Store::open(&kv, log.clone(), config, Node::new, 0).expect("it opens");
             Member { store, kv, log }
         };
         let members = (1..=3).map(member).collect();
-        let mut city =
-            City { members, letters: VecDeque::new(), orders: Vec::new(), now: 0, ids: 1_000 };
-        city.members[0].store.campaign(REGION).expect("it campaigns");
-        city
+        let mut cluster = TestCluster {
+            members,
+            packets: VecDeque::new(),
+            orders: Vec::new(),
+            now: 0,
+            ids: 1_000,
+        };
+        cluster.members[0].store.campaign(REGION).expect("it campaigns");
+        cluster
     }
 
-    /// A store goes on until it has nothing to do.
-    fn go_on(&mut self, at: usize) {
+    /// Runs a store until it has nothing to do.
+    pub fn go_on(&mut self, at: usize) {
         let Member { store, kv, log } = &mut self.members[at];
-        // Far more rounds than any message is worth: one that never ends is a finding.
+        // No message needs that many rounds. A store that is still busy then has a bug.
         for _ in 0..10_000 {
-            let effects = store.poll().expect("a store must not stop because of what it hears");
+            let effects = store.poll().expect("a message must not stop a store");
             if effects.is_empty() {
                 return;
             }
             for effect in effects {
                 match effect {
-                    Effect::Send(message) => self.letters.push_back(Letter::Message(*message)),
+                    Effect::Send(message) => self.packets.push_back(Packet::Message(*message)),
                     Effect::WriteLog(write) => {
                         log.commit(&write.batch).expect("memory");
                         store.log_written(write.id).expect("memory");
@@ -116,7 +131,7 @@ impl City {
                         let mut parts = stream.source.parts();
                         while let Some(part) = parts.next_part().expect("memory") {
                             let part = part.encode().into();
-                            self.letters.push_back(Letter::Part(stream.message.clone(), part));
+                            self.packets.push_back(Packet::Part(stream.message.clone(), part));
                         }
                         store.snapshot_sent(stream.message.region_id, stream.to_store(), true);
                     }
@@ -149,23 +164,23 @@ impl City {
                 }
             }
         }
-        panic!("a store has work for ever");
+        panic!("a store never becomes idle");
     }
 
-    fn deliver(&mut self, letter: Letter) {
-        let to = letter.message().to_peer.map_or(0, |peer| peer.store_id);
-        // The edge finds no connection to anybody else.
+    pub fn deliver(&mut self, packet: Packet) {
+        let to = packet.message().to_peer.map_or(0, |peer| peer.store_id);
+        // The transport has no connection to any other store.
         let Some(at) = (1..=3).position(|id| id == to) else { return };
         let store = &mut self.members[at].store;
-        let heard = match letter {
-            Letter::Message(message) => store.message(message),
-            Letter::Part(message, part) => store.snapshot_part(message, &part),
+        let heard = match packet {
+            Packet::Message(message) => store.message(message),
+            Packet::Part(message, part) => store.snapshot_part(message, &part),
         };
-        heard.expect("a store must not stop because of what it hears");
+        heard.expect("a message must not stop a store");
         self.go_on(at);
     }
 
-    /// The scheduler orders something that nobody thought through.
+    /// Sends a store an order from the scheduler with random contents.
     fn order(&mut self, noise: &mut Noise) {
         let Some((at, mut order)) = self.orders.pop() else { return };
         let peer = |noise: &mut Noise| Peer {
@@ -193,10 +208,10 @@ impl City {
         self.go_on(at);
     }
 
-    fn tick(&mut self) {
+    pub fn tick(&mut self) {
         self.now += 50_000;
         for at in 0..3 {
-            self.members[at].store.tick(self.now).expect("a tick stops nobody");
+            self.members[at].store.tick(self.now).expect("a tick must not fail");
             self.go_on(at);
         }
     }
@@ -209,13 +224,13 @@ impl City {
             let (callback, _) = callback();
             let request = Request::Write(cmd::write_request(header, batch.clone()), callback);
             let (store, now) = (&mut self.members[at].store, self.now);
-            store.request(request, now, now + 1_000_000).expect("a request stops nobody");
+            store.request(request, now, now + 1_000_000).expect("a request must not fail");
             self.go_on(at);
         }
     }
 }
 
-/// Between stores there is also talk that is not Raft's.
+/// Sometimes adds a random `ExtraMessage`: the messages between stores that are not part of Raft.
 fn aside(noise: &mut Noise, message: &mut RaftMessage) {
     if noise.draw(8) == 0 {
         let r#type = i32::try_from(noise.draw(12)).expect("small");
@@ -229,48 +244,49 @@ fn whatever_a_store_says_no_store_panics() {
     let (mut noise, mut cases, mut life) = (Noise(43), 0, 0);
     while cases < wanted {
         life += 1;
-        let mut city = City::new(life);
-        city.go_on(0);
+        let mut cluster = TestCluster::new(life);
+        cluster.go_on(0);
         let (end, mut step) = (cases + LIFE, 0);
         while cases < end && step < 10 * LIFE {
             step += 1;
-            match city.letters.pop_front() {
-                Some(letter) => {
+            match cluster.packets.pop_front() {
+                Some(packet) => {
                     for _ in 0..=noise.draw(2) {
                         cases += 1;
-                        let Some(mut message) = hostile(&mut noise, letter.message()) else {
+                        let Some(mut message) = hostile(&mut noise, packet.message()) else {
                             continue;
                         };
                         aside(&mut noise, &mut message);
-                        city.deliver(match &letter {
-                            Letter::Message(_) => Letter::Message(message),
-                            Letter::Part(_, part) => {
+                        cluster.deliver(match &packet {
+                            Packet::Message(_) => Packet::Message(message),
+                            Packet::Part(_, part) => {
                                 let mut part = part.to_vec();
                                 let at = noise.draw(part.len());
                                 part[at] ^= 1 << noise.draw(8);
-                                Letter::Part(message, part.into())
+                                Packet::Part(message, part.into())
                             }
                         });
                     }
-                    city.deliver(letter);
+                    cluster.deliver(packet);
                 }
-                None => city.tick(),
+                None => cluster.tick(),
             }
             if step % 8 == 0 {
-                city.write(step);
+                cluster.write(step);
             }
             if step % 20 == 0 {
-                city.order(&mut noise);
+                cluster.order(&mut noise);
             }
             if step % 40 == 0 {
-                city.tick();
+                cluster.tick();
             }
         }
     }
     println!("{cases} hostile messages to {life} clusters");
 }
 
-/// A request to vote in a region that this store has never heard of, as it comes when a split is late here.
+/// Returns a vote request for a region that the store does not know. Such a request arrives when
+/// this store is late to apply a split.
 fn first_word(from: u64, region: u64) -> RaftMessage {
     let (candidate, voter) = (10 * region, 10 * region + 1);
     let message = Message {
@@ -292,33 +308,34 @@ fn first_word(from: u64, region: u64) -> RaftMessage {
     }
 }
 
-/// Peers without data are born by whatever names a region that is not here. A store that invents regions must not fill
-/// the memory with them, nor take the room of those that others really have.
+/// A message that names an unknown region creates an uninitialized peer. A store that invents
+/// regions must not fill the memory with such peers. It must also leave room for the peers that
+/// messages from other stores create.
 #[test]
 fn who_invents_regions_gets_a_quarter_of_the_room() {
-    let mut city = City::new(1);
-    city.go_on(0);
+    let mut cluster = TestCluster::new(1);
+    cluster.go_on(0);
     let limit = Config::new(1, 1).max_blanks;
-    let blanks = |city: &City| {
-        let peers = city.members[0].store.peers();
+    let blanks = |cluster: &TestCluster| {
+        let peers = cluster.members[0].store.peers();
         peers.filter(|(_, peer)| peer.region().peers.is_empty()).count()
     };
     let mut regions = 1_000..;
-    let mut hear = |city: &mut City, from: u64, words: usize| {
+    let mut hear = |cluster: &mut TestCluster, from: u64, words: usize| {
         for region in regions.by_ref().take(words) {
-            city.deliver(Letter::Message(first_word(from, region)));
-            city.letters.clear();
+            cluster.deliver(Packet::Message(first_word(from, region)));
+            cluster.packets.clear();
         }
     };
-    hear(&mut city, 2, limit);
-    assert_eq!(blanks(&city), limit / 4, "one store says many first words");
-    hear(&mut city, 3, 5);
-    assert_eq!(blanks(&city), limit / 4 + 5, "another store says a few");
+    hear(&mut cluster, 2, limit);
+    assert_eq!(blanks(&cluster), limit / 4, "one store names many unknown regions");
+    hear(&mut cluster, 3, 5);
+    assert_eq!(blanks(&cluster), limit / 4 + 5, "another store names a few");
     for from in 4..10 {
-        hear(&mut city, from, limit / 4);
+        hear(&mut cluster, from, limit / 4);
     }
-    assert_eq!(blanks(&city), limit, "many stores say many");
-    // Who lives here goes on.
-    city.write(1);
-    city.tick();
+    assert_eq!(blanks(&cluster), limit, "many stores name many");
+    // The existing region still works.
+    cluster.write(1);
+    cluster.tick();
 }

@@ -1,24 +1,34 @@
-//! Interoperability: one module for each thing that must fit.
+//! Interoperability tests, with one module per subject.
 
 mod attempts;
 mod batch_commands;
+mod client_rules;
+mod data_dirs;
 mod failpoints;
+mod go_clients;
 mod group_commit;
 mod hostile;
 mod hostile_calls;
 mod hostile_peer;
 mod hostile_store;
+mod limits;
+mod log_store;
 mod max_ts;
 mod metrics;
 mod multi_cluster;
+mod official_clients;
 mod pd;
 mod playground;
 mod process;
 mod python;
+mod ranges;
 mod raw_client;
 mod real_cluster;
+mod released;
 mod service;
+mod taken_ids;
 mod tasks;
+mod tls;
 mod txn_client;
 mod txn_cluster;
 mod wire;

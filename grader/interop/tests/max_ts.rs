@@ -1,5 +1,6 @@
-//! `max_ts` when leaders change: what a store that begins to lead must wait for, what it must forget, and what it must
-//! not believe. (What it must remember is in the suites of stage 4B.)
+//! Tests `max_ts` when leaders change: what a store must wait for when it becomes the leader, which
+//! locks it must forget, and which timestamps it must refuse. The suites of stage 4B test what it
+//! must remember.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -23,7 +24,7 @@ fn poll(future: &mut Pin<Box<impl Future<Output = ()>>>) -> Poll<()> {
     future.as_mut().poll(&mut Context::from_waker(Waker::noop()))
 }
 
-/// Whether a read of the key at this time may go on.
+/// Returns whether a read of the key at this timestamp is allowed.
 fn may_read(concurrency: &Concurrency, at: u64) -> bool {
     let reading = Reading::at(ts(at));
     let read = concurrency.begin_read(&reading, [KEY]);
@@ -36,15 +37,17 @@ fn may_read(concurrency: &Concurrency, at: u64) -> bool {
     }
 }
 
-/// Where a promise was made and nobody knows whether it was written.
+/// Leaves a lock in memory, as a write with an unknown result does.
 fn left_in_memory(concurrency: &Concurrency) {
     concurrency.promise(ts(11), lock(), [KEY]).keep();
     assert!(!may_read(concurrency, 20), "the write may still come");
 }
 
-/// A write whose fate is unknown leaves its locks in memory, since it may come to be. When this store begins to lead the region
-/// again, its fate is decided: it is in the log by then, or will never be. A lock in memory that stayed would stop the key's readers
-/// for ever, and nobody could resolve it: it is not in the storage.
+/// When the result of a write is unknown, its locks stay in memory, since it may still be applied.
+///
+/// When this store becomes the region's leader again, the result is decided: the write is in the
+/// log, or it never will be. So the store must drop these locks. Otherwise they would block the
+/// key's readers forever, and no client could resolve them, because they are not in the storage.
 #[test]
 fn a_new_leadership_forgets_what_an_old_one_had_promised() {
     let concurrency = Concurrency::new();
@@ -52,7 +55,7 @@ fn a_new_leadership_forgets_what_an_old_one_had_promised() {
     concurrency.forget(&[], &[]);
     assert!(may_read(&concurrency, 20));
 
-    // Its own region only, by position. The end is not part of it.
+    // Only the locks of this region are dropped. Its end key does not belong to it.
     let (before, at, after) = (encode(b"kex"), encode(KEY), encode(b"kez"));
     for (start, end, forgotten) in [
         (&before[..], &after[..], true),
@@ -68,7 +71,8 @@ fn a_new_leadership_forgets_what_an_old_one_had_promised() {
     }
 }
 
-/// What is forgotten is the lock, never the timestamps: a promise after the change is above every read before it.
+/// Only the lock is dropped, not the timestamps. Commit timestamps after the change are still above
+/// all earlier reads.
 #[test]
 fn max_ts_is_not_forgotten() {
     let concurrency = Concurrency::new();
@@ -79,8 +83,8 @@ fn max_ts_is_not_forgotten() {
     assert_eq!(concurrency.promise(ts(11), lock(), [KEY]).min_commit_ts(), ts(501));
 }
 
-/// A region is in sync again by a timestamp that was handed out in *this* leadership. Who waits for it is woken then; who waits for
-/// another region is not let in.
+/// A region is in sync after a timestamp from *this* leadership. That wakes the tasks that wait for
+/// this region, but not those that wait for another one.
 #[test]
 fn a_leadership_waits_for_its_own_timestamp() {
     let concurrency = Concurrency::new();
@@ -90,18 +94,19 @@ fn a_leadership_waits_for_its_own_timestamp() {
     let mut two = Box::pin(concurrency.synced(2));
     assert_eq!((poll(&mut one), poll(&mut two)), (Poll::Pending, Poll::Pending));
     concurrency.sync(1, 4, ts(100));
-    assert_eq!(poll(&mut one), Poll::Pending, "that was an earlier leadership's");
+    assert_eq!(poll(&mut one), Poll::Pending, "the timestamp is from an earlier leadership");
     assert!(!concurrency.is_synced(1));
     concurrency.sync(1, 5, ts(200));
     assert_eq!((poll(&mut one), poll(&mut two)), (Poll::Ready(()), Poll::Pending));
     assert_eq!(concurrency.promise(ts(11), lock(), [KEY]).min_commit_ts(), ts(201));
     concurrency.unsync(1, 6);
     concurrency.sync(1, 5, ts(300));
-    assert!(!concurrency.is_synced(1), "it has begun to lead once more since");
+    assert!(!concurrency.is_synced(1), "the timestamp is from an earlier leadership");
 }
 
-/// A timestamp that the oracle cannot have handed out was made up. A read at it is refused, and moves nothing: else one client could lift the
-/// commits that this store chooses out of everybody's sight.
+/// A read at a timestamp that the oracle cannot have issued is refused, and does not raise
+/// `max_ts`. Otherwise one client could push the commit timestamps of this store into the future,
+/// where no reader sees them.
 #[test]
 fn a_time_that_has_not_come_moves_nothing() {
     let concurrency = Concurrency::new();
@@ -111,13 +116,13 @@ fn a_time_that_has_not_come_moves_nothing() {
         for refused in
             [concurrency.begin_read(&reading, [KEY]), concurrency.begin_scan(&reading, b"", b"")]
         {
-            let Err(Error::Key(error)) = refused else { panic!("a read at {at} is let in") };
+            let Err(Error::Key(error)) = refused else { panic!("a read at {at} is accepted") };
             assert!(error.abort.contains("from the future"), "{error:?}");
         }
         concurrency.raise(ts(at));
     }
     assert_eq!(concurrency.max_ts(), TimeStamp::ZERO);
-    // The largest number means "the newest", and is no time.
+    // The maximum means "the newest version" and is not a point in time.
     assert!(may_read(&concurrency, u64::MAX) && may_read(&concurrency, 1_000));
     assert_eq!(concurrency.max_ts(), ts(1_000));
     concurrency.raise_horizon(ts(900));

@@ -1,4 +1,4 @@
-//! Each metric moves when what it counts happens, in real stores and in a real scheduler.
+//! Checks that each metric of real stores and of a real scheduler changes when its event happens.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,12 +12,12 @@ use crate::tasks::connect;
 
 const SCHEDULE: &str = "[schedule]\nregion-schedule-policy = \"count\"\n";
 
-/// Small regions, and logs so short that who was away needs a snapshot.
+/// The regions are small. The logs are short, so a store that was down needs a snapshot.
 const FLAGS: [&str; 4] = ["--split-mib", "1", "--log-entries", "60"];
 
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Of some store each of these must be more than 0 in the end.
+/// Metrics that must be above 0 for at least one store at the end.
 const OF_STORES: [&str; 17] = [
     "tikv_raftstore_request_wait_time_duration_secs_count",
     "tikv_raftstore_proposal_total{type=\"normal\"}",
@@ -38,7 +38,7 @@ const OF_STORES: [&str; 17] = [
     "tikv_snapshot_size_sum",
 ];
 
-/// 400 keys of four kilobytes, a few at a time.
+/// Writes 400 keys of four kilobytes, a few at a time.
 async fn put_many(client: &RawClient, pd: &[String], from: u32) {
     const WRITERS: usize = 16;
     let mut writers = JoinSet::new();
@@ -48,15 +48,15 @@ async fn put_many(client: &RawClient, pd: &[String], from: u32) {
             for n in (first..from + 400).step_by(WRITERS) {
                 let (key, value) = (format!("metrics/{n:06}"), format!("{n:>4096}"));
                 while client.put(key.clone(), value.clone()).await.is_err() {
-                    client = connect(&pd, PATIENCE).await;
+                    client = connect(&pd, TIMEOUT).await;
                 }
             }
         });
     }
-    timeout(PATIENCE, writers.join_all()).await.expect("two of three stores serve");
+    timeout(TIMEOUT, writers.join_all()).await.expect("two of three stores serve");
 }
 
-/// Waits until all of it is so; what is still missing is told.
+/// Waits until `missing` returns nothing. After the time limit, panics with the rest.
 async fn until(mut missing: impl FnMut() -> Vec<String>) {
     let mut last = Vec::new();
     let waiting = async {
@@ -68,11 +68,11 @@ async fn until(mut missing: impl FnMut() -> Vec<String>) {
             sleep(Duration::from_millis(200)).await;
         }
     };
-    let moved = timeout(PATIENCE, waiting).await.is_ok();
-    assert!(moved, "these do not move: {last:#?}");
+    let moved = timeout(TIMEOUT, waiting).await.is_ok();
+    assert!(moved, "these metrics do not change: {last:#?}");
 }
 
-/// Names of gauges that went up and came down again: they are there since.
+/// Returns whether a gauge exists. Gauges that are back at 0 remain on the page.
 fn has(all: &BTreeMap<String, f64>, name: &str) -> bool {
     all.keys().any(|key| key.starts_with(name))
 }
@@ -80,10 +80,10 @@ fn has(all: &BTreeMap<String, f64>, name: &str) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_metric_moves() {
     let mut cluster = Cluster::start(3, SCHEDULE, &FLAGS);
-    let client = connect(cluster.pd(), PATIENCE).await;
+    let client = connect(cluster.pd(), TIMEOUT).await;
     put_many(&client, cluster.pd(), 0).await;
     client.get("metrics/000000".to_owned()).await.expect("it is there");
-    // Each region on three stores, so that one may be away.
+    // Each region must be on three stores, so that one may be down.
     until(|| match cluster.status() {
         Some(status) if status.regions > 1 && status.is_whole(3) => Vec::new(),
         other => vec![format!("{other:?}")],

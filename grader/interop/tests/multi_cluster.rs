@@ -1,19 +1,28 @@
-//! A scheduler and four stores as processes, the unmodified official client, and kill -9.
+//! Tests a scheduler and four stores, each as a process, with the unmodified official client and
+//! kill -9.
 //!
-//! Keys are loaded until the cluster has split, and spread itself evenly over its stores, while sixteen tasks write and
-//! read. One store is killed and comes back; the scheduler is; another store never comes back, so that its replicas
-//! must be built anew elsewhere; at last a new, empty one must be filled. What the tasks saw must be linearizable, what
-//! they were told is written must be there, and so must all that was loaded.
+//! While sixteen tasks write and read, the test
 //!
-//! A small cluster in a plain `cargo test`. The large one, which must have twenty regions instead of three, is
+//! 1. loads keys until the cluster has split and is balanced,
+//! 2. kills one store and restarts it,
+//! 3. kills the scheduler and restarts it,
+//! 4. kills another store for good, so that its replicas must be rebuilt elsewhere,
+//! 5. adds an empty store, which must get its share of the regions.
+//!
+//! The results that the tasks saw must be linearizable. All acknowledged writes and all loaded keys
+//! must still be there.
+//!
+//! A plain `cargo test` runs a small cluster. This command runs a large one, with twenty regions
+//! instead of three:
 //!
 //! ```text
 //! MULTI_CLUSTER_KEYS=200000 cargo test --release -p interop --test main -- multi_cluster --nocapture
 //! ```
 //!
-//! Its regions are cut at 1 MiB, so that 200,000 keys with 128 bytes each make enough of them. `MULTI_CLUSTER_SVG=FILE`
-//! draws what each store had, by the scheduler's metrics twice a second; `MULTI_CLUSTER_KEEP=1` leaves the disks and logs
-//! of a test that failed.
+//! Regions are split at 1 MiB, so 200,000 keys of 128 bytes are enough for that.
+//! `MULTI_CLUSTER_SVG=FILE` draws the number of peers and leaders per store; the values come from
+//! the scheduler's metrics, twice a second. `MULTI_CLUSTER_KEEP=1` keeps the data and logs of a
+//! failed test.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -26,10 +35,11 @@ use tokio::time::sleep;
 
 use crate::tasks::{Crew, Recorder, TASKS, all_from, connect};
 
-/// How long a cluster may take to serve somebody.
+/// The time limit until a cluster serves its first request.
 const SERVES: Duration = Duration::from_secs(30);
 
-/// A store that is silent for six seconds is replaced: it says every two that it lives.
+/// The scheduler replaces a store after six seconds without a heartbeat. Stores send one every two
+/// seconds.
 const SCHEDULE: &str = r#"
 log = "info,multiraft::scheduler=debug"
 [schedule]
@@ -39,10 +49,11 @@ max-store-down-time = "6s"
 store-limit = 600
 "#;
 
-/// Regions small enough that there are some, and logs so short that who was away needs snapshots.
+/// The regions are small, so the cluster has several. The logs are short, so a store that was down
+/// needs snapshots.
 const FLAGS: [&str; 4] = ["--split-mib", "1", "--log-entries", "2000"];
 
-/// How long replicas may take to be rebuilt, the time to notice included.
+/// The time limit for rebuilding replicas, including the time until the scheduler notices.
 const REBUILT: Duration = Duration::from_secs(60);
 
 /// The sizes of a run.
@@ -50,7 +61,7 @@ struct Scale {
     keys: usize,
     value: usize,
     regions: u64,
-    /// Keys that are written at a time.
+    /// The number of concurrent writes while loading.
     loaders: usize,
     patience: Duration,
 }
@@ -75,7 +86,7 @@ fn scale() -> Scale {
     }
 }
 
-/// Looks at the scheduler's metrics twice a second, and remembers.
+/// Reads the scheduler's metrics twice a second and records them.
 struct Watcher {
     began: Instant,
     seen: Mutex<Life>,
@@ -84,16 +95,16 @@ struct Watcher {
 impl Watcher {
     fn start(cluster: &Cluster) -> Arc<Watcher> {
         let watcher = Arc::new(Watcher { began: Instant::now(), seen: Mutex::default() });
-        // Until the test has ended.
+        // The weak reference ends the task when the test ends.
         let (looking, scheduler) = (Arc::downgrade(&watcher), cluster.pd()[0].clone());
         tokio::spawn(async move {
             loop {
                 let scheduler = scheduler.clone();
-                let shelves = tokio::task::spawn_blocking(move || cluster::shelves(&scheduler));
-                let shelves = shelves.await.ok().flatten();
+                let counts = tokio::task::spawn_blocking(move || cluster::store_counts(&scheduler));
+                let counts = counts.await.ok().flatten();
                 let Some(watcher) = looking.upgrade() else { return };
                 let at = watcher.now();
-                watcher.seen.lock().unwrap().samples.extend(shelves.map(|shelves| (at, shelves)));
+                watcher.seen.lock().unwrap().samples.extend(counts.map(|counts| (at, counts)));
                 drop(watcher);
                 sleep(Duration::from_millis(500)).await;
             }
@@ -105,7 +116,7 @@ impl Watcher {
         self.began.elapsed().as_secs_f64()
     }
 
-    /// Something has happened.
+    /// Records an event.
     fn event(&self, what: &str) {
         println!("{:>6.1} s  {what}", self.now());
         self.seen.lock().unwrap().events.push((self.now(), what.to_owned()));
@@ -113,17 +124,17 @@ impl Watcher {
 }
 
 impl Drop for Watcher {
-    /// The picture shows what came before a failure, too.
+    /// Also draws the picture after a failure.
     fn drop(&mut self) {
         let Some(file) = std::env::var_os("MULTI_CLUSTER_SVG") else { return };
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         if let Err(error) = std::fs::write(&file, seen.svg()) {
-            println!("no picture in {}: {error}", file.display());
+            println!("cannot write the picture to {}: {error}", file.display());
         }
     }
 }
 
-/// Waits until the scheduler says so.
+/// Waits until the scheduler's status fulfils a condition, and returns how long that took.
 async fn until(
     cluster: &Cluster,
     what: &str,
@@ -141,11 +152,12 @@ async fn until(
     }
 }
 
-/// Whether these stores have about the same, and nobody else has anything.
+/// Returns whether these stores have about the same number of peers and leaders, and all others
+/// have none.
 fn is_even(status: &Status, on: &[String]) -> bool {
     let (here, elsewhere): (Vec<_>, Vec<_>) =
         status.stores.iter().partition(|store| on.contains(&store.address));
-    let spread = |of: &dyn Fn(&&cluster::Shelf) -> u64| {
+    let spread = |of: &dyn Fn(&&cluster::StoreStatus) -> u64| {
         let counts = || here.iter().map(of);
         counts().max().unwrap_or(0) - counts().min().unwrap_or(0)
     };
@@ -159,11 +171,11 @@ fn is_even(status: &Status, on: &[String]) -> bool {
 }
 
 fn loaded(n: usize) -> String {
-    // Not in order: every region grows.
+    // The order is mixed, so that all regions grow.
     format!("load/{:08}", n * 61_803 % 100_000_007)
 }
 
-/// Writes all keys, again and again where the client gave up.
+/// Writes all keys. Repeats a write when the client gives up.
 async fn load(client: &RawClient, recorder: &Arc<Recorder>, scale: &Scale) {
     let mut loaders = JoinSet::new();
     for loader in 0..scale.loaders {
@@ -230,11 +242,11 @@ async fn four_stores_split_balance_and_heal() {
     let missing: Vec<String> =
         (0..scale.keys).map(loaded).filter(|key| !found.contains_key(key)).collect();
     assert!(missing.is_empty(), "{} loaded keys are gone, such as {}", missing.len(), missing[0]);
-    assert_eq!(found.len(), scale.keys, "keys that nobody wrote");
+    assert_eq!(found.len(), scale.keys, "there are keys that were never written");
     let (ops, acknowledged) = recorder.judge(&client).await;
     let regions = cluster.status().map_or(0, |status| status.regions);
     println!(
-        "{regions} regions, {} keys loaded, {ops} operations linearizable, {acknowledged} other writes all there",
+        "{regions} regions, {} keys loaded, {ops} linearizable operations, {acknowledged} other writes, all there",
         scale.keys
     );
     for (error, times) in recorder.errors() {

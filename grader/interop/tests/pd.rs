@@ -1,4 +1,5 @@
-//! The solo PD: timestamps, the region map, and the store's own check of it.
+//! Tests the solo PD: its timestamps, its regions, and how the store checks the region of a
+//! request.
 
 use std::convert::identity;
 
@@ -22,7 +23,7 @@ use tonic::transport::{Channel, Endpoint};
 
 use crate::process::Server;
 
-/// The timestamps of one batch, as the numbers that a client makes of them.
+/// Returns the timestamps of a batch as numbers, as a client computes them.
 fn versions(timestamp: &Timestamp, count: u32) -> std::ops::RangeInclusive<i64> {
     assert!((0..1 << 18).contains(&timestamp.logical), "{timestamp:?}");
     assert!(timestamp.logical >= i64::from(count) - 1, "{timestamp:?} for {count}");
@@ -30,7 +31,7 @@ fn versions(timestamp: &Timestamp, count: u32) -> std::ops::RangeInclusive<i64> 
     largest - i64::from(count) + 1..=largest
 }
 
-/// A source of timestamps with its disk: the last bound that was saved.
+/// A source of timestamps with its disk, which contains the last saved bound.
 struct Oracle {
     tso: Tso,
     disk: u64,
@@ -46,7 +47,7 @@ impl Oracle {
                     return timestamp;
                 }
                 Answer::SaveFirst(bound) => {
-                    assert!(bound > self.disk, "a bound that does not rise ends in a loop");
+                    assert!(bound > self.disk, "the bound must rise, or this loop never ends");
                     self.disk = bound;
                     self.tso.saved(bound);
                 }
@@ -56,13 +57,14 @@ impl Oracle {
     }
 }
 
-/// A hundred thousand requests of all sizes under a clock that stands, jumps and steps back, with
-/// restarts in between, half of them after a bound was saved and before anything was sent under it.
+/// Requests a hundred thousand batches of all sizes, while the clock stands still, jumps and goes
+/// back. Also restarts the oracle, half of the time after it has saved a bound and before it has
+/// sent a timestamp under it.
 #[test]
 fn timestamps_rise_whatever_the_clock_does() {
     let mut oracle = Oracle { tso: Tso::new(0), disk: 0 };
     let (mut now, mut last) = (1_700_000_000_000_u64, 0);
-    // Knuth's linear congruential generator: any mixture will do, as long as it is always the same.
+    // Knuth's linear congruential generator. The sequence is the same in each run.
     let mut random = 1_u64;
     let mut draw = |below: u64| {
         random =
@@ -98,7 +100,11 @@ fn timestamps_rise_whatever_the_clock_does() {
 fn timestamps_follow_the_clock_and_save_once_a_window() {
     let mut tso = Tso::new(0);
     assert_eq!(tso.next(5_000, 1), Answer::SaveFirst(5_000 + WINDOW_MS));
-    assert_eq!(tso.next(5_000, 1), Answer::SaveFirst(5_000 + WINDOW_MS), "it was not saved yet");
+    assert_eq!(
+        tso.next(5_000, 1),
+        Answer::SaveFirst(5_000 + WINDOW_MS),
+        "the bound was not saved yet"
+    );
     tso.saved(5_000 + WINDOW_MS);
     for now in 5_000..5_000 + WINDOW_MS {
         let Answer::Send(timestamp) = tso.next(now, 8) else { panic!("nothing to save at {now}") };
@@ -107,6 +113,39 @@ fn timestamps_follow_the_clock_and_save_once_a_window() {
     let end = 5_000 + WINDOW_MS;
     assert_eq!(tso.next(end, 1), Answer::SaveFirst(end + WINDOW_MS));
     assert_eq!((tso.next(0, 0), tso.next(0, 1 << 18)), (Answer::Refuse, Answer::Refuse));
+}
+
+/// The clock was an hour ahead and has been corrected. Timestamps must still advance, because the
+/// locks of dead clients expire by them.
+#[test]
+fn timestamps_go_on_while_the_clock_is_behind() {
+    const HOUR: u64 = 3_600_000;
+    let mut oracle = Oracle { tso: Tso::new(0), disk: 0 };
+    let start = 1_700_000_000_000;
+    let ahead = oracle.next(start + HOUR, 1).physical.cast_unsigned();
+    for (every, ticks) in [(1, 10_000), (7, 1_000), (1_000, 10)] {
+        let before = oracle.next(start, 1).physical.cast_unsigned();
+        for tick in 1..=ticks {
+            oracle.next(start + tick * every, 1);
+        }
+        let went = oracle.next(start + ticks * every, 1).physical.cast_unsigned() - before;
+        let half = ticks * every / 2;
+        assert!((half - 2..=half).contains(&went), "{went} ms in {} ms", ticks * every);
+    }
+    let caught_up = start + 2 * HOUR;
+    assert!(ahead < caught_up);
+    assert_eq!(oracle.next(caught_up, 1).physical.cast_unsigned(), caught_up);
+}
+
+/// A restored oracle continues above the timestamps that another oracle has issued.
+#[test]
+fn timestamps_go_on_above_what_was_skipped() {
+    let mut oracle = Oracle { tso: Tso::new(10_000), disk: 10_000 };
+    let seen = (50_000 << 18) + (1 << 18) - 1;
+    oracle.tso.skip(seen);
+    oracle.tso.skip(20_000 << 18);
+    let first = *versions(&oracle.next(9_000, 5), 5).start();
+    assert!(first.cast_unsigned() > seen, "{first} after {seen}");
 }
 
 #[test]
@@ -159,7 +198,7 @@ async fn channel(addr: &str) -> Channel {
     Endpoint::from_shared(format!("http://{addr}")).unwrap().connect().await.unwrap()
 }
 
-/// A server, and the header with which its PD accepts requests.
+/// Returns a PD client and the header that this PD accepts.
 async fn pd(server: &Server) -> (PdClient<Channel>, Option<RequestHeader>) {
     let mut pd = PdClient::new(channel(&server.pd_addr).await);
     let members = pd.get_members(GetMembersRequest::default()).await.unwrap().into_inner();
@@ -170,7 +209,7 @@ async fn pd(server: &Server) -> (PdClient<Channel>, Option<RequestHeader>) {
     (pd, Some(RequestHeader { cluster_id, sender_id: 0 }))
 }
 
-/// Every answer has a header, which says so when the request was for another cluster.
+/// Every response has a header. It contains an error if the request was for another cluster.
 #[tokio::test]
 async fn every_answer_has_a_header() {
     let server = Server::in_memory();
@@ -210,7 +249,7 @@ async fn every_answer_has_a_header() {
     assert_eq!(store.store.unwrap().address, server.addr, "the real address, not port 0");
 }
 
-/// The answers to these requests on one stream; ends with the stream.
+/// Sends these requests on one stream and returns the responses, up to the end of the stream.
 async fn tso(
     pd: &mut PdClient<Channel>,
     requests: Vec<TsoRequest>,
@@ -246,7 +285,7 @@ async fn a_stream_has_an_answer_for_each_request_in_order_and_ends_on_a_bad_one(
     }
 }
 
-/// Timestamps, safe point and cluster id outlive a kill -9; the official client reads the
+/// Timestamps, the safe point and the cluster id survive a kill -9. The official client reads the
 /// timestamps.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_pd_must_remember_outlives_a_kill() {
@@ -258,7 +297,7 @@ async fn what_pd_must_remember_outlives_a_kill() {
         assert_eq!(*id.get_or_insert(header), header, "one directory, one cluster");
         let raise = |safe_point| UpdateGcSafePointRequest { header, safe_point };
         let now = pd.update_gc_safe_point(raise(1)).await.unwrap().into_inner().new_safe_point;
-        assert_eq!(now, (round - 1).max(1), "it never goes back");
+        assert_eq!(now, (round - 1).max(1), "the safe point never goes back");
         pd.update_gc_safe_point(raise(round)).await.unwrap();
         let read = GetGcSafePointRequest { header };
         let read = pd.get_gc_safe_point(read).await.unwrap().into_inner().safe_point;
@@ -275,7 +314,8 @@ async fn what_pd_must_remember_outlives_a_kill() {
     }
 }
 
-/// The store refuses what PD did not promise, and says where to look instead.
+/// The store refuses requests for regions that it does not have, or with an old epoch. The error
+/// says where to look instead.
 #[tokio::test]
 async fn the_store_checks_region_and_epoch() {
     let server = Server::in_memory();
@@ -290,7 +330,7 @@ async fn the_store_checks_region_and_epoch() {
         value: "v".into(),
         ..Default::default()
     };
-    // A client that was given the address by hand names no region.
+    // A client that was configured with the store's address does not name a region.
     for context in [in_region(1, 1), Some(Context::default()), None] {
         let answer = store.raw_put(put(context, b"k")).await.unwrap().into_inner();
         assert_eq!((answer.region_error, answer.error), (None, String::new()));
@@ -302,7 +342,7 @@ async fn the_store_checks_region_and_epoch() {
     let current = answer.region_error.unwrap().epoch_not_match.unwrap().current_regions;
     assert!(
         current.iter().any(|region| region.id == 1),
-        "an empty list burns the client's retries"
+        "with an empty list, the client retries in vain"
     );
     let answer = store.raw_put(put(in_region(2, 1), b"k")).await.unwrap().into_inner();
     let outside = answer.region_error.unwrap().key_not_in_region.unwrap();
@@ -313,7 +353,8 @@ async fn the_store_checks_region_and_epoch() {
     let answer = store.raw_put(put(in_region(2, 1), &TAIL_START)).await.unwrap().into_inner();
     assert!(answer.error.contains("reserved"), "{}", answer.error);
 
-    // Ranges are cut to the region: the tail is empty, and stays so.
+    // A request for one region reads and deletes nothing in another. The tail region is empty and
+    // stays so.
     for reverse in [false, true] {
         let scan = |id| RawScanRequest {
             context: in_region(id, 1),

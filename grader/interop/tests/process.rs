@@ -1,4 +1,4 @@
-//! The real binary `standalone` as a child process, and what every test of it needs.
+//! Runs the real binaries as child processes.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use interop::binary;
 use tempfile::{NamedTempFile, TempDir};
 
-/// These arguments, and where they name no address, one that the next server does not get, whatever port the system picks: a
-/// server that was killed a moment ago has clients that still knock. [`interop::group`] takes none in 127.0.
+/// Adds an address to the arguments if they have none. Each server gets its own IP address.
+/// Otherwise the system could give it the port of a server that was just killed, and the clients of
+/// that server would connect to it. [`interop::group`] uses no addresses in 127.0.
 fn on_own_address(args: &[&str]) -> Vec<String> {
     static TAKEN: AtomicU32 = AtomicU32::new(0);
     let host = 2 + TAKEN.fetch_add(1, Ordering::Relaxed) % 250;
@@ -23,36 +24,36 @@ fn on_own_address(args: &[&str]) -> Vec<String> {
     args
 }
 
-/// A server that runs in a process of its own, on an address of its own.
+/// A server in a separate process, with its own address.
 pub struct Server {
     child: Child,
     said: NamedTempFile,
-    /// Where the store is.
+    /// The store's address.
     pub addr: String,
-    /// Where PD is.
+    /// PD's address.
     pub pd_addr: String,
 }
 
 impl Server {
-    /// A server in memory.
+    /// Starts a server that keeps its data in memory.
     pub fn in_memory() -> Server {
         Self::start(&[]).unwrap_or_else(|(_, said)| panic!("the server did not start: {said}"))
     }
 
-    /// A server on a data directory.
+    /// Starts a server with a data directory.
     pub fn on(data: &TempDir) -> Server {
         let data = data.path().to_str().expect("paths of tests are text");
         Self::start(&["--data", data])
             .unwrap_or_else(|(_, said)| panic!("the server did not start: {said}"))
     }
 
-    /// A server with these arguments; if it ends instead, its status and what it said on standard
-    /// error.
+    /// Starts a server with these arguments. If it ends instead, returns its exit status and what
+    /// it wrote to standard error.
     pub fn start(args: &[&str]) -> Result<Server, (ExitStatus, String)> {
         Self::run(binary::build("standalone"), args)
     }
 
-    /// A `tinykv playground` with one store, in memory or on a data directory.
+    /// Starts a `tinykv playground` with one store, in memory or with a data directory.
     pub fn playground(data: Option<&TempDir>) -> Server {
         let mut args = vec!["playground", "--stores", "1"];
         match data {
@@ -65,9 +66,17 @@ impl Server {
             .unwrap_or_else(|(_, said)| panic!("the server did not start: {said}"))
     }
 
-    /// A `tinykv playground` with a scheduler and three stores, in memory.
+    /// Starts a `tinykv playground` with a scheduler and three stores, in memory.
     pub fn cluster() -> Server {
         let args = ["playground", "--memory", "--status-addr", "127.0.0.1:0"];
+        Self::run(binary::build_of("txn", "tinykv"), &args)
+            .unwrap_or_else(|(_, said)| panic!("the server did not start: {said}"))
+    }
+
+    /// Starts a `tinykv playground` with a scheduler and three stores, with a data directory.
+    pub fn cluster_on(data: &TempDir) -> Server {
+        let data = data.path().to_str().expect("paths of tests are text");
+        let args = ["playground", "--data", data, "--status-addr", "127.0.0.1:0"];
         Self::run(binary::build_of("txn", "tinykv"), &args)
             .unwrap_or_else(|(_, said)| panic!("the server did not start: {said}"))
     }
@@ -76,7 +85,7 @@ impl Server {
         program: impl AsRef<std::ffi::OsStr>,
         args: &[&str],
     ) -> Result<Server, (ExitStatus, String)> {
-        let said = NamedTempFile::new().expect("there is room for a log");
+        let said = NamedTempFile::new().expect("the log file can be created");
         let mut child = Command::new(program)
             .args(on_own_address(args))
             .args(["--log", "warn"])
@@ -97,12 +106,13 @@ impl Server {
         if banner.is_empty() { Err(server.end()) } else { Ok(server) }
     }
 
-    /// What it said on standard error so far.
+    /// Returns what the server has written to standard error so far.
     pub fn said(&self) -> String {
         fs::read_to_string(self.said.path()).expect("the log is text")
     }
 
-    /// The memory that it uses, in bytes; `None` where the system does not say.
+    /// Returns the memory that the server uses, in bytes, or `None` if the operating system does
+    /// not report it.
     pub fn resident(&self) -> Option<u64> {
         let status = fs::read_to_string(format!("/proc/{}/status", self.child.id())).ok()?;
         let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
@@ -110,13 +120,13 @@ impl Server {
         Some(kib << 10)
     }
 
-    /// kill -9: no handler runs, nothing is flushed.
+    /// Kills the server with SIGKILL: no handler runs, nothing is flushed.
     pub fn kill(mut self) {
         self.child.kill().expect("it runs");
-        // Dropping waits for it.
+        // Dropping `self` waits for the process.
     }
 
-    /// SIGTERM, as a service manager would; returns the status that it ended with.
+    /// Ends the server with SIGTERM, as a service manager does, and returns its exit status.
     pub fn terminate(self) -> ExitStatus {
         let pid = rustix::process::Pid::from_child(&self.child);
         rustix::process::kill_process(pid, rustix::process::Signal::TERM).expect("it runs");
@@ -131,7 +141,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The server may have ended by itself.
         let _ = self.child.kill();
         let _ = self.child.wait();
         let said = self.said();

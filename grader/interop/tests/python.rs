@@ -1,7 +1,9 @@
-//! The official Python wheel `tikv-client`, unmodified, against a real cluster in one process.
+//! Tests the unmodified official Python client, the wheel `tikv-client`, against a real cluster in
+//! one process.
 //!
-//! It is an older client than the Rust one: it resolves locks by KvCleanup, and works through the regions of a scan in another way. The
-//! script, `grader/interop/python/wheel.py`, checks what it reads. Without the wheel this test is skipped, and says so:
+//! It is older than the Rust client. It resolves locks with `KvCleanup`, and it scans several
+//! regions in a different way. The script `grader/interop/python/wheel.py` checks the results.
+//! Without the wheel, this test is skipped and prints a message:
 //!
 //! ```text
 //! python3 -m venv venv && venv/bin/pip install tikv-client==0.0.4

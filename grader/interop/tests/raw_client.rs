@@ -1,4 +1,4 @@
-//! The official client's raw API, unmodified, over real sockets, against the real binary.
+//! Tests the raw API of the unmodified official client against the real binary, over real sockets.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -74,9 +74,9 @@ async fn batches() {
     assert_eq!(left, (0..100).step_by(10).map(key).collect::<Vec<_>>());
 }
 
-/// Ten thousand keys, in every way that a client can walk over them. A scan whose limit is not
-/// reached is the one that goes on into the next region, so each of them is here with a limit that
-/// is too large.
+/// Ten thousand keys, with every kind of scan that the client has. If a scan does not reach its
+/// limit, the client continues in the next region. So each kind is also tested with a limit that is
+/// too large.
 #[tokio::test]
 async fn scans_over_ten_thousand_keys() {
     const ALL: usize = 10_000;
@@ -106,7 +106,7 @@ async fn scans_over_ten_thousand_keys() {
     assert_eq!(found, backwards(20, 30));
 
     let found = keys(client.scan_keys(all(), 10_240).await.unwrap());
-    assert!(found == (0..ALL).map(key).collect::<Vec<_>>(), "keys alone, each once");
+    assert!(found == (0..ALL).map(key).collect::<Vec<_>>(), "a key scan returns each key once");
     let found = keys(client.scan_keys_reverse(key(5)..key(8), 10).await.unwrap());
     assert_eq!(found, [7, 6, 5].map(key));
 
@@ -147,7 +147,8 @@ async fn compare_and_swap() {
     assert_eq!(client.compare_and_swap(k(), None, "e").await.unwrap(), (None, true));
 }
 
-/// Eight clients, each of which adds 25 by reading, adding one, and swapping: no addition is lost.
+/// Eight clients increment a counter 25 times each, with a read and a compare-and-swap. No
+/// increment is lost.
 #[tokio::test(flavor = "multi_thread")]
 async fn compare_and_swap_makes_a_counter() {
     let (server, client) = served().await;
@@ -185,11 +186,15 @@ async fn column_families_are_spaces_of_their_own() {
     }
     clients[1].delete_range("a".to_owned().."z".to_owned()).await.unwrap();
     assert_eq!(clients[1].get("k".to_owned()).await.unwrap(), None);
-    assert_eq!(client.get("k".to_owned()).await.unwrap(), Some(value(0)), "no cf is default");
+    assert_eq!(
+        client.get("k".to_owned()).await.unwrap(),
+        Some(value(0)),
+        "without a column family, the client uses the default one"
+    );
     assert_eq!(clients[2].get("k".to_owned()).await.unwrap(), Some(value(2)));
 }
 
-/// A value that lives for a second is asked for until it is gone; the machine's clock decides.
+/// Reads a value with a time to live of one second until it is gone. The machine's clock decides.
 #[tokio::test]
 async fn values_expire() {
     let (_server, client) = served().await;
@@ -221,12 +226,12 @@ async fn values_of_a_mebibyte() {
     for n in 0..8 {
         assert!(client.get(key(n.into())).await.unwrap() == Some(large(n)));
     }
-    // Just under the four mebibytes that the client accepts in one answer.
+    // This is just below the four mebibytes that the client accepts in one response.
     let found = plain(client.scan(key(0)..key(9), 3).await.unwrap());
     assert!(found == [0, 1, 2].map(|n| (key(n.into()), large(n))));
 }
 
-/// Sixty-four clients' worth of writes at once, all of them acknowledged, all of them there.
+/// Sixty-four concurrent writers. All writes are acknowledged, and all of them are there.
 #[tokio::test(flavor = "multi_thread")]
 async fn many_writers_at_once() {
     let data = TempDir::new().unwrap();
@@ -245,13 +250,12 @@ async fn many_writers_at_once() {
     assert_eq!(client.scan_keys(key(0)..key(640), 1000).await.unwrap().len(), 640);
 }
 
-/// What a writer knows about one key: the last number that was acknowledged, and the last that was
-/// sent.
+/// The last number of each key that was acknowledged, and the last one that was sent.
 type Known = BTreeMap<String, (usize, usize)>;
 
-/// Five times: eight writers go on and on, and after some acknowledgements the server is killed.
-/// After the restart each key has a number that is not below the acknowledged one, nor above the
-/// sent one.
+/// Five times, eight writers write without a pause, and the server is killed after some
+/// acknowledgements. After the restart, each key must have a number between the last acknowledged
+/// one and the last sent one.
 #[tokio::test(flavor = "multi_thread")]
 async fn kill_9_loses_nothing_that_was_acknowledged() {
     let data = TempDir::new().unwrap();
@@ -280,7 +284,7 @@ async fn kill_9_loses_nothing_that_was_acknowledged() {
                     } else {
                         client.put(key.clone(), number.to_string()).await
                     };
-                    // The server was killed under it: whether this write happened is unknown.
+                    // The server was killed during this write, so its result is unknown.
                     if written.is_err() {
                         return;
                     }
@@ -294,7 +298,7 @@ async fn kill_9_loses_nothing_that_was_acknowledged() {
             seen.recv().await.expect("the writers go on until the server is killed");
         }
         server.kill();
-        // The client would try again for seconds, and there is nobody to answer.
+        // The client would retry for seconds, although the server is down.
         writers.shutdown().await;
     }
     let server = Server::on(&data);
@@ -312,27 +316,29 @@ async fn check(client: &RawClient, known: &Mutex<Known>) {
             wrong.push(format!("{key} is {found}; {acknowledged} was acknowledged, {sent} sent"));
         }
     }
-    // One alone, or the last commit of all writers: that tells where to look.
+    // A single wrong key and wrong keys of all writers have different causes, so list all of them.
     assert!(wrong.is_empty(), "after the restart, of {all} keys:\n{}", wrong.join("\n"));
 }
 
-/// A graceful end answers what it accepted, and the data is there at the next start.
+/// A server that ends with SIGTERM answers the requests that it has accepted. After a restart, the
+/// data is there.
 #[tokio::test(flavor = "multi_thread")]
 async fn terminate_and_start_again() {
     let data = TempDir::new().unwrap();
     let server = Server::on(&data);
     let client = connect(&server).await;
     client.batch_put((0..1000).map(|n| (key(n), value(n)))).await.unwrap();
-    // The client is still connected, with its stream of timestamps open: that must not hold anybody
-    // up.
+    // The client is still connected, with an open stream of timestamps. That must not delay the
+    // server's end.
     assert!(server.terminate().success());
     let server = Server::on(&data);
     let found = connect(&server).await.scan(key(0)..key(1000), 1000).await.unwrap();
     assert_eq!(plain(found), (0..1000).map(|n| (key(n), value(n))).collect::<Vec<_>>());
 }
 
-/// The last region ends where the first begins, at the empty key, and a scan that goes on there would read everything again. So it is told.
-/// (Nothing is lost: no key can be there.)
+/// The last region ends at the empty key, where the first one starts. A client that continues there
+/// would read everything again, so the server returns an error. No data is missed, because the last
+/// region cannot contain keys.
 #[tokio::test]
 async fn a_scan_that_ends_in_the_last_region_is_refused_and_not_repeated() {
     let (_server, client) = served().await;

@@ -1,11 +1,13 @@
-//! Three real processes, the unmodified official client, and kill -9.
+//! Tests three real processes with the unmodified official client and kill -9.
 //!
-//! Sixteen tasks write and read while one member after the other is killed and restarted. What they saw must be
-//! linearizable, and what they were told is written must be there. Then one member stays down until the others have
-//! cut their logs past its end, and must catch up by a snapshot; at last one loses its disk, and must not come back
-//! under its old id.
+//! Sixteen tasks write and read while the members are killed and restarted in turn. The results
+//! that the tasks saw must be linearizable, and all acknowledged writes must be there.
 //!
-//! A few seconds of killing in a plain `cargo test`; the long run is
+//! Then one member stays down until the others have removed the log entries that it needs. It must
+//! catch up with a snapshot. At the end, a member loses its data, and must not come back under its
+//! old id.
+//!
+//! A plain `cargo test` does this for a few seconds. This command runs it longer:
 //!
 //! ```text
 //! REAL_CLUSTER_SECONDS=60 cargo test -p interop --test main -- real_cluster --nocapture
@@ -20,26 +22,28 @@ use tokio::time::{sleep, timeout};
 
 use crate::tasks::{Crew, Recorder, TASKS, all_from, connect};
 
-/// How long a group may take to find its leader.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// The time limit until a group has a leader.
+const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Within this time what was written is synced, and the log is cut: a member syncs its data every second.
+/// The time after which a write is synced, and its log entry can be removed. A member syncs its
+/// data every second.
 const CUT: Duration = Duration::from_secs(2);
 
-/// What a member may use while another one is down, in bytes: its caches are 80 MiB, its journal is 16.
+/// The memory limit of a member while another one is down, in bytes. Its caches need 80 MiB and its
+/// journal 16 MiB.
 const MEMORY: u64 = 256 << 20;
 
-/// A log so short that a member is soon too far behind.
+/// Keeps the log short. A member that is down soon needs entries that the others have removed.
 const FLAGS: [&str; 2] = ["--log-entries", "1000"];
 
-/// What `said` waits for, or a panic after a while.
+/// Waits until a condition is true. Panics after [`TIMEOUT`].
 async fn until(what: &str, mut said: impl FnMut() -> bool) {
     let waiting = async {
         while !said() {
             sleep(Duration::from_millis(50)).await;
         }
     };
-    timeout(PATIENCE, waiting).await.unwrap_or_else(|_| panic!("still waiting: {what}"));
+    timeout(TIMEOUT, waiting).await.unwrap_or_else(|_| panic!("still waiting: {what}"));
 }
 
 fn seconds() -> Duration {
@@ -51,7 +55,7 @@ fn seconds() -> Duration {
 async fn three_processes_under_kill_9() {
     let mut group = Group::start(3, &FLAGS);
     let recorder = Recorder::new();
-    let crew = Crew::start(TASKS, group.addresses(), PATIENCE, &recorder).await;
+    let crew = Crew::start(TASKS, group.addresses(), TIMEOUT, &recorder).await;
     let (began, mut kills) = (Instant::now(), 0);
     while began.elapsed() < seconds() {
         sleep(Duration::from_millis(700)).await;
@@ -61,16 +65,17 @@ async fn three_processes_under_kill_9() {
         kills += 1;
     }
     crew.stop().await;
-    let client = connect(group.addresses(), PATIENCE).await;
+    let client = connect(group.addresses(), TIMEOUT).await;
     let (ops, acknowledged) = recorder.judge(&client).await;
     println!("{kills} kills, {ops} operations linearizable, {acknowledged} other writes all there");
-    assert!(acknowledged > 0, "nothing was written: the members' deaths stopped everything");
+    assert!(acknowledged > 0, "no write was acknowledged while members were killed");
 
     catches_up_by_snapshot(&mut group, &client).await;
     is_refused_without_its_disk(&mut group, &client).await;
 }
 
-/// Member 3 is down until the others' logs begin behind its end. What it then has can only have come in a snapshot.
+/// Member 3 stays down until the others' logs start after its last entry. So it can get the missing
+/// data only with a snapshot.
 async fn catches_up_by_snapshot(group: &mut Group, client: &RawClient) {
     group.kill(2);
     for round in 0..60 {
@@ -88,32 +93,38 @@ async fn catches_up_by_snapshot(group: &mut Group, client: &RawClient) {
         let used = group.resident(member).unwrap_or_default();
         assert!(used < MEMORY, "member {} keeps {used} bytes for one that is down", member + 1);
     }
-    // All of it may have been written faster than data is synced, and a log is cut behind what is.
+    // The writes may have been faster than the syncs, and only synced entries are removed from the
+    // log.
     sleep(CUT).await;
     let before = group.said(2).matches("snapshot installed").count();
     group.revive(2);
     until("a snapshot", || group.said(2).matches("snapshot installed").count() > before).await;
 
-    // Member 2 misses the last write, so that only member 3 can lead these two; then its data is what is read.
+    // Member 2 misses the last write, so of members 2 and 3 only member 3 can lead. The reads then
+    // return its data.
     group.kill(1);
-    let client = connect(group.addresses(), PATIENCE).await;
+    let client = connect(group.addresses(), TIMEOUT).await;
     client.put("last".to_owned(), "word").await.expect("two of three are a majority");
     group.kill(0);
     group.revive(1);
-    let client = connect(group.addresses(), PATIENCE).await;
+    let client = connect(group.addresses(), TIMEOUT).await;
     assert_eq!(client.get("last".to_owned()).await.unwrap(), Some(b"word".to_vec()));
     assert_eq!(all_from(&client, "missed/").await.len(), 60 * 64);
     group.revive(0);
 }
 
-/// A voter that has lost its disk has forgotten its votes: the others do not let it in, it says why, and they go on.
+/// A voter that has lost its data has forgotten its votes. The others refuse it and continue, and
+/// its error gives the reason.
 async fn is_refused_without_its_disk(group: &mut Group, client: &RawClient) {
     group.kill(1);
     std::fs::remove_dir_all(group.disk(1)).expect("it has a disk");
     group.revive(1);
-    assert!(!group.ended(1).success(), "a member on another disk must end with an error");
+    assert!(!group.ended(1).success(), "a member that has lost its data must end with an error");
     let said = group.said(1);
     let refused = said.lines().rev().find(|line| line.starts_with("error: ")).unwrap_or_default();
-    assert!(refused.contains("known by another disk"), "it must say why: {said}");
+    assert!(
+        refused.contains("its disk is not the one"),
+        "the error does not give the reason: {said}"
+    );
     client.put("after".to_owned(), "all").await.expect("two of three are a majority");
 }

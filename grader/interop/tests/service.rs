@@ -1,5 +1,5 @@
-//! The store's service, without a network: what happens to a call whose client has gone, and which
-//! status says what no response has a place for.
+//! Tests the store's service without a network: calls whose client has disconnected, and the gRPC
+//! status for errors that have no place in a response.
 
 use std::sync::Arc;
 
@@ -8,13 +8,16 @@ use proto::kvrpcpb::{Context, RawCasRequest, RawGetRequest, RawPutRequest};
 use proto::tikvpb::tikv_server::Tikv as _;
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
-use standalone::server::{SystemClock, TikvService};
+use standalone::server::{SystemClock, TikvService, TimeLimit};
 use standalone::storage::{MemReader, MemStorage};
 use standalone::{Error, Modify, Result, Storage};
 use tokio::sync::Semaphore;
-use tonic::{Code, Request};
+use tonic::body::Body;
+use tonic::codegen::{Service as _, http};
+use tonic::{Code, Request, Status};
 
-/// A storage in memory whose writes say that they have begun, and wait for permission to end.
+/// A storage in memory. Its writes report that they have started, and wait for permission to
+/// finish.
 #[derive(Default)]
 struct Gated {
     memory: MemStorage,
@@ -54,9 +57,31 @@ impl Storage for Gated {
     }
 }
 
-/// A client swaps "absent" for `a` and hangs up while that is on its way to the disk. The next one
-/// that swaps "absent" for `b` must wait, and then find `a`: else `b` overwrites a swap that it
-/// never saw.
+/// A call that reaches the client's time limit ends with DEADLINE_EXCEEDED. (tonic's server alone
+/// would answer CANCELLED.)
+#[tokio::test]
+async fn a_call_ends_at_the_limit_of_its_client() {
+    let storage = Arc::new(Gated::default());
+    let raw = RawApi::new(storage.clone(), Latches::new(), Arc::new(SystemClock));
+    let mut service = TimeLimit::new(TikvService::new(raw).into_server());
+    let put = |limit: &str| {
+        // In a gRPC frame, an empty message is five zero bytes.
+        let request = http::Request::post("/tikvpb.Tikv/RawPut").header("grpc-timeout", limit);
+        request.body(Body::new("\0\0\0\0\0".to_owned())).unwrap()
+    };
+    let answer = service.call(put("20m")).await.unwrap();
+    let status = Status::from_header_map(answer.headers()).unwrap();
+    assert_eq!(status.code(), Code::DeadlineExceeded, "{status}");
+
+    storage.permits.open();
+    storage.permits.open();
+    let answer = service.call(put("1M")).await.unwrap();
+    assert!(Status::from_header_map(answer.headers()).is_none(), "it was done in time");
+}
+
+/// A client replaces "absent" with `a` and disconnects during the write. A second client that
+/// replaces "absent" with `b` must wait and then find `a`. Otherwise `b` would overwrite a value
+/// that the second client never saw.
 #[tokio::test]
 async fn a_client_that_hangs_up_does_not_let_go_of_its_latch() {
     let storage = Arc::new(Gated::default());
@@ -78,15 +103,15 @@ async fn a_client_that_hangs_up_does_not_let_go_of_its_latch() {
 
     let mut second = service.raw_compare_and_swap(swap("b"));
     assert!(poll!(second.as_mut()).is_pending());
-    // Two permits: if the second wrote as well, it would not have to wait.
+    // There are two permits, so a write of the second client would not block.
     storage.permits.open();
     storage.permits.open();
     let answer = second.await.unwrap().into_inner();
-    assert!(!answer.succeed, "the first swap was on its way, and the second did not see it");
+    assert!(!answer.succeed, "the second swap did not see the first, which was in progress");
     assert_eq!(answer.previous_value, "a");
 }
 
-/// A storage that fails.
+/// A storage whose reads and writes fail.
 struct Broken(Error);
 
 impl Storage for Broken {

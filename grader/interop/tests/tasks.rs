@@ -1,7 +1,9 @@
-//! Tasks that write and read through the official client while a test breaks something, and what they saw.
+//! Runs tasks that write and read through the official client while a test breaks something, and
+//! checks what they saw.
 //!
-//! What a client knows is less than in the simulator: the official one tries again by itself and does not say so. A call
-//! counts once more for each of its [`attempts`] that was never answered. So each task has a thread of its own.
+//! A client here knows less than one in the simulator. The official client retries by itself and
+//! does not report that. So each [attempt](attempts) without an answer is recorded as another call.
+//! Attempts are counted for each thread, so each task needs its own.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -16,17 +18,20 @@ use tokio::time::{sleep, timeout};
 
 use crate::attempts;
 
-/// Whoever reads everything back at the end counts as one more.
+/// The number of tasks. It is also the task number of the reads at the end.
 pub const TASKS: u64 = 16;
 
-/// Keys that all tasks write and read. Few, so that they meet; others come every second, so that the checker has many
-/// short histories and not a few long ones.
+/// The number of keys that all tasks write and read at a time. It is small, so that the tasks
+/// conflict. The keys change every second, so the checker gets many short histories instead of a
+/// few long ones.
 const SHARED: u64 = 5;
 
-/// A client of the cluster that these addresses know, as soon as anybody serves it: at most `patience` from now.
+/// Connects to the cluster with these PD addresses. Returns as soon as the cluster serves, and
+/// panics after `patience`.
 ///
-/// One that gave up is best replaced: if the leader that it remembers is on a store that it was never connected to, and that
-/// refuses connections, 0.4.0 does not forget that leader, and every later call fails at once, whoever leads now.
+/// Replace a client that has given up. Version 0.4.0 of the official client never forgets a leader
+/// if it was never connected to that leader's store and the store refuses connections. Then all
+/// later calls fail at once, even when there is a new leader.
 pub async fn connect(pd: &[String], patience: Duration) -> RawClient {
     let connecting = async {
         loop {
@@ -41,15 +46,16 @@ pub async fn connect(pd: &[String], patience: Duration) -> RawClient {
     timeout(patience, connecting).await.expect("the cluster serves soon")
 }
 
-/// What all clients saw.
+/// Everything that the clients saw.
 #[derive(Default)]
 struct Seen {
     history: History,
-    /// Keys that are written once: their values, and whether the write was acknowledged.
+    /// The keys that are written only once, each with its value and whether the write was
+    /// acknowledged.
     once: BTreeMap<String, (String, bool)>,
-    /// What the client gave up with, and how often.
+    /// The errors with which the client gave up, and their numbers.
     errors: BTreeMap<String, usize>,
-    /// Attempts on shared keys that were never answered.
+    /// The number of attempts on shared keys that were never answered.
     unanswered: usize,
 }
 
@@ -58,7 +64,7 @@ impl Seen {
         *self.errors.entry(name(error)).or_default() += 1;
     }
 
-    /// All that was done with the key of which this text speaks, one call a line.
+    /// Returns all calls on the keys that `text` names, one per line.
     fn about(&self, text: &str) -> String {
         let named = |key: &[u8]| {
             std::str::from_utf8(key).is_ok_and(|key| text.contains(&format!(" {key} ")))
@@ -69,7 +75,7 @@ impl Seen {
     }
 }
 
-/// What kind of error it is, without what differs from one to the next.
+/// Returns the kind of an error, without the parts that differ each time.
 fn name(error: &Error) -> String {
     let text = match error {
         Error::RegionError(error) => format!("region error: {}", error.message),
@@ -96,7 +102,7 @@ impl Recorder {
         u64::try_from(self.began.elapsed().as_micros()).expect("some minutes")
     }
 
-    /// One call on a shared key, recorded with what came of it.
+    /// Records a call on a shared key and its result.
     async fn call(
         &self,
         task: u64,
@@ -141,17 +147,18 @@ impl Recorder {
         }
     }
 
-    /// The client gave up.
+    /// Records an error with which the client gave up.
     pub fn failed(&self, error: &Error) {
         self.seen.lock().unwrap().failed(error);
     }
 
-    /// What the client gave up with, and how often.
+    /// Returns the errors with which the client gave up, and their numbers.
     pub fn errors(&self) -> BTreeMap<String, usize> {
         self.seen.lock().unwrap().errors.clone()
     }
 
-    /// Reads everything back, and judges.
+    /// Reads all keys again and checks the results. Returns the number of calls on shared keys, and
+    /// of other acknowledged writes.
     pub async fn judge(&self, client: &RawClient) -> (usize, usize) {
         let shared: Vec<Vec<u8>> = {
             let seen = self.seen.lock().unwrap();
@@ -165,8 +172,8 @@ impl Recorder {
         let seen = self.seen.lock().unwrap();
         for (key, (value, acknowledged)) in &seen.once {
             match found.get(key) {
-                Some(there) => assert_eq!(there, value, "{key} has a value that nobody wrote"),
-                None => assert!(!acknowledged, "{key} was acknowledged, and is gone"),
+                Some(there) => assert_eq!(there, value, "{key} has a value that was never written"),
+                None => assert!(!acknowledged, "{key} was acknowledged, but is lost"),
             }
         }
         if let Err(violation) = linear::check(&seen.history, 50_000_000) {
@@ -178,7 +185,7 @@ impl Recorder {
     }
 }
 
-/// All pairs whose keys begin with this.
+/// Returns all pairs whose keys start with `prefix`.
 pub async fn all_from(client: &RawClient, prefix: &str) -> BTreeMap<String, String> {
     const PAGE: u32 = 5000;
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("all is text here");
@@ -195,14 +202,15 @@ pub async fn all_from(client: &RawClient, prefix: &str) -> BTreeMap<String, Stri
     }
 }
 
-/// Tasks at work.
+/// The running tasks.
 pub struct Crew {
     stop: watch::Sender<bool>,
     threads: Vec<JoinHandle<()>>,
 }
 
 impl Crew {
-    /// So many tasks, each on its own thread with its own client. All of them are connected when this returns.
+    /// Starts `tasks` tasks, each with its own thread and client. Returns when all of them are
+    /// connected.
     pub async fn start(
         tasks: u64,
         pd: &[String],
@@ -217,7 +225,7 @@ impl Crew {
             let (stopped, connected) = (stopped.clone(), connected.clone());
             let running = async move {
                 let client = connect(&pd, patience).await;
-                connected.send(()).expect("somebody waits for it");
+                connected.send(()).expect("the test waits for it");
                 drop(connected);
                 work(task, client, recorder, stopped).await;
             };
@@ -234,7 +242,7 @@ impl Crew {
         Crew { stop, threads }
     }
 
-    /// Lets them end what they are at.
+    /// Stops all tasks after their current calls.
     pub async fn stop(self) {
         self.stop.send_replace(true);
         for running in self.threads {
@@ -244,7 +252,7 @@ impl Crew {
     }
 }
 
-/// Writes and reads until told to stop.
+/// Writes and reads until `stop` is set.
 async fn work(task: u64, client: RawClient, recorder: Arc<Recorder>, stop: watch::Receiver<bool>) {
     for n in 0u64.. {
         if *stop.borrow() {

@@ -1,13 +1,16 @@
-//! The official client's transactions, unmodified, over real sockets, against the real binary.
+//! Tests transactions of the unmodified official client against the real binary, over real sockets.
 
 use std::time::{Duration, Instant};
 
+use proto::kvrpcpb::GcRequest;
+use proto::tikvpb::tikv_client::TikvClient;
 use tempfile::TempDir;
 use tikv_client::{
     BoundRange, CheckLevel, Error, Key, KvPair, Timestamp, TimestampExt, Transaction,
     TransactionClient, TransactionOptions, Value,
 };
 use tokio::task::JoinSet;
+use tonic::transport::Channel;
 
 use crate::process::Server;
 
@@ -23,7 +26,7 @@ async fn served() -> (Server, TransactionClient) {
     (server, client)
 }
 
-/// Every kind of transaction that the client knows.
+/// Returns the options for every kind of transaction that the client has.
 fn kinds() -> [TransactionOptions; 5] {
     [
         TransactionOptions::new_optimistic(),
@@ -36,7 +39,7 @@ fn kinds() -> [TransactionOptions; 5] {
 
 async fn begin(client: &TransactionClient, kind: &TransactionOptions) -> Transaction {
     let options = kind.clone().drop_check(CheckLevel::None);
-    client.begin_with_options(options).await.expect("PD hands out a timestamp")
+    client.begin_with_options(options).await.expect("PD issues a timestamp")
 }
 
 async fn read(client: &TransactionClient, key: &str) -> Option<Value> {
@@ -65,7 +68,7 @@ async fn what_a_transaction_writes_is_there_when_it_has_committed() {
         txn.put(key("b"), vec![7; 2000]).await.unwrap();
         txn.put(key("gone"), "x").await.unwrap();
         assert_eq!(txn.get(key("a")).await.unwrap(), Some(b"1".to_vec()), "its own write");
-        assert_eq!(read(&client, &key("a")).await, None, "nobody else sees it yet");
+        assert_eq!(read(&client, &key("a")).await, None, "no other client sees it yet");
         let committed = txn.commit().await.unwrap().expect("it wrote something");
         assert_eq!(read(&client, &key("a")).await, Some(b"1".to_vec()));
         assert_eq!(read(&client, &key("b")).await, Some(vec![7; 2000]));
@@ -77,7 +80,11 @@ async fn what_a_transaction_writes_is_there_when_it_has_committed() {
         assert_eq!(read(&client, &key("gone")).await, None);
         assert_eq!(read(&client, &key("a")).await, Some(Vec::new()), "an empty value is a value");
         let mut then = client.snapshot(committed, TransactionOptions::new_optimistic());
-        assert_eq!(then.get(key("a")).await.unwrap(), Some(b"1".to_vec()), "as it was then");
+        assert_eq!(
+            then.get(key("a")).await.unwrap(),
+            Some(b"1".to_vec()),
+            "the value at that timestamp"
+        );
         assert_eq!(then.get(key("gone")).await.unwrap(), Some(b"x".to_vec()));
     }
 }
@@ -124,7 +131,7 @@ async fn of_two_optimistic_transactions_that_overlap_one_fails() {
     assert!(again.commit().await.is_err(), "the key has a value");
 }
 
-/// Eight tasks add one to the same number, ten times each, in every kind of transaction.
+/// Eight tasks increment the same number ten times each, with every kind of transaction.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_addition_is_lost() {
     let (server, client) = served().await;
@@ -155,7 +162,7 @@ async fn add_one(
 ) -> Result<(), Error> {
     let mut txn = begin(client, kind).await;
     let done = async {
-        // An optimistic transaction locks when it commits, a pessimistic one now.
+        // An optimistic transaction locks when it commits, a pessimistic one locks here.
         let number = txn.get_for_update(key.clone()).await?.unwrap_or_default();
         let number: u32 = String::from_utf8(number).unwrap().parse().unwrap();
         txn.put(key, (number + 1).to_string()).await
@@ -169,7 +176,7 @@ async fn add_one(
     }
 }
 
-/// A client locks a key and dies. After the lock's time to live, another one gets it.
+/// A client locks a key and dies. After the lock's time to live, another client gets the lock.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_lock_of_a_dead_client_goes_with_its_time() {
     let (server, client) = served().await;
@@ -187,13 +194,16 @@ async fn the_lock_of_a_dead_client_goes_with_its_time() {
         if locked.is_ok() && txn.commit().await.is_ok() {
             break;
         }
-        assert!(started.elapsed() < Duration::from_secs(60), "the lock never goes");
+        assert!(
+            started.elapsed() < Duration::from_secs(60),
+            "the lock of the dead client never expires"
+        );
     }
     assert_eq!(read(&client, "k").await, Some(b"alive".to_vec()));
 }
 
-/// Sixteen accounts, eight tasks that move money between them in every kind of transaction, and a reader that adds all of it
-/// up. Then the server is killed, started again, and everything is there.
+/// Eight tasks move money between sixteen accounts, with every kind of transaction, while a reader
+/// checks the total. Then the server is killed and restarted, and the total must still be the same.
 #[tokio::test(flavor = "multi_thread")]
 async fn money_is_neither_made_nor_lost() {
     const ACCOUNTS: u64 = 16;
@@ -247,7 +257,7 @@ async fn money_is_neither_made_nor_lost() {
             audits += 1;
         }
         while let Some(ended) = tasks.try_join_next() {
-            assert!(ended.unwrap() > 0, "a task has moved nothing at all");
+            assert!(ended.unwrap() > 0, "a task has not completed a single transfer");
         }
     }
     assert!(audits > 0, "no snapshot could be read");
@@ -260,12 +270,16 @@ async fn money_is_neither_made_nor_lost() {
         if sum(&client).await == Some(1600) {
             break;
         }
-        assert!(started.elapsed() < Duration::from_secs(60), "locks are never gone");
+        assert!(
+            started.elapsed() < Duration::from_secs(60),
+            "the locks of killed clients never expire"
+        );
     }
     assert!(server.terminate().success());
 }
 
-/// What all accounts hold together in one snapshot; nothing if a lock was in the way for too long.
+/// Returns the total of all accounts in one snapshot, or `None` if a lock blocked the read for too
+/// long.
 async fn sum(client: &TransactionClient) -> Option<i64> {
     let now = client.current_timestamp().await.ok()?;
     let mut snapshot = client.snapshot(now, TransactionOptions::new_optimistic());
@@ -275,7 +289,7 @@ async fn sum(client: &TransactionClient) -> Option<i64> {
     Some(sum)
 }
 
-/// The client's garbage collection: it resolves old locks and moves the safe point.
+/// The client's garbage collection resolves old locks and advances the safe point.
 #[tokio::test]
 async fn a_garbage_collection_succeeds() {
     let (_server, client) = served().await;
@@ -290,4 +304,39 @@ async fn a_garbage_collection_succeeds() {
     assert_eq!(read(&client, "k").await, Some(b"4".to_vec()));
     client.unsafe_destroy_range(everything()).await.unwrap();
     assert_eq!(read(&client, "k").await, None);
+}
+
+/// A server with a data directory still knows its safe point after a restart. It refuses snapshots
+/// from before the safe point, because their versions may be gone. And `KvGC` collects nothing
+/// above the safe point that PD has saved.
+#[tokio::test]
+async fn the_safe_point_outlives_the_server() {
+    let data = TempDir::new().unwrap();
+    let server = Server::playground(Some(&data));
+    let client = connect(&server).await;
+    let mut times = Vec::new();
+    for n in 0..3 {
+        let mut txn = client.begin_optimistic().await.unwrap();
+        txn.put("k".to_owned(), n.to_string()).await.unwrap();
+        txn.commit().await.unwrap();
+        times.push(client.current_timestamp().await.unwrap());
+    }
+    assert!(client.gc(times[1].clone()).await.unwrap());
+    let url = format!("http://{}", server.addr);
+    let mut store = TikvClient::new(Channel::from_shared(url).unwrap().connect().await.unwrap());
+    let ask = GcRequest { safe_point: times[2].version(), ..Default::default() };
+    let error = store.kv_gc(ask).await.unwrap().into_inner().error.unwrap_or_default();
+    assert!(error.abort.contains("UpdateGCSafePoint"), "{error:?}");
+    drop((client, store));
+    assert!(server.terminate().success());
+
+    let server = Server::playground(Some(&data));
+    let client = connect(&server).await;
+    let at = async |time: &Timestamp| {
+        let mut snapshot = client.snapshot(time.clone(), TransactionOptions::new_optimistic());
+        snapshot.get("k".to_owned()).await
+    };
+    let collected = at(&times[0]).await;
+    assert!(collected.is_err(), "a get below the safe point has returned {collected:?}");
+    assert_eq!(at(&times[1]).await.unwrap(), Some(b"1".to_vec()));
 }

@@ -1,22 +1,25 @@
-//! The consensus core beside raft-rs, on the same work: `cargo bench -p oracle`.
+//! Compares the consensus core with raft-rs on the same work: `cargo bench -p oracle`.
 //!
-//! Three nodes in memory. A leader is given so many proposals of 128 bytes, and then Readys are handled and
-//! messages delivered until all three have applied all of them. Both sides have the same driver, written twice:
-//! messages are handed over as values, disks are instant, logs are compacted now and then. raft-rs has
-//! `batch_append` on, which is off by default and makes it up to twice as fast with many proposals.
+//! Three nodes run in memory. The leader gets a batch of proposals of 128 bytes. Then the driver
+//! handles Readys and delivers messages until all three nodes have applied the batch. Both cores
+//! have the same driver, written twice. It passes messages as values, completes disk writes at
+//! once, and sometimes compacts the logs.
 //!
-//! Ours should take at most two thirds of raft-rs's time a proposal.
+//! For raft-rs, `batch_append` is on. That is not the default, but it makes raft-rs up to twice as
+//! fast with many proposals.
+//!
+//! Our core should need at most two thirds of raft-rs's time per proposal.
 
 use std::time::Duration;
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 
-/// Bytes of a proposal.
+/// The data of a proposal.
 const DATA: [u8; 128] = [7; 128];
-/// Batches between two compactions.
+/// The number of batches between two compactions.
 const COMPACT_EVERY: usize = 64;
 
-/// Ours.
+/// Our core.
 mod ours {
     use std::collections::VecDeque;
     use std::mem::take;

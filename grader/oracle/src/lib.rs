@@ -1,28 +1,31 @@
-//! raft-rs behind the seam of the Raft suite.
+//! Runs the Raft suite against raft-rs.
 //!
-//! The suite must test the paper and not our design. The proof is a Raft that we did not write and that
-//! has run TiKV for years: [`Oracle`] answers the suite's questions with a `RawNode` of the crate `raft`,
-//! and must pass every test with every seed.
+//! The suite must test the paper and not our design. To prove that, we need a Raft that we did not
+//! write. raft-rs has run in TiKV for years. [`Oracle`] answers the suite with a `RawNode` of the
+//! crate `raft`. It must pass every test with every seed, except for the tests that `tests/main.rs`
+//! lists.
 //!
-//! The other half of the proof is that the tests can fail: [`Lie`]s plant, at the level of the protocol,
-//! what a wrong Raft would do, and `tests/lies.rs` says which test must name which lie.
+//! The tests must also be able to fail. An [`InjectedFault`] changes the messages and answers of a
+//! node, as a mistake in its Raft would. `tests/injected_faults.rs` lists the test that must find
+//! each fault.
 //!
-//! - [`subject`]: the translation. raft-rs's types and ours are different Rust types for the same bytes,
-//!   so messages cross as bytes.
-//! - [`storage`]: the `raft::Storage` that the node reads. Not raft-rs's own `MemStorage`, because that one
-//!   holds no snapshot data and forgets the term just before its first entry.
-//! - [`peer`]: what TiKV's peer asks before it lets raft-rs change members or hand over.
-//! - [`node`]: raft-rs under our peers, for the suite of stage 3B.
-//! - [`lies`]: what can be wrong.
+//! - [`subject`]: the translation between the suite and raft-rs. Their message types are different
+//!   Rust types with the same encoding, so messages are passed as bytes.
+//! - [`storage`]: the `raft::Storage` that the node reads. raft-rs's own `MemStorage` does not fit.
+//!   It contains no snapshot data, and forgets the term of the entry before its first one.
+//! - [`peer`]: the checks that TiKV's peer makes before it lets raft-rs change members or transfer
+//!   the leadership.
+//! - [`node`]: raft-rs as the consensus node of our stores, for the suite of stage 3B.
+//! - [`faults`]: the injected faults.
 //!
-//! raft-rs draws its election timeouts from the operating system. The adapter draws them anew, from the
-//! seed, whenever the node may have: the same seed then gives the same run here, too.
+//! raft-rs draws its election timeouts from the operating system's random numbers. The adapter
+//! replaces each of them with one from the seed. So the same seed gives the same run here, too.
 
-pub mod lies;
+pub mod faults;
 pub mod node;
 pub mod peer;
 pub mod storage;
 pub mod subject;
 
-pub use lies::Lie;
+pub use faults::InjectedFault;
 pub use subject::Oracle;

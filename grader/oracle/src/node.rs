@@ -1,27 +1,33 @@
-//! raft-rs under our peers: a [`MembershipNode`] over the crate `raft`.
+//! Runs raft-rs under our peers: a [`MembershipNode`] that uses the crate `raft`.
 //!
-//! Design of project 3: whatever keeps [`MembershipNode`]'s contract can drive a `Peer`. This is the second implementation,
-//! so that the suite of stage 3B, with its stores, splits, snapshots and crashes, runs on a Raft that we did not write.
-//! What it proves is the seam: the peers lean on nothing that only our core does.
+//! In project 3, any implementation of [`MembershipNode`] can drive a `Peer`. This is the second
+//! one. It lets the suite of stage 3B run on a Raft that we did not write, with its stores, splits,
+//! snapshots and crashes. That proves that the peers do not depend on details of our core.
 //!
-//! The log stays where it is: raft-rs reads it through [`Log`], which is our `PeerStorage` in raft-rs's words. Messages,
-//! entries and snapshots are the same bytes in two Rust types, and cross as bytes.
+//! The log stays in our `PeerStorage`, and raft-rs reads it through [`Log`]. Messages, entries and
+//! snapshots have different Rust types with the same encoding, so they are converted through bytes.
 //!
-//! # What raft-rs decides differently
+//! # Differences between raft-rs and our core
 //!
-//! - **A read on a leader that has committed nothing in its term** is dropped by raft-rs without a word. Our peers must hear of it
-//!   ([`raftcore::Error::ReadDropped`]), or their client waits in vain: [`RaftRs::read_index`] asks first.
-//! - **A restored snapshot** may not be called applied before it is called persisted. Our peers say it in the other order;
-//!   [`RaftRs::advance_apply_to`] keeps what comes too early.
-//! - **A campaign while a snapshot is being installed**: raft-rs looks for changes of members between what is applied and what is
-//!   committed, and panics because its log has nothing there. TiKV's peer does not tick its node meanwhile, nor lets anybody make
-//!   it campaign; [`RaftRs::is_installing`] does the same here.
-//! - **A change of members that comes too early** is replaced by an empty entry, and the proposer is told that all is well. What
-//!   TiKV's peer asks before stands in [`peer`], as in stage 3A.
-//! - **A leader that was removed** goes on sending heartbeats; ours falls silent. Its store destroys it at once, so that nobody
-//!   sees a difference.
-//! - **Election timeouts** come from the operating system. Here they are drawn anew from the seed, as in [`subject`](crate::subject).
-//! - **Leases**: ours are the core's, TiKV's are the peer's. Without leases nothing is asked: `suspend_lease` does nothing here.
+//! - **Reads before the first commit of a term**: raft-rs silently drops a read if the leader has
+//!   not committed an entry in its term. Our peers need the error [`raftcore::Error::ReadDropped`],
+//!   because otherwise their client gets no answer. So [`RaftRs::read_index`] checks this first.
+//! - **Restored snapshots**: raft-rs must learn that a snapshot is persisted before it learns that
+//!   the snapshot is applied. Our peers report these events in the opposite order. So
+//!   [`RaftRs::advance_apply_to`] delays a report that comes too early.
+//! - **Campaigns while a snapshot is installed**: before a campaign, raft-rs looks for membership
+//!   changes among the entries that are committed but not applied. The log does not contain these
+//!   entries, so raft-rs panics. TiKV's peer does not tick its node during that time and prevents
+//!   campaigns. [`RaftRs::is_installing`] serves the same purpose here.
+//! - **Membership changes that come too early**: raft-rs replaces them with an empty entry and
+//!   reports success. [`peer`] contains the checks with which TiKV's peer prevents this, as in
+//!   stage 3A.
+//! - **Removed leaders**: in raft-rs they continue to send heartbeats, and in our core they stop.
+//!   This makes no difference, because the store destroys such a peer at once.
+//! - **Election timeouts**: raft-rs gets them from the operating system's random numbers. Here they
+//!   come from the seed, as in [`subject`](crate::subject).
+//! - **Leases**: our core implements them, but in TiKV the peer does. This node has none, so
+//!   `suspend_lease` does nothing.
 
 use std::collections::VecDeque;
 
@@ -40,26 +46,27 @@ use crate::peer;
 /// Our log, as raft-rs reads it.
 pub struct Log(PeerStorage);
 
-/// One peer's consensus, by raft-rs.
+/// The consensus node of one peer, implemented by raft-rs.
 pub struct RaftRs {
     raw: RawNode<Log>,
     rng: Rng,
-    /// (term, role) when the election timeout was drawn.
+    /// The term and the role at the time when the election timeout was drawn.
     drawn: (u64, StateRole),
     election_tick: usize,
-    /// raft-rs's half of the Readys that were taken and not advanced yet.
+    /// The raft-rs form of each Ready that was taken but not advanced yet.
     taken: VecDeque<raft::Ready>,
-    /// Applied, by a snapshot that is not persisted yet; 0: nothing.
+    /// The index of a snapshot that is applied but not persisted yet, or 0.
     applied_early: u64,
 }
 
-/// A message of theirs as one of ours. Both are the same bytes of proto3, where every message has a meaning.
+/// Converts a raft-rs message to our type. This cannot fail: both types have the same proto3
+/// encoding.
 fn ours<M: prost::Message + Default>(theirs: &impl protobuf::Message) -> M {
     let bytes = theirs.write_to_bytes().expect("proto3 messages always encode");
     M::decode(&bytes[..]).expect("what one side writes the other can read")
 }
 
-/// And the other way round.
+/// Converts one of our messages to raft-rs's type.
 fn theirs<M: protobuf::Message>(ours: &impl prost::Message) -> M {
     M::parse_from_bytes(&ours.encode_to_vec()).expect("what one side writes the other can read")
 }
@@ -114,10 +121,10 @@ impl raft::Storage for Log {
 }
 
 impl RaftRs {
-    /// A node that starts from what its storage holds: `raftstore::MakeNode`.
+    /// Creates a node from the state in its storage, as `raftstore::MakeNode` requires.
     ///
     /// # Errors
-    /// A configuration that cannot be used.
+    /// The configuration is not valid.
     pub fn new(config: raftcore::Config, store: PeerStorage) -> raftcore::Result<Self> {
         let ticks = |ticks: u64| usize::try_from(ticks).unwrap_or(usize::MAX);
         let raft_config = raft::Config {
@@ -148,17 +155,17 @@ impl RaftRs {
         Ok(node)
     }
 
-    /// raft-rs's node, to look at.
+    /// Returns raft-rs's node, for inspection.
     pub fn raw(&self) -> &RawNode<Log> {
         &self.raw
     }
 
-    /// Whether a snapshot has taken the log's place, and is not applied yet.
+    /// Returns true if a snapshot has replaced the log but is not applied yet.
     pub fn is_installing(&self) -> bool {
         self.raw.raft.raft_log.applied < self.raw.store().0.truncated().index
     }
 
-    /// Entries of the log from this index on, stored or not.
+    /// Returns the log's entries from `index` on, including those that are not stored yet.
     pub fn entries_from(&self, index: u64) -> Vec<eraftpb::Entry> {
         let log = &self.raw.raft.raft_log;
         let end = log.last_index() + 1;
@@ -170,7 +177,8 @@ impl RaftRs {
             .unwrap_or_default()
     }
 
-    // raft-rs draws a timeout whenever it changes its role or its term; we put a seeded one in its place.
+    // raft-rs draws a new timeout whenever the role or the term changes. Replace it with one from
+    // the seed.
     fn draw(&mut self) {
         let now = (self.raw.raft.term, self.raw.raft.state);
         if now != self.drawn {
@@ -180,7 +188,7 @@ impl RaftRs {
         }
     }
 
-    /// What has come of something that changes the node.
+    /// Converts the result of a call that may have changed the node.
     fn done(&mut self, result: raft::Result<()>) -> raftcore::Result<()> {
         self.draw();
         result.map_err(|error| self.refusal(&error))
@@ -210,7 +218,7 @@ impl RaftRs {
         }
     }
 
-    /// A snapshot that was called applied before it was persisted, if it is persisted now.
+    /// Reports a snapshot that was applied too early, once it is persisted.
     fn apply_what_came_early(&mut self) {
         let early = self.applied_early;
         if early > 0 && self.raw.raft.raft_log.persisted >= early {
@@ -251,7 +259,7 @@ impl RaftNode for RaftRs {
     }
 
     fn campaign(&mut self) -> raftcore::Result<()> {
-        // raft-rs leaves it to the caller to ask whether there is a vote at all.
+        // raft-rs does not check whether this node is a voter.
         let may = self.raw.raft.promotable() && !self.is_installing();
         let result = if may { self.raw.campaign() } else { Ok(()) };
         self.done(result)
@@ -370,7 +378,7 @@ impl MembershipNode for RaftRs {
         let change: raft::eraftpb::ConfChange = theirs(change);
         let result = self.raw.apply_conf_change(&change);
         self.draw();
-        // A change that makes no sense changes nothing, on any replica.
+        // An invalid change has no effect on any replica.
         result.map(|conf| ours(&conf)).map_err(|_| Error::BadChange("raft-rs refuses it"))
     }
 
@@ -426,7 +434,7 @@ impl RaftRs {
                 applied: raft.raft_log.applied,
             },
             peer::WhyNot::NoVoterLeft => Error::BadChange("no voter would be left"),
-            peer::WhyNot::CannotChange => Error::BadChange("the members cannot change so, now"),
+            peer::WhyNot::CannotChange => Error::BadChange("this change is not possible now"),
             peer::WhyNot::HandsOver(to) => Error::HandsOver { to },
             peer::WhyNot::CannotLead(id, why) => Error::CannotLead { id, why },
             peer::WhyNot::Raft(error) => Error::Raft(self.refusal(&error)),

@@ -1,9 +1,15 @@
-//! What TiKV's peer asks before it lets raft-rs change members or hand over.
+//! The checks that TiKV's peer makes before it lets raft-rs change members or transfer the
+//! leadership.
 //!
-//! raft-rs leaves some of the rules of stage 3A to whoever drives it, and TiKV's peer keeps them
-//! (`check_conf_change`, `propose_conf_change`, `ready_to_transfer_leader`): no change before an entry of this term is
-//! applied, nor one that leaves no voter; no transfer to a member that waits for a snapshot or lacks the last change. TiKV's
-//! peer refuses to remove its own leader unless it is allowed to; here one of two hands over first.
+//! raft-rs leaves some rules of stage 3A to its caller. TiKV's peer implements them in
+//! `check_conf_change`, `propose_conf_change` and `ready_to_transfer_leader`:
+//!
+//! - No membership change before an entry of this term is applied, and none that removes the last
+//!   voter.
+//! - No transfer to a member that waits for a snapshot or may lack the last membership change.
+//!
+//! TiKV's peer refuses to remove the leader unless that is allowed explicitly. Here, a leader that
+//! should leave a group of two voters first transfers the leadership.
 
 use std::fmt;
 
@@ -14,20 +20,20 @@ use raft::eraftpb::{ConfChange, ConfChangeType, ConfChangeV2};
 use raft::{ProgressState, RawNode, StateRole, Storage};
 use raft_suite::members;
 
-/// Why not.
+/// The reason for a refusal.
 #[derive(Debug)]
 pub enum WhyNot {
-    /// An earlier change, or the first entry of the term, is not applied.
+    /// The previous change, or the first entry of the term, is not applied yet.
     ChangePending,
-    /// The last voter would go.
+    /// The change would remove the last voter.
     NoVoterLeft,
-    /// No group can do that, or not now; or no voter would stay who could lead.
+    /// The change is invalid or not possible now, or no remaining voter can become the leader.
     CannotChange,
-    /// The leader would lose its vote, and hands over to this one first.
+    /// The leader would lose its vote. It first transfers the leadership to this member.
     HandsOver(u64),
-    /// This member cannot lead, and why.
+    /// This member cannot become the leader, for this reason.
     CannotLead(u64, &'static str),
-    /// raft-rs itself refuses.
+    /// raft-rs itself refuses the request.
     Raft(raft::Error),
 }
 
@@ -35,21 +41,21 @@ impl fmt::Display for WhyNot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             WhyNot::ChangePending => {
-                f.write_str("an earlier change, or the first entry of the term, is not applied")
+                f.write_str("the previous change or the first entry of the term is not applied yet")
             }
             WhyNot::NoVoterLeft => f.write_str("no voter would be left"),
-            WhyNot::CannotChange => f.write_str("the members cannot change so, now"),
-            WhyNot::HandsOver(to) => write!(f, "handing over to {to} first"),
+            WhyNot::CannotChange => f.write_str("this change is not possible now"),
+            WhyNot::HandsOver(to) => write!(f, "transferring the leadership to {to} first"),
             WhyNot::CannotLead(id, why) => write!(f, "{id} cannot lead: {why}"),
             WhyNot::Raft(error) => error.fmt(f),
         }
     }
 }
 
-/// Proposes a change, if nothing speaks against it.
+/// Proposes a change of one member, after checking the rules above.
 ///
 /// # Errors
-/// Why not.
+/// The reason why the change is refused.
 pub fn propose<S: Storage>(raw: &mut RawNode<S>, change: ConfChange) -> Result<(), WhyNot> {
     let raft = &raw.raft;
     if raft.state == StateRole::Leader {
@@ -76,11 +82,12 @@ pub fn propose<S: Storage>(raw: &mut RawNode<S>, change: ConfChange) -> Result<(
     raw.propose_conf_change(Vec::new(), change).map_err(WhyNot::Raft)
 }
 
-/// Proposes a change of several members, if nothing speaks against it. The rules are stage 3X's: raft-rs asks whether the
-/// group is between two others; that the leader must keep its vote is what TiKV's peer and its scheduler see to.
+/// Proposes a change of several members, after checking the rules of stage 3X. raft-rs itself
+/// refuses a change while the group is in a joint configuration. TiKV's peer and scheduler ensure
+/// that the leader keeps its vote.
 ///
 /// # Errors
-/// Why not.
+/// The reason why the change is refused.
 pub fn propose_v2<S: Storage>(raw: &mut RawNode<S>, change: &[u8]) -> Result<(), WhyNot> {
     let theirs = ConfChangeV2::parse_from_bytes(change).map_err(|_| WhyNot::CannotChange)?;
     let raft = &raw.raft;
@@ -103,8 +110,9 @@ pub fn propose_v2<S: Storage>(raw: &mut RawNode<S>, change: &[u8]) -> Result<(),
     raw.propose_conf_change(Vec::new(), theirs).map_err(WhyNot::Raft)
 }
 
-/// Everything up to this index is applied. raft-rs ends a joint configuration by itself then, also one that takes the
-/// leader's own vote; here such a leader hands over instead.
+/// Tells raft-rs that everything up to `index` is applied. raft-rs then leaves a joint
+/// configuration by itself, even if that removes the leader's own vote. Here, such a leader
+/// transfers the leadership instead.
 pub fn applied<S: Storage>(raw: &mut RawNode<S>, index: u64) {
     let (conf, pending) = (members_of(raw), raw.raft.pending_conf_index);
     let leads = raw.raft.state == StateRole::Leader;
@@ -112,7 +120,7 @@ pub fn applied<S: Storage>(raw: &mut RawNode<S>, index: u64) {
         raw.advance_apply_to(index);
         return;
     }
-    // So it looks as if the change were not applied yet.
+    // With this index, raft-rs treats the change as not applied yet.
     raw.raft.pending_conf_index = u64::MAX;
     raw.advance_apply_to(index);
     raw.raft.pending_conf_index = pending;
@@ -137,15 +145,15 @@ fn members_of<S: Storage>(raw: &RawNode<S>) -> eraftpb::ConfState {
     }
 }
 
-// To the first of these that can lead.
+// Transfers the leadership to the first of these members that can become the leader.
 fn hand_over<S: Storage>(raw: &mut RawNode<S>, to: impl IntoIterator<Item = u64>) -> Option<u64> {
     to.into_iter().find(|&id| transfer(raw, id).is_ok())
 }
 
-/// Begins to hand over, if nothing speaks against it.
+/// Starts to transfer the leadership, after checking the rules above.
 ///
 /// # Errors
-/// Why not.
+/// The reason why the transfer is refused.
 pub fn transfer<S: Storage>(raw: &mut RawNode<S>, to: u64) -> Result<(), WhyNot> {
     let raft = &raw.raft;
     if raft.state == StateRole::Leader

@@ -1,4 +1,4 @@
-//! What raft-rs reads: a log, a hard state, at most one snapshot.
+//! The storage that raft-rs reads: a log, a hard state, and at most one snapshot.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -7,31 +7,31 @@ use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::storage::GetEntriesContext;
 use raft::{Error, RaftState, Result, Storage, StorageError};
 
-/// The contents.
+/// The contents of the storage.
 #[derive(Debug, Default)]
 pub struct Core {
-    /// Term, vote, commit.
+    /// The term, the vote and the commit index.
     pub hard: HardState,
     /// The members.
     pub conf: ConfState,
-    /// Index and term of the last entry that is only in a snapshot.
+    /// The index and term of the last entry that is no longer in the log.
     pub truncated: (u64, u64),
-    /// The log after it.
+    /// The entries after `truncated`.
     pub entries: Vec<Entry>,
     /// A snapshot that can be sent.
     pub snapshot: Option<Snapshot>,
 }
 
 impl Core {
-    /// The last index.
+    /// Returns the last index.
     pub fn last(&self) -> u64 {
         self.truncated.0 + self.entries.len() as u64
     }
 
-    /// The term of an entry.
+    /// Returns the term of an entry.
     ///
     /// # Errors
-    /// `Compacted` before the snapshot's end, `Unavailable` beyond the log.
+    /// `Compacted` for an index before `truncated`, `Unavailable` for one after the last entry.
     pub fn term(&self, index: u64) -> Result<u64> {
         if index == self.truncated.0 {
             return Ok(self.truncated.1);
@@ -49,7 +49,7 @@ impl Core {
         usize::try_from(index - self.truncated.0 - 1).unwrap_or(usize::MAX)
     }
 
-    /// Replaces the log from the first of these entries on.
+    /// Writes entries to the log, and removes the old ones from the first new index on.
     pub fn append(&mut self, entries: &[Entry]) {
         if let Some(first) = entries.first() {
             let keep = self.place(first.index);
@@ -58,7 +58,7 @@ impl Core {
         }
     }
 
-    /// Replaces everything by a snapshot.
+    /// Replaces everything with a snapshot.
     pub fn install(&mut self, snapshot: &Snapshot) {
         let place = snapshot.get_metadata();
         self.truncated = (place.index, place.term);
@@ -68,7 +68,7 @@ impl Core {
         self.snapshot = Some(snapshot.clone());
     }
 
-    /// Forgets the entries up to this one.
+    /// Removes the entries up to `index`.
     pub fn compact(&mut self, index: u64) {
         if index > self.truncated.0
             && let Ok(term) = self.term(index)
@@ -79,7 +79,7 @@ impl Core {
     }
 }
 
-/// The storage; clones share their contents.
+/// The storage that a node reads. Clones share their contents.
 #[derive(Debug, Clone, Default)]
 pub struct Store(pub Rc<RefCell<Core>>);
 

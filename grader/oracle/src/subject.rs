@@ -1,4 +1,4 @@
-//! The translation between the suite's vocabulary and raft-rs's `RawNode`.
+//! Translates between the suite's protocol and raft-rs's `RawNode`.
 
 use raft::eraftpb::{ConfChange, ConfChangeV2, ConfState, Entry, HardState, Message, Snapshot};
 use raft::{Config, GetEntriesContext, RawNode, ReadOnlyOption, Ready, SnapshotStatus, StateRole};
@@ -7,40 +7,40 @@ use serde_bytes::ByteBuf;
 use sim::rng::Rng;
 use sim::seam::Subject;
 
-use crate::lies::{self, Lie};
+use crate::faults::{self, InjectedFault};
 use crate::peer;
 use crate::storage::{Core, Store};
 
-/// One life of one raft-rs node.
+/// A raft-rs node from its start to its crash.
 #[derive(Default)]
 pub struct Oracle {
     living: Option<Living>,
-    lie: Option<Lie>,
+    fault: Option<InjectedFault>,
 }
 
 struct Living {
     raw: RawNode<Store>,
     store: Store,
     rng: Rng,
-    // (term, role) when the election timeout was drawn.
+    // The term and the role at the time when the election timeout was drawn.
     drawn: (u64, StateRole),
     election_tick: usize,
-    lie: lies::Telling,
-    // The Ready that was taken last, with its entries and its snapshot, until it is stored.
+    fault: faults::Injector,
+    // The last Ready that was taken, with its entries and its snapshot, until it is stored.
     taken: Option<(Ready, Vec<Entry>, Option<Snapshot>)>,
 }
 
 impl Oracle {
-    /// A node that tells the lie which `ORACLE_LIE` names, if any.
+    /// Creates a node with the fault that `ORACLE_LIE` selects, if any.
     pub fn from_environment() -> Self {
-        Oracle { living: None, lie: Lie::from_environment() }
+        Oracle { living: None, fault: InjectedFault::from_environment() }
     }
 }
 
 impl Subject<RaftNode> for Oracle {
     fn handle(&mut self, input: Input) -> Vec<Effect> {
         let effect = match (input, &mut self.living) {
-            (Input::Start(config, durable), living) => match begin(&config, durable, self.lie) {
+            (Input::Start(config, durable), living) => match begin(&config, durable, self.fault) {
                 Ok(node) => {
                     *living = Some(node);
                     Effect::Done(Ok(()))
@@ -59,18 +59,18 @@ fn decode<M: protobuf::Message>(bytes: &[u8]) -> Result<M, String> {
 }
 
 fn encode<M: protobuf::Message>(message: &M) -> ByteBuf {
-    // Only a message with missing required fields fails, and eraftpb is proto3.
+    // Encoding fails only if a required field is missing, and proto3 has none.
     ByteBuf::from(message.write_to_bytes().expect("proto3 messages always encode"))
 }
 
 fn begin(
     config: &protocol::Config,
     mut durable: Durable,
-    lie: Option<Lie>,
+    fault: Option<InjectedFault>,
 ) -> Result<Living, String> {
-    let told = lie;
-    let lie = lies::Telling::new(lie, config.id);
-    lie.on_start(&mut durable);
+    let told = fault;
+    let fault = faults::Injector::new(fault, config.id);
+    fault.on_start(&mut durable);
     let mut core = Core {
         hard: decode::<HardState>(&durable.hard_state)?,
         conf: decode::<ConfState>(&durable.conf_state)?,
@@ -106,11 +106,11 @@ fn begin(
     let raw = RawNode::new(&raft_config, store.clone(), &logger).map_err(|e| e.to_string())?;
     let mut living = Living {
         drawn: (u64::MAX, StateRole::Follower),
-        rng: Rng::fork(lies::seed(told, config.seed), "election timeouts"),
+        rng: Rng::fork(faults::seed(told, config.seed), "election timeouts"),
         election_tick: raft_config.election_tick,
         raw,
         store,
-        lie,
+        fault,
         taken: None,
     };
     living.draw();
@@ -132,17 +132,18 @@ fn done(result: raft::Result<()>) -> Effect {
 impl Living {
     fn handle(&mut self, mut input: Input) -> Effect {
         let status = self.status();
-        self.lie.on_input(&mut input, &status);
-        if self.lie.swallows(&input) {
+        self.fault.on_input(&mut input, &status);
+        if self.fault.swallows(&input) {
             return Effect::Done(Ok(()));
         }
         let mut effect = self.ask(input);
         self.draw();
-        self.lie.on_effect(&mut effect, &status);
+        self.fault.on_effect(&mut effect, &status);
         effect
     }
 
-    // raft-rs draws a timeout whenever it changes its role or its term; we put a seeded one in its place.
+    // raft-rs draws a new timeout whenever the role or the term changes. Replace it with one from
+    // the seed.
     fn draw(&mut self) {
         let now = (self.raw.raft.term, self.raw.raft.state);
         if now != self.drawn {
@@ -153,7 +154,7 @@ impl Living {
     }
 
     fn ask(&mut self, input: Input) -> Effect {
-        // raft-rs lets nothing come between a Ready and its advancing: whoever drives it advances first.
+        // raft-rs accepts no other input between a Ready and its `advance`, so advance first.
         if !matches!(input, Input::Ready | Input::Advance | Input::Status | Input::Log(..)) {
             self.advance();
         }
@@ -170,7 +171,7 @@ impl Living {
                 };
             }
             Input::Propose(data) => return done(raw.propose(Vec::new(), data.into_vec())),
-            // raft-rs leaves it to the caller to ask whether there is a vote at all.
+            // raft-rs does not check whether this node is a voter.
             Input::Campaign if !raw.raft.promotable() => {}
             Input::Campaign => return done(raw.campaign()),
             Input::ReadIndex(context) => raw.read_index(context.into_vec()),
@@ -257,7 +258,8 @@ impl Living {
     }
 
     fn advance(&mut self) {
-        // It was advanced before another input, or a lie has shown a Ready that never was.
+        // `taken` is empty if another input has already advanced the Ready, or if an injected fault
+        // has invented it.
         let Some((ready, entries, snapshot)) = self.taken.take() else { return };
         let mut core = self.store.0.borrow_mut();
         if let Some(snapshot) = &snapshot {
@@ -270,7 +272,7 @@ impl Living {
         drop(core);
         let number = ready.number();
         self.raw.advance_append_async(ready);
-        if self.lie.persists_at_once() {
+        if self.fault.persists_at_once() {
             self.raw.on_persist_ready(number);
         }
     }

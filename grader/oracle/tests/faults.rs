@@ -1,5 +1,6 @@
-//! The faults bite: what the storms claim to exercise, they do. Not graded, and with a floor for each count:
-//! a storm that meets no fault proves nothing.
+//! Checks that the storms (long random tests) contain the faults that they should test. These tests
+//! are not graded. Each kind of event must occur often enough, because a storm without faults
+//! proves nothing.
 
 use std::process::ExitCode;
 
@@ -33,8 +34,8 @@ fn at_least(all: &Coverage, floors: &[(&str, u64)]) -> Outcome {
         let seen = all.counts().into_iter().find(|(known, _)| known == name).map_or(0, |(_, n)| n);
         if seen < *floor {
             return Err(Failure::broke(
-                format!("the storms are too tame: {name}"),
-                format!("at least {floor} over {SEEDS} seeds are asked for"),
+                format!("too few events in the storms: {name}"),
+                format!("at least {floor} are required over {SEEDS} seeds"),
                 format!("there were {seen}; {:?}", all.counts()),
             ));
         }
@@ -42,7 +43,7 @@ fn at_least(all: &Coverage, floors: &[(&str, u64)]) -> Outcome {
     Ok(())
 }
 
-/// Over twenty seeds each kind of event happens often enough.
+/// Over twenty seeds, each kind of event happens often enough.
 fn storms_meet_every_fault(run: &mut World) -> Outcome {
     let plan =
         Plan { faults: 8, reads: 4, proposals: 2, crash_at_persist: 3, ..Plan::stormy(3, 600) };
@@ -66,7 +67,7 @@ fn storms_meet_every_fault(run: &mut World) -> Outcome {
     )
 }
 
-/// Over twenty seeds followers fall behind the cut, and are brought up by snapshots.
+/// Over twenty seeds, some followers need entries that were compacted, and get a snapshot instead.
 fn snapshots_are_installed(run: &mut World) -> Outcome {
     let plan = Plan { compact: true, keep: 2, proposals: 1, ..Plan::stormy(3, 600) };
     at_least(&sum(run, &plan)?, &[("compactions", 200), ("snapshots", 20), ("crashes", 40)])

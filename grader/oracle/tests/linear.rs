@@ -1,15 +1,16 @@
-//! The linearizability checker of `sim` beside that of `stateright`, on thousands of small random histories.
+//! Compares the linearizability checker of `sim` with that of `stateright`, on thousands of small
+//! random histories.
 //!
-//! Two checkers that share no code, one made for tests of clusters, one for model checking: where they differ,
-//! one of them is wrong. Histories have open operations, compare-and-swaps and touching intervals; most are
-//! wrong in some way, many are right.
+//! The two checkers share no code. One was made for tests of clusters, the other for model
+//! checking. Where they disagree, one of them is wrong. The histories contain open operations,
+//! compare-and-swaps and touching intervals. Most are not linearizable, but many are.
 
 use sim::history::{End, History, Op, OpResult};
 use sim::linear::{BUDGET, check};
 use sim::rng::Rng;
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 
-/// One key, as `stateright` wants to hear of it.
+/// A single key, as a specification for `stateright`.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Key(Option<Vec<u8>>);
 
@@ -49,7 +50,8 @@ fn small(rng: &mut Rng) -> Vec<u8> {
     vec![b'0' + u8::try_from(rng.below(3)).unwrap_or_default()]
 }
 
-// A run of a real key with some delay, so that many histories are right; then one answer may be changed.
+// Executes each call on a real key at one moment of its interval, so many histories are
+// linearizable. Some results are changed at random.
 fn random_history(rng: &mut Rng) -> History {
     let (mut history, mut key, mut calls) = (History::default(), Key::default(), Vec::new());
     for client in 0..2 + rng.below(6) as u64 {
@@ -101,7 +103,8 @@ fn stateright_says(history: &History) -> bool {
     let mut tester = LinearizabilityTester::new(Key::default());
     for (_, kind, id) in events {
         let op = &history.ops()[id];
-        // A thread for each operation: an open one would block its thread for ever.
+        // Each operation gets a thread of its own, because an open operation would block its thread
+        // forever.
         match (&op.end, kind) {
             (End::Returned(_, result), 1) => drop(tester.on_return(id, result.clone())),
             _ => drop(tester.on_invoke(id, op.op.clone())),
@@ -110,7 +113,7 @@ fn stateright_says(history: &History) -> bool {
     tester.is_consistent()
 }
 
-/// Ten thousand histories, one opinion.
+/// Both checkers agree about ten thousand histories.
 #[test]
 fn two_checkers_agree() {
     let (mut yes, mut no) = (0, 0);

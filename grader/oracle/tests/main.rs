@@ -1,15 +1,24 @@
-//! The Raft suite against raft-rs: what passes here tests the paper, not our design.
+//! Runs the Raft suite against raft-rs. A test that raft-rs passes tests the paper, not our design.
 //!
-//! One test is left out. raft-rs has no clock for its leases: a leader serves reads until `check_quorum` has it step down, up to two
-//! election timeouts after it was last heard. Ours ends before a follower can listen to a candidate.
+//! Two tests are left out:
+//!
+//! - raft-rs has no clock for its leases. A leader serves reads until `check_quorum` makes it step
+//!   down, up to two election timeouts after the last contact. Our lease ends before a follower can
+//!   accept a candidate.
+//! - raft-rs compares a durable write only with the entries that no Ready has contained yet, not
+//!   with later writes in progress (`RaftLog::maybe_persist`). So it applies entries that a later
+//!   write removes from the disk.
 
 use std::process::ExitCode;
 
-const NOT_RAFT_RS: &str = "stage2x::lease::a_lease_is_shorter_than_an_election_timeout";
+const NOT_RAFT_RS: [&str; 2] = [
+    "stage2x::lease::a_lease_is_shorter_than_an_election_timeout",
+    "stage2ac::replaced::an_entry_that_a_later_write_removes_is_not_applied",
+];
 
 fn main() -> ExitCode {
     let mut tests = raft_suite::tests();
-    tests.retain(|test| test.name != NOT_RAFT_RS);
+    tests.retain(|test| !NOT_RAFT_RS.contains(&test.name.as_str()));
     tests.extend(multiraft_suite::stage3a::tests());
     tests.extend(multiraft_suite::stage3x::tests());
     sim::harness::run_tests(tests, oracle::Oracle::from_environment)

@@ -1,9 +1,12 @@
-//! Clusters of both: some nodes are `raftcore`, some raft-rs, and they must agree entry by entry.
+//! Runs clusters with nodes of both kinds, `raftcore` and raft-rs, which must agree on every entry.
 //!
-//! They share nothing but the bytes of `eraftpb`, so this is what says that our messages mean what raft-rs's
-//! mean, in storms too. Which node is whose changes with the seed, so over two seeds each has been the leader's
-//! side and the followers'. The monitors that watch every other storm watch here: one leader a term, equal
-//! entries under equal index and term, nothing committed lost, nothing applied twice in two ways.
+//! The two share only the encoding of `eraftpb`. So this test shows that our messages mean the same
+//! as raft-rs's, also in *storms*: long random runs with lost messages, crashes and other faults.
+//! The seed decides the kind of each node, and the next seed swaps the kinds. So each kind can be
+//! leader and follower.
+//!
+//! The usual monitors check the runs: one leader per term, equal entries at equal index and term,
+//! no committed entry lost, and no different entries applied at one index.
 
 #[path = "../../../project2-raftkv/raft/tests/support/mod.rs"]
 mod support;
@@ -19,7 +22,7 @@ use sim::harness::Test;
 use sim::seam::Subject;
 use support::subject::Node;
 
-/// Whoever this node turns out to be.
+/// A node of either kind. The start message decides which.
 #[derive(Default)]
 enum Either {
     #[default]
@@ -31,9 +34,9 @@ enum Either {
 impl Subject<RaftNode> for Either {
     fn handle(&mut self, mut input: Input) -> Vec<Effect> {
         if let Input::Start(config, _) = &mut input {
-            // raft-rs is complete from the start, so ours has to be.
+            // raft-rs is always a complete `RawNode`, so our node must be one, too.
             config.level = Level::Node;
-            // The seed of a node is the run's, times a thousand, and its id.
+            // A node's seed is the run's seed times a thousand, plus the node's id.
             let ours = (config.id + config.seed / 1000).is_multiple_of(2);
             *self =
                 if ours { Either::Ours(Node::default()) } else { Either::RaftRs(Box::default()) };
@@ -41,7 +44,7 @@ impl Subject<RaftNode> for Either {
         match self {
             Either::Ours(node) => node.handle(input),
             Either::RaftRs(node) => node.handle(input),
-            Either::Nobody => unreachable!("a world starts a node before it speaks to it"),
+            Either::Nobody => unreachable!("a world starts a node before it sends other inputs"),
         }
     }
 }
@@ -49,7 +52,7 @@ impl Subject<RaftNode> for Either {
 fn main() -> ExitCode {
     let mut tests: Vec<Test<RaftNode>> =
         sim::tests!("mixed.rs": three_nodes_in_a_storm, five_nodes_in_a_storm);
-    // What is asked of a group of one kind, and can be asked of any.
+    // Tests of whole groups also work with nodes of both kinds.
     let groups = ["stage2aa::group::", "stage2ab::group::", "::storm::"];
     let of_groups = |test: &Test<RaftNode>| groups.iter().any(|part| test.name.contains(part));
     tests.extend(raft_suite::tests().into_iter().filter(of_groups));

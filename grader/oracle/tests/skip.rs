@@ -1,4 +1,5 @@
-//! What `skip_bcast_commit` leaves out: a message to each follower and its answer, for each entry that comes alone.
+//! Tests that `skip_bcast_commit` saves messages. For each single entry, the leader sends each
+//! follower one append instead of two, and gets one answer instead of two.
 
 use std::collections::VecDeque;
 use std::mem::take;
@@ -7,7 +8,7 @@ use bytes::Bytes;
 use proto::eraftpb::{Message, MessageType};
 use raftcore::{Config, MemStorage, RawNode};
 
-/// Three nodes in memory, whose disks are instant.
+/// Three nodes in memory, whose disk writes complete at once.
 struct Group {
     nodes: Vec<RawNode<MemStorage>>,
     network: VecDeque<Message>,
@@ -15,7 +16,7 @@ struct Group {
 }
 
 impl Group {
-    /// n1 leads.
+    /// Creates a group with the leader n1.
     fn new(skip_bcast_commit: bool) -> Self {
         let node = |id| {
             let config = Config { skip_bcast_commit, ..Config::new(id) };
@@ -28,7 +29,8 @@ impl Group {
         group
     }
 
-    /// An entry that comes alone; how many appends it takes, and how far each node knows it to be committed.
+    /// Proposes a single entry. Returns the number of appends that it needs, and the commit index
+    /// of each node.
     fn entry(&mut self, announced: bool) -> (usize, Vec<u64>) {
         self.appends = 0;
         self.nodes[0].propose(Bytes::new(), "entry".into()).unwrap();
@@ -61,16 +63,12 @@ impl Group {
 #[test]
 fn a_commit_is_told_at_once_or_with_what_comes_next() {
     let mut loud = Group::new(false);
-    assert_eq!(loud.entry(false), (4, vec![2, 2, 2]), "the entry, and the news of its commit");
+    assert_eq!(loud.entry(false), (4, vec![2, 2, 2]), "the entry, and then its commit index");
 
     let mut quiet = Group::new(true);
-    assert_eq!(
-        quiet.entry(false),
-        (2, vec![2, 1, 1]),
-        "the entry, with the news of the one before"
-    );
-    assert_eq!(quiet.entry(false), (2, vec![3, 2, 2]), "again");
-    // A heartbeat tells it, too: nobody waits for long.
+    assert_eq!(quiet.entry(false), (2, vec![2, 1, 1]), "the entry, with the previous commit index");
+    assert_eq!(quiet.entry(false), (2, vec![3, 2, 2]), "the same for the next entry");
+    // A heartbeat also contains the commit index, so followers do not wait for long.
     quiet.nodes[0].tick().unwrap();
     quiet.settle();
     assert!(quiet.nodes.iter().all(|node| node.raft().log.committed() == 3), "after a heartbeat");
@@ -79,6 +77,10 @@ fn a_commit_is_told_at_once_or_with_what_comes_next() {
 #[test]
 fn what_is_announced_is_told_at_once() {
     let mut group = Group::new(true);
-    assert_eq!(group.entry(true), (4, vec![2, 2, 2]), "an announced entry");
-    assert_eq!(group.entry(false), (2, vec![3, 2, 2]), "the next one is not");
+    assert_eq!(
+        group.entry(true),
+        (4, vec![2, 2, 2]),
+        "the commit of an announced entry is sent at once"
+    );
+    assert_eq!(group.entry(false), (2, vec![3, 2, 2]), "the next entry is not announced");
 }

@@ -1,5 +1,6 @@
-//! The suite of stage 3B, with raft-rs in the place of our consensus node: the same stores, peers, splits, snapshots and
-//! crashes, the same worlds and monitors. Where raft-rs decides differently stands in `oracle::node`.
+//! Runs the suite of stage 3B with raft-rs instead of our consensus node. The stores, peers,
+//! splits, snapshots, crashes and monitors are the same. `oracle::node` lists the differences
+//! between raft-rs and our core.
 
 #[path = "../../../project3-multiraft/tests/support/calls.rs"]
 mod calls;

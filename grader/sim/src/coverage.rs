@@ -1,7 +1,9 @@
-//! What a run exercised: a simulator that is too kind finds nothing, and says "all green".
+//! Counters of the situations that a run has exercised. A simulator that creates no difficult
+//! situations finds no mistakes, and reports success.
 //!
-//! Everything that is meant to hurt is counted where it happens. On the reference and on raft-rs CI demands a
-//! floor for each ([`Coverage::below`]); on a submission the numbers are only reported.
+//! Each fault and each interesting event is counted where it happens. On the reference and on
+//! raft-rs, CI requires a minimum for each counter ([`Coverage::below`]). For a submission, the
+//! counters are only reported.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,63 +11,63 @@ use std::fmt;
 macro_rules! exercised {
     ($($name:ident = $text:literal: $doc:literal),+ $(,)?) => {
         $(#[doc = $doc] pub const $name: &str = $text;)+
-        /// All that is counted, in the order of reports.
+        /// The names of all counters, in the order of reports.
         pub const ALL: &[&str] = &[$($name),+];
     };
 }
 
 exercised! {
-    ELECTIONS = "elections": "A peer was seen to lead a term that nobody had led before.",
-    LEADER_CHANGES = "leader changes": "... and it was another than the region's last leader.",
+    ELECTIONS = "elections": "A peer became the leader of a term that had no leader before.",
+    LEADER_CHANGES = "leader changes": "... and the region had another leader before.",
     TRUNCATIONS = "truncations": "Uncommitted entries of a log were replaced or cut.",
-    SNAPSHOTS = "snapshots installed": "A log began anew after an index that it had not reached.",
+    SNAPSHOTS = "snapshots installed": "A log was replaced by a snapshot with a higher index.",
     COMPACTIONS = "compactions": "The front of a log was dropped.",
     CONF_CHANGES = "conf changes": "A peer's voters changed.",
-    SPLITS = "splits": "A region appeared that a store had not had, and that was no first start.",
-    DESTROYED = "peers destroyed": "A peer's life on its store ended for good.",
+    SPLITS = "splits": "A new region appeared on a store after its first start.",
+    DESTROYED = "peers destroyed": "A peer was destroyed on its store.",
     CRASHES = "crashes": "A store was killed, or its power was cut.",
-    CRASHES_BUSY = "crashes between effects": "... when it had effects of one input still to come.",
-    CRASHES_UNSYNCED = "crashes with unsynced writes": "... and its disk had writes that no sync covered.",
-    CRASHES_BEFORE_SEND = "crashes between persist and send": "... after a sync, before a message or a reply.",
-    RESTARTS = "restarts": "A store was started on what a crash had left.",
+    CRASHES_BUSY = "crashes between effects": "... before all effects of one input had happened.",
+    CRASHES_UNSYNCED = "crashes with unsynced writes": "... and its disk had unsynced writes.",
+    CRASHES_BEFORE_SEND = "crashes between persist and send": "... after a sync, before a message or reply.",
+    RESTARTS = "restarts": "A store was started on the files that a crash had left.",
     DISK_ERRORS = "disk errors": "A write or a sync failed.",
     STOPS = "stops": "A store stopped by itself.",
     PARTITIONS = "partitions": "A link was cut, in one direction or both.",
-    PAUSES = "pauses": "A store was not scheduled for a while.",
-    DROPPED = "messages dropped": "A message between stores was lost, on the way or at a store that was down.",
+    PAUSES = "pauses": "A store did not run for a while.",
+    DROPPED = "messages dropped": "A message between stores was lost, or its receiver was down.",
     DUPLICATED = "messages duplicated": "A message was delivered twice.",
     REORDERED = "messages reordered": "A message arrived before one that was sent earlier on the same channel.",
     DELIVERED = "messages delivered": "A message arrived.",
     ACKED = "operations answered": "A client got a result.",
-    REFUSED = "definite errors": "A client was told that its attempt never happens.",
-    INDEFINITE = "indefinite results": "A client will never know.",
+    REFUSED = "definite errors": "A client got the answer that its attempt has no effect.",
+    INDEFINITE = "indefinite results": "A client does not know whether its attempt took effect.",
     SYNCS = "syncs": "A disk made something durable.",
     DIGESTS = "digests compared": "A replica's data was compared with another's at the same applied index.",
 }
 
-/// Counters of one run.
+/// The counters of one run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Coverage(BTreeMap<&'static str, u64>);
 
 impl Coverage {
-    /// Counts one.
+    /// Increments a counter.
     pub fn hit(&mut self, what: &'static str) {
         *self.0.entry(what).or_default() += 1;
     }
 
-    /// How often it happened.
+    /// Returns the value of a counter.
     pub fn count(&self, what: &str) -> u64 {
         self.0.get(what).copied().unwrap_or_default()
     }
 
-    /// Adds another run's counters.
+    /// Adds the counters of another run.
     pub fn merge(&mut self, other: &Coverage) {
         for (what, count) in &other.0 {
             *self.0.entry(what).or_default() += count;
         }
     }
 
-    /// What happened less often than demanded: one sentence each.
+    /// Returns one line for each counter that is below its required minimum.
     pub fn below(&self, floors: &[(&str, u64)]) -> Vec<String> {
         floors
             .iter()
@@ -74,7 +76,7 @@ impl Coverage {
             .collect()
     }
 
-    /// All counters that are not zero, by name.
+    /// Returns all counters that are not zero, sorted by name.
     pub fn counters(&self) -> impl Iterator<Item = (&'static str, u64)> {
         self.0.iter().map(|(what, count)| (*what, *count))
     }

@@ -1,20 +1,22 @@
-//! A disk that can crash.
+//! A simulated disk that can crash.
 //!
-//! Two halves stand on two sides of the seam. In the subject, [`RecordingDisk`] is the
-//! `redb::StorageBackend` that the engine opens: bytes in memory, and a note of every write and
-//! sync. The notes cross the seam as [`DiskOp`]s. In the judge, [`DiskImage`] plays them again and
-//! so knows at each moment what a real disk would certainly hold (all that was synced) and what it
-//! might hold (each write since, whole, torn at a sector, or not at all).
+//! It has two halves. In the subject, [`RecordingDisk`] is the `redb::StorageBackend` that the
+//! engine opens. It holds bytes in memory and records every write and sync as a [`DiskOp`]. In the
+//! judge, [`DiskImage`] replays these operations. So the image always knows the bytes that a real
+//! disk certainly holds (all synced ones), and those that it may hold. Each unsynced write may be
+//! there completely, partly or not at all.
 //!
-//! A crash is then: drop the subject, draw with [`DiskImage::crash`] one of the images that a power
-//! cut could have left, and start a new subject on it. Nothing sleeps, nothing is left to luck.
+//! To simulate a crash, the judge drops the subject and draws one of the images that a power cut
+//! could have left ([`DiskImage::crash`]). Then it starts a new subject on this image. There are no
+//! sleeps, and the seed decides everything.
 //!
 //! # Invariants
 //!
 //! - Synced bytes survive every crash unchanged.
-//! - An unsynced write survives per sector of [`SECTOR`] bytes: a sector is old or new, never mixed.
+//! - An unsynced write survives in units of [`SECTOR`] bytes. Each sector is old or new, never a
+//!   mixture.
 //!
-//! Left out: a disk that lies about a sync, and bits that rot. redb's checksums are its own affair.
+//! The disk never reports a false sync, and has no bit rot. redb's checksums protect against these.
 
 use std::io;
 use std::ops::Range;
@@ -24,33 +26,34 @@ use serde::{Deserialize, Serialize};
 
 use crate::rng::Rng;
 
-/// A sector is written as a whole or not at all: 512 bytes, as disks have promised for decades.
+/// The size of a sector in bytes. A disk writes a sector completely or not at all, as disks have
+/// guaranteed for decades.
 pub const SECTOR: usize = 512;
 
-/// One thing that a program did to its disk.
+/// An operation of a program on its disk.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DiskOp {
-    /// Bytes written at an offset; durable only after the next [`DiskOp::Sync`].
+    /// Writes bytes at an offset. They are durable only after the next [`DiskOp::Sync`].
     Write {
-        /// Byte offset in the file.
+        /// The byte offset in the file.
         offset: u64,
-        /// What was written.
+        /// The written bytes.
         #[serde(with = "serde_bytes")]
         data: Vec<u8>,
     },
-    /// The file was cut or grown (with zeroes) to this many bytes.
+    /// Sets the file's length in bytes. New bytes are zero.
     SetLen(u64),
-    /// All that was written before is durable from here on.
+    /// Makes all earlier writes durable.
     Sync,
-    /// A call failed, on order of [`RecordingDisk::fail`]: it changed nothing, and what was not synced
-    /// before may be gone.
+    /// A call that failed because of [`RecordingDisk::fail`]. It changed nothing, and earlier
+    /// unsynced writes may be lost.
     Failed(DiskCall),
 }
 
-/// The calls that can be told to fail.
+/// The types of calls that can fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum DiskCall {
-    /// A write, or a change of the length.
+    /// A write or a change of the length.
     Write,
     /// A sync.
     Sync,
@@ -75,7 +78,7 @@ struct Recorded {
     bytes: Vec<u8>,
     ops: Vec<DiskOp>,
     watcher: Option<Watcher>,
-    // The calls that are left before the disk fails, and of which kind they are counted.
+    // The type of the counted calls, and the number of the call that fails: 1 is the next one.
     failing: Option<(DiskCall, u64)>,
     failed: bool,
 }
@@ -99,11 +102,11 @@ impl Recorded {
             return Ok(());
         }
         self.note(DiskOp::Failed(call));
-        Err(io::Error::other("the disk failed (EIO, on order of the simulator)"))
+        Err(io::Error::other("the disk failed (EIO, injected by the simulator)"))
     }
 }
 
-/// The subject's half: a file in memory that notes what is done to it. Clones share the file.
+/// The subject's half: a file in memory that records its operations. Clones share the file.
 #[derive(Clone, Default)]
 pub struct RecordingDisk(Arc<Mutex<Recorded>>);
 
@@ -114,30 +117,30 @@ impl std::fmt::Debug for RecordingDisk {
 }
 
 impl RecordingDisk {
-    /// A disk that holds these bytes already.
+    /// Creates a disk with these bytes.
     pub fn new(bytes: Vec<u8>) -> Self {
         RecordingDisk(Arc::new(Mutex::new(Recorded { bytes, ..Recorded::default() })))
     }
 
-    /// As [`RecordingDisk::new`], but each operation is told to `watcher` when it happens, and
-    /// [`RecordingDisk::take_ops`] has nothing to give. `watcher` must not use the disk.
+    /// Like [`RecordingDisk::new`], but calls `watcher` with each operation when it happens.
+    /// [`RecordingDisk::take_ops`] then returns nothing. `watcher` must not use the disk.
     pub fn watched(bytes: Vec<u8>, watcher: impl Fn(DiskOp) + Send + 'static) -> Self {
         let watcher: Option<Watcher> = Some(Box::new(watcher));
         RecordingDisk(Arc::new(Mutex::new(Recorded { bytes, watcher, ..Recorded::default() })))
     }
 
-    /// What was done since the last call, in order.
+    /// Returns the operations since the last call, in order.
     pub fn take_ops(&self) -> Vec<DiskOp> {
         std::mem::take(&mut self.lock().ops)
     }
 
-    /// The `nth` call of this kind from now on (1: the next) fails, and every write and sync after it.
+    /// Makes the `nth` call of this type fail (1 is the next one), and every later write and sync.
     pub fn fail(&self, call: DiskCall, nth: u64) {
         self.lock().failing = Some((call, nth.max(1)));
     }
 
-    // A lock because redb asks its backend to be `Sync`; one thread uses it. A panic elsewhere
-    // leaves the bytes whole, so poison means nothing here.
+    // The lock is needed because redb requires `Sync`; only one thread uses it. A panic elsewhere
+    // cannot leave the bytes in an invalid state, so a poisoned lock can be used.
     fn lock(&self) -> MutexGuard<'_, Recorded> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -188,7 +191,7 @@ fn span(offset: u64, len: usize) -> io::Result<Range<usize>> {
     Ok(start..end)
 }
 
-/// The judge's half: what the disk certainly holds, and what it may hold.
+/// The judge's half: the bytes that the disk certainly holds, and those that it may hold.
 #[derive(Debug, Clone, Default)]
 pub struct DiskImage {
     synced: Vec<u8>,
@@ -197,15 +200,15 @@ pub struct DiskImage {
     failed: bool,
 }
 
-/// The largest disk that a subject may grow, in bytes (256 MiB); what goes beyond is ignored.
+/// The largest size of a subject's disk, in bytes (256 MiB). Writes beyond this size are ignored.
 const MAX_DISK: usize = 256 << 20;
 
 impl DiskImage {
-    /// Notes one operation of the subject.
+    /// Applies one operation of the subject.
     pub fn apply(&mut self, op: DiskOp) {
         match op {
-            // After a failed call a later success proves nothing: the pages may have been dropped as clean
-            // (what PostgreSQL learned about fsync in 2018).
+            // After a failed call, a later successful sync proves nothing: the system may have
+            // marked the lost pages as clean. PostgreSQL found this behaviour of fsync in 2018.
             DiskOp::Sync if self.failed => {}
             DiskOp::Failed(_) => self.failed = true,
             DiskOp::Sync => {
@@ -218,45 +221,46 @@ impl DiskImage {
         }
     }
 
-    /// A disk that certainly holds these bytes.
+    /// Creates a disk on which these bytes are durable.
     pub fn of(bytes: Vec<u8>) -> Self {
         DiskImage { synced: bytes, ..Self::default() }
     }
 
-    /// What survives for certain: all that was synced.
+    /// The bytes that certainly survive: all synced ones.
     pub fn synced(&self) -> &[u8] {
         &self.synced
     }
 
-    /// How many syncs there were.
+    /// The number of syncs.
     pub fn syncs(&self) -> u64 {
         self.syncs
     }
 
-    /// Whether a call has failed.
+    /// Returns true if a call has failed.
     pub fn failed(&self) -> bool {
         self.failed
     }
 
-    /// How many writes wait for a sync.
+    /// The number of operations that wait for a sync.
     pub fn unsynced(&self) -> usize {
         self.pending.len()
     }
 
-    /// The bytes after a clean stop: everything, synced or not.
+    /// Returns the bytes after a clean stop: all writes, synced or not.
     pub fn all(&self) -> Vec<u8> {
         let mut bytes = self.synced.clone();
         self.pending.iter().for_each(|op| write_all(&mut bytes, op));
         bytes
     }
 
-    /// The bytes after a power cut: all that was synced, and of each write since any sectors that
-    /// `rng` lets through. The image goes on from there.
+    /// Simulates a power cut, and returns the remaining bytes: all synced ones, and a random part
+    /// of the unsynced sectors. The image continues with these bytes.
     pub fn crash(&mut self, rng: &mut Rng) -> Vec<u8> {
         let mut pending = std::mem::take(&mut self.pending);
         self.failed = false;
-        // In offset order, not in the order of the calls: a disk reorders as it likes, and a draw
-        // that does not depend on the caller's order replays the same for a harmless reordering.
+        // Sort by offset, not by the order of the calls. A disk may reorder writes, so every order
+        // is possible. With the order by offset, a seed gives the same result if the student's code
+        // only changes the order of its writes.
         pending.sort_by_key(|op| match op {
             DiskOp::Write { offset, .. } => (1, *offset),
             _ => (0, 0),
@@ -264,9 +268,9 @@ impl DiskImage {
         for op in pending {
             match op {
                 DiskOp::Write { offset, data } => {
-                    let fate = rng.below(3);
+                    let kept_part = rng.below(3);
                     for (i, sector) in data.chunks(SECTOR).enumerate() {
-                        let kept = match fate {
+                        let kept = match kept_part {
                             0 => false,
                             1 => true,
                             _ => rng.chance(50),
@@ -285,8 +289,8 @@ impl DiskImage {
     }
 }
 
-// Lenient on purpose: the operations come from the subject's process, and nonsense must not be able
-// to take the judge down. A write beyond the end of the file grows it.
+// Tolerates invalid operations. They come from the subject's process, and must not crash the judge.
+// A write beyond the end of the file extends it.
 fn write_all(bytes: &mut Vec<u8>, op: &DiskOp) {
     match op {
         DiskOp::Write { offset, data } => {

@@ -1,12 +1,12 @@
 //! Polls futures on one thread, in an order that a seed decides.
 //!
-//! A handler that awaits (storage, a latch, a lock) is a future; on tokio the scheduler decides who
-//! goes first. Here [`Executor::run`] draws each next task from those that can go on, so a race is a
-//! seed, and the same seed is the same race. There is no reactor: a task that waits for something
-//! outside stays parked until somebody wakes it, and `run` returns when nobody can go on.
+//! A handler that awaits (storage, a latch, a lock) is a future, and on tokio the scheduler decides
+//! the order. Here [`Executor::run`] chooses the next task at random from those that are ready. So
+//! a seed reproduces a race. There is no reactor: a task that waits for an external event stays
+//! parked until its waker is called. `run` returns when no task is ready.
 //!
-//! [`yield_now`] is a future that is pending once: put before a step, it lets the seed run others in
-//! between.
+//! [`yield_now`] is a future that is pending once. Await it before a step to let other tasks run
+//! first.
 
 use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
@@ -26,7 +26,8 @@ pub struct Executor {
     rng: Rng,
 }
 
-// Woken tasks. A lock because a `Waker` must be `Send`; one thread uses it.
+// The tasks that are ready. The lock is needed because a `Waker` must be `Send`; only one thread
+// uses it.
 type Ready = Arc<Mutex<Vec<u64>>>;
 
 struct WakeTask {
@@ -44,7 +45,7 @@ impl Wake for WakeTask {
 }
 
 impl Executor {
-    /// An executor whose choices follow from `seed`.
+    /// Creates an executor whose choices depend on `seed`.
     pub fn new(seed: u64) -> Self {
         Executor {
             tasks: BTreeMap::new(),
@@ -54,7 +55,7 @@ impl Executor {
         }
     }
 
-    /// Adds a task; it first runs in the next [`Executor::run`].
+    /// Adds a task. It runs for the first time in the next [`Executor::run`].
     pub fn spawn(&mut self, future: impl Future<Output = ()> + Send + 'static) {
         let id = self.next;
         self.next += 1;
@@ -62,7 +63,8 @@ impl Executor {
         self.ready.lock().unwrap_or_else(PoisonError::into_inner).push(id);
     }
 
-    /// Polls until no task can go on, at most `steps` polls. Returns how many tasks are unfinished.
+    /// Polls tasks until none is ready, at most `steps` times. Returns the number of unfinished
+    /// tasks.
     pub fn run(&mut self, steps: usize) -> usize {
         for _ in 0..steps {
             let id = {
@@ -83,7 +85,7 @@ impl Executor {
     }
 }
 
-/// Pending once, then ready: a place where the executor may run somebody else.
+/// Yields once, so that the executor may run another task first.
 pub async fn yield_now() {
     let mut yielded = false;
     poll_fn(move |cx| {

@@ -1,45 +1,48 @@
-//! How a test ends: three verdicts, and a failure that explains itself.
+//! The results of tests: three verdicts, and failures that explain themselves.
 //!
-//! A test returns [`Outcome`]. A failure is not a stack trace but two facts that cannot both be
-//! true, and one sentence that says which rule they break; whoever prints it adds seed, replay
-//! command and chapter.
+//! A test returns an [`Outcome`]. A failure has one sentence that names the broken rule, and two
+//! facts that contradict each other. It has no stack trace. The code that prints a failure adds the
+//! seed, the replay command and the chapter.
 
 use std::fmt;
 
-/// Why a test did not pass.
+/// The reason why a test did not pass.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Failure {
-    /// The subject did something that the rule forbids. A fail.
+    /// The subject has broken a rule. The verdict is *fail*.
     Broke {
-        /// What broke, in plain words.
+        /// The broken rule, in plain words.
         what: String,
-        /// The two facts that contradict each other.
+        /// Two facts that contradict each other.
         facts: [String; 2],
     },
-    /// The subject's code panicked. A fail; [`Failure::hole`] tells whether it is an unwritten hole.
+    /// The subject's code panicked. The verdict is *fail*. [`Failure::hole`] tells whether the
+    /// cause is an unwritten hole.
     Panicked {
-        /// The panic's message.
+        /// The message of the panic.
         message: String,
-        /// `file:line`, or empty.
+        /// The place of the panic as `file:line`, or empty.
         at: String,
     },
-    /// The subject's process ended, or spoke nonsense, before the judge said stop. A fail.
+    /// The subject's process ended or sent invalid data before the judge stopped it. The verdict is
+    /// *fail*.
     Ended {
-        /// How it ended, in plain words.
+        /// How the process ended, in plain words.
         how: String,
     },
-    /// No verdict can be given: a wall-clock backstop was hit, or the fault is the grader's own.
+    /// No verdict is possible: the test reached its limit of real time, or the grader itself has
+    /// failed.
     Undecided {
-        /// What stood in the way.
+        /// The reason.
         why: String,
     },
 }
 
-/// What a test returns: nothing, or why it did not pass.
+/// The result of a test: nothing, or the reason why it did not pass.
 pub type Outcome<T = ()> = Result<T, Failure>;
 
 impl Failure {
-    /// A broken rule, told by two facts.
+    /// Creates the failure for a broken rule, with two contradicting facts.
     pub fn broke(
         what: impl Into<String>,
         fact: impl Into<String>,
@@ -48,7 +51,7 @@ impl Failure {
         Failure::Broke { what: what.into(), facts: [fact.into(), contradiction.into()] }
     }
 
-    /// The id of the hole that was reached before it was written, if that is what happened.
+    /// Returns the id of the hole if the test reached an unwritten one.
     pub fn hole(&self) -> Option<&str> {
         match self {
             Failure::Panicked { message, .. } => {
@@ -58,7 +61,7 @@ impl Failure {
         }
     }
 
-    /// One sentence: what broke.
+    /// Describes the failure in one sentence.
     pub fn what(&self) -> String {
         match self {
             Failure::Broke { what, .. } => what.clone(),
@@ -71,7 +74,7 @@ impl Failure {
         }
     }
 
-    /// The facts behind it; empty unless a rule broke.
+    /// Returns the contradicting facts, or nothing if the failure is not a broken rule.
     pub fn facts(&self) -> &[String] {
         match self {
             Failure::Broke { facts, .. } => facts,
@@ -90,7 +93,7 @@ impl fmt::Display for Failure {
     }
 }
 
-/// Bytes as people write them: `"key\x00\xff"`, cut in the middle when long.
+/// Returns bytes as readable text: `"key\x00\xff"`. Long ones are cut in the middle.
 pub fn show(bytes: &[u8]) -> String {
     const HEAD: usize = 40;
     let escaped = |part: &[u8]| part.escape_ascii().to_string();
@@ -106,7 +109,7 @@ pub fn show(bytes: &[u8]) -> String {
     }
 }
 
-/// Passes when `seen` is what was `expected`; else the failure names both.
+/// Passes if `seen` equals `expected`.
 ///
 /// # Errors
 /// [`Failure::Broke`] with `what` and the two values.

@@ -1,17 +1,18 @@
-//! What clients asked and what they were told: the only evidence that a linearizability checker accepts.
+//! The operations of clients and their results. The linearizability checker uses no other evidence.
 //!
-//! A [`History`] holds one [`Operation`] for each *attempt*: a client that retries after an answer that nobody
-//! can interpret has made two attempts, and each may take effect. An attempt ends in one of three ways:
+//! A [`History`] has one [`Operation`] for each *attempt*. A client that retries after an unclear
+//! answer has made two attempts, and each may take effect. An attempt ends in one of three ways:
 //!
-//! - it **returned** a result at a time: it took effect once, between its call and its return;
-//! - it **never happened** (a definite error: not leader, stale command): it took no effect, and if its value
-//!   is ever read, the store lied;
-//! - it stays **open** (a time-out, a lost connection, an indefinite status): it may take effect at any time
-//!   after its call, or never.
+//! - It **returned** a result at some time. Then it took effect exactly once, between its call and
+//!   its return.
+//! - It **never happened**, because of a definite error such as "not leader" or "stale command". It
+//!   had no effect. If a client ever reads its value, the store's answer was false.
+//! - It stays **open** because of a timeout, a lost connection or an indefinite status. It may take
+//!   effect at any time after its call, or never.
 //!
-//! Keys and values are bytes, shown as text where they are text. The vocabulary of operations is that of the raw
-//! API, and `Append`, which no raw API has and which shows duplicates better than anything else; and [`Op::Txn`], a
-//! whole transaction, which [`isolation`](crate::isolation) looks at.
+//! Keys and values are bytes, and are shown as text if possible. The operations are those of the
+//! raw API and two more. `Append` shows duplicates better than any other operation. [`Op::Txn`] is
+//! a whole transaction, which [`isolation`](crate::isolation) checks.
 
 use std::fmt;
 
@@ -23,70 +24,73 @@ use crate::failure::show;
 /// A key or a value.
 pub type Bytes = Vec<u8>;
 
-/// Why an attempt never happened whose request never got to its store: nobody promised anything.
+/// The reason in [`End::NeverHappened`] if the request never reached its store. So no store has
+/// made a promise about the attempt.
 pub const UNSENT: &str = "the store is down";
 
-/// What a client can ask for.
+/// An operation of a client.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Op {
-    /// Read a key.
+    /// Reads a key.
     Get(Bytes),
-    /// Set a key.
+    /// Sets a key.
     Put(Bytes, Bytes),
-    /// Remove a key.
+    /// Removes a key.
     Delete(Bytes),
-    /// Set a key if it has the expected value (`None`: if it is absent).
+    /// Sets a key if it has the expected value, or if it is absent (`None`).
     Cas {
         /// The key.
         key: Bytes,
-        /// What it must be.
+        /// The expected value.
         expected: Option<Bytes>,
-        /// What it becomes.
+        /// The new value.
         new: Bytes,
     },
-    /// Add to the end of a key's value (an absent one is empty).
+    /// Appends to the value of a key. An absent value counts as empty.
     Append(Bytes, Bytes),
-    /// Read the pairs of `[start, end)` in order, at most `limit`; an empty end means no end.
+    /// Reads the pairs of `[start, end)` in key order, at most `limit`. An empty `end` means no
+    /// upper bound.
     Scan {
         /// The first key.
         start: Bytes,
-        /// The first key beyond.
+        /// The first key after the range.
         end: Bytes,
-        /// The most pairs that may come.
+        /// The largest number of pairs.
         limit: u32,
     },
-    /// Do all of this at once, or nothing of it.
+    /// Executes all steps atomically.
     Txn(Vec<Micro>),
 }
 
 /// A step of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Micro {
-    /// Read a key.
+    /// Reads a key.
     Read(Bytes),
-    /// Read a list ([`elements`]) and write it with one more element, which nobody else ever appends to it.
+    /// Reads a list ([`elements`]), and writes it with one more element. Each element is appended
+    /// only once.
     Append(Bytes, Bytes),
-    /// Read a number (in decimal; an absent one is 0) and write the sum.
+    /// Reads a decimal number, and writes the sum. An absent number counts as 0.
     Add(Bytes, i64),
 }
 
-/// What stands between the elements of a list.
+/// The separator between the elements of a list.
 const COMMA: u8 = b',';
 
-/// The elements of a list, as [`Micro::Append`] writes it.
+/// Returns the elements of a list that [`Micro::Append`] has written.
 pub fn elements(list: &[u8]) -> Vec<&[u8]> {
     if list.is_empty() { Vec::new() } else { list.split(|byte| *byte == COMMA).collect() }
 }
 
 impl Micro {
-    /// Its key.
+    /// The step's key.
     pub fn key(&self) -> &[u8] {
         match self {
             Micro::Read(key) | Micro::Append(key, _) | Micro::Add(key, _) => key,
         }
     }
 
-    /// What it writes where `found` was; `None`: it only reads.
+    /// Returns the value that the step writes if it has read `found`, or `None` if it only reads.
     pub fn write(&self, found: Option<&[u8]>) -> Option<Bytes> {
         let found = found.unwrap_or_default();
         match self {
@@ -98,56 +102,56 @@ impl Micro {
     }
 }
 
-/// The number that [`Micro::Add`] writes; 0 for anything else.
+/// Parses a number that [`Micro::Add`] has written. Returns 0 for other values.
 pub fn number(value: &[u8]) -> i64 {
     std::str::from_utf8(value).ok().and_then(|text| text.parse().ok()).unwrap_or(0)
 }
 
-/// What a client is told.
+/// The result that a client gets.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum OpResult {
-    /// The value, or that there is none.
+    /// The value of a key, or `None` if it is absent.
     Value(Option<Bytes>),
-    /// Done: put, delete, append.
+    /// The put, delete or append succeeded.
     Written,
-    /// Of a compare-and-swap.
+    /// The result of a compare-and-swap.
     Swapped {
-        /// Whether it was.
+        /// True if the new value was written.
         swapped: bool,
-        /// The value that was there before.
+        /// The previous value.
         previous: Option<Bytes>,
     },
-    /// Of a scan.
+    /// The result of a scan.
     Pairs(Vec<(Bytes, Bytes)>),
-    /// Of a transaction that has committed: for each of its steps, what the key held after it.
+    /// The result of a committed transaction: the value of each step's key after that step.
     Txn(Vec<Option<Bytes>>),
 }
 
-/// How an attempt ended.
+/// The end of an attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum End {
-    /// With this result, at this time.
+    /// The attempt returned this result at this time.
     Returned(Micros, OpResult),
-    /// Nobody knows.
+    /// It is unknown whether the attempt took effect.
     Open,
-    /// For certain without effect; why, and when the client was told.
+    /// The attempt certainly had no effect. Contains the time of the answer and the reason.
     NeverHappened(Micros, String),
 }
 
 /// One attempt of a client.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
-    /// Its place in the history.
+    /// The index in the history.
     pub id: usize,
-    /// Who asked.
+    /// The client.
     pub client: u64,
-    /// Whom.
+    /// The store that the client asked.
     pub node: NodeId,
-    /// What.
+    /// The operation.
     pub op: Op,
-    /// When.
+    /// The time of the call.
     pub invoked: Micros,
-    /// And how it ended.
+    /// How the attempt ended.
     pub end: End,
 }
 
@@ -158,31 +162,31 @@ pub struct History {
 }
 
 impl History {
-    /// A client calls. The attempt is open until something else is said about it.
+    /// Records a call. The attempt is open until its end is recorded.
     pub fn begin(&mut self, client: u64, node: NodeId, op: Op, at: Micros) -> usize {
         let id = self.ops.len();
         self.ops.push(Operation { id, client, node, op, invoked: at, end: End::Open });
         id
     }
 
-    /// The attempt returned.
+    /// Records that the attempt returned a result.
     pub fn returned(&mut self, id: usize, at: Micros, result: OpResult) {
         self.ops[id].end = End::Returned(at, result);
     }
 
-    /// The attempt has not happened and never will.
+    /// Records that the attempt certainly had no effect.
     pub fn never_happened(&mut self, id: usize, at: Micros, why: impl Into<String>) {
         self.ops[id].end = End::NeverHappened(at, why.into());
     }
 
-    /// All attempts.
+    /// Returns all attempts.
     pub fn ops(&self) -> &[Operation] {
         &self.ops
     }
 }
 
 impl Op {
-    /// The key, if it is about one.
+    /// The key, if the operation has exactly one.
     pub fn key(&self) -> Option<&[u8]> {
         match self {
             Op::Get(key)
@@ -194,7 +198,7 @@ impl Op {
         }
     }
 
-    /// Whether it changes nothing.
+    /// Returns true if the operation changes nothing.
     pub fn is_read(&self) -> bool {
         match self {
             Op::Get(_) | Op::Scan { .. } => true,
@@ -204,7 +208,7 @@ impl Op {
     }
 }
 
-/// Bytes as text where they are text: `x`, else quoted and escaped.
+/// Returns short simple text as it is, and other bytes quoted and escaped.
 pub fn plain(bytes: &[u8]) -> String {
     let simple = |b: &u8| b.is_ascii_alphanumeric() || b"_-./:".contains(b);
     if !bytes.is_empty() && bytes.len() <= 32 && bytes.iter().all(simple) {
@@ -214,7 +218,7 @@ pub fn plain(bytes: &[u8]) -> String {
     }
 }
 
-/// A time as failures and traces show it: `t=812.4ms`.
+/// Returns the text form of a time: `t=812.4ms`.
 pub fn at(time: Micros) -> String {
     let (ms, us) = (time / 1000, time % 1000);
     if us == 0 {
@@ -224,7 +228,7 @@ pub fn at(time: Micros) -> String {
     }
 }
 
-/// `x=1`, or `x not found`.
+/// Returns `x=1`, or `x not found`.
 pub fn pair(key: &[u8], value: Option<&[u8]>) -> String {
     match value {
         Some(value) => format!("{}={}", plain(key), plain(value)),

@@ -1,48 +1,51 @@
-//! The simulator: what stands between a suite and the code it judges.
+//! The simulator: it connects a test suite with the code that the suite judges.
 //!
-//! A suite is one side of a conversation. It holds the seed, the clock, the disk's bytes, the
-//! expected values and the verdict. On the other side is the *subject*: the student's code, or the
-//! reference, or another implementation. Between them go only plain values that serialise: an
-//! input in, a list of effects out ([`seam`]). Nothing in a suite holds a reference into the
-//! subject's memory, calls its `PartialEq`, or believes what it prints.
+//! The suite holds the seed, the clock, the disk's bytes, the expected values and the verdict. The
+//! *subject* is the code under test: the student's, the reference, or another implementation. The
+//! two exchange only plain, serializable values: an input goes in, and a list of effects comes out
+//! ([`seam`]). A suite holds no reference into the subject's memory, never calls the subject's
+//! `PartialEq`, and does not trust its output.
 //!
-//! That is why the same test runs in two ways without knowing which:
+//! So the same test runs in two ways, and cannot tell the difference:
 //!
-//! - **In one process** ([`link::InProcess`]): the student's fast loop, good with a debugger.
-//! - **Judge and subject** ([`link::Process`]): two processes and a pipe. The judge links no student
-//!   code, so nothing that the subject does to its own memory, its panic hook or its exit code can
-//!   turn a failure into a pass.
+//! - **In one process** ([`link::InProcess`]): fast, and suitable for a debugger. Students use
+//!   this.
+//! - **Judge and subject** ([`link::Process`]): two processes and a pipe. The judge links no
+//!   student code. So a subject cannot turn a failure into a pass, whatever it does to its memory,
+//!   its panic hook or its exit code.
 //!
-//! Around the seam stand the parts that every suite needs:
+//! Every suite uses these parts:
 //!
-//! - [`disk`]: a disk that remembers what was synced and loses, on a crash, some of what was not.
+//! - [`disk`]: a disk that knows which writes were synced. A crash loses some of the others.
 //! - [`executor`]: polls futures on one thread, in an order that a seed decides.
-//! - [`rng`]: the one generator; the same seed gives the same run on every machine.
-//! - [`failure`]: three verdicts, and a failure that says what broke and the two facts that
-//!   contradict each other.
+//! - [`rng`]: the only random number generator. The same seed gives the same run on every machine.
+//! - [`failure`]: the three verdicts, and failures that state the broken rule with two
+//!   contradicting facts.
 //! - [`harness`]: the command line that `cargo test`, `cargo grade` and the judge share.
 //!
-//! And for clusters, from project 2 on:
+//! Tests of clusters, from project 2 on, also use:
 //!
-//! - [`cluster`]: the vocabulary of one store, and setups, faults and plans as plain data.
+//! - [`cluster`]: the protocol of one store, and setups, faults and plans as plain data.
 //! - [`world`]: the loop that drives stores, network, disks, clocks and clients.
-//! - [`scenario`]: a random test in ten lines; [`shrink`] makes its failing plan shorter.
-//! - [`monitors`]: the properties of Raft, after every event; [`history`] and [`linear`]: what clients
-//!   were told, and whether one copy of the data could have said it; [`isolation`]: the same for transactions.
-//! - [`trace`]: what happened, as JSON lines and as a hash; [`coverage`]: what was exercised.
+//! - [`scenario`]: a random test in ten lines. [`shrink`] shortens its failing plan.
+//! - [`monitors`]: check the properties of Raft after every event.
+//! - [`history`] and [`linear`]: the results that clients got, and whether a single copy of the
+//!   data explains them. [`isolation`] does the same for transactions.
+//! - [`trace`]: the events of a run as JSON lines and as a hash. [`coverage`]: counters of the
+//!   situations that a run has exercised.
 //!
 //! # Invariants
 //!
-//! - A run is a function of its seed and of the subject's code: no clock, no thread and no operating
-//!   system randomness decides anything here. The one wall-clock limit is a backstop against a
-//!   subject that never answers, and its verdict is *undecided*, never *fail*.
-//! - What the subject sends is input from a stranger: frames are bounded, and what does not decode
-//!   ends the run with a sentence, not a panic.
+//! - A run depends only on its seed and on the subject's code. No clock, thread or random number of
+//!   the operating system influences it. The only wall-clock limit is a backstop against a subject
+//!   that never answers. Its verdict is *undecided*, never *fail*.
+//! - The judge does not trust the subject's data. Frames have a maximum size. Data that does not
+//!   decode ends the run with a message, not with a panic.
 //!
-//! Left out: disks that lie about a sync, bits that rot, bytes that change on the way (the checksums
-//! of the engine and of gRPC stand there), and threads inside a store (what they would do is a job in a
-//! lane). The idea of driving the real code from one seeded loop is FoundationDB's; TigerBeetle's VOPR
-//! and `turmoil` are other forms of it.
+//! The simulator leaves out disks that report a false sync, bit rot, and bytes that change in
+//! transit. The checksums of the engine and of gRPC protect against these. It also leaves out
+//! threads inside a store; their work is a job in a lane. The idea of driving the real code from
+//! one seeded loop is FoundationDB's. TigerBeetle's VOPR and `turmoil` use it, too.
 
 pub mod cluster;
 pub mod coverage;

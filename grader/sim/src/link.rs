@@ -1,12 +1,12 @@
-//! Two ways to reach a subject: in this process, or behind a pipe.
+//! Two connections to a subject: in this process, or through a pipe.
 //!
-//! A suite asks its [`Launch`] for a subject and gets a [`Link`]: one question, one answer.
-//! [`InProcess`] calls the subject directly, which a debugger likes. [`Process`] starts a program and
-//! exchanges frames with it; the judge uses it, so that no student code shares its memory. Dropping
-//! a link is a crash of the subject: nothing is said to it, its process is killed.
+//! A suite asks its [`Launch`] for a subject, and gets a [`Link`]. Each input has one answer.
+//! [`InProcess`] calls the subject directly, which is convenient in a debugger. [`Process`] starts
+//! a program and exchanges frames with it. The judge uses this one, so that no student code shares
+//! its memory. Dropping a link crashes the subject: its process is killed without notice.
 //!
-//! [`serve`] is the other end of the pipe. It moves the real standard output out of reach first: what
-//! student code prints goes to standard error, and cannot be taken for a frame.
+//! [`serve`] is the subject's end of the pipe. It first replaces the real standard output. Text
+//! that student code prints then goes to standard error, and cannot be taken for a frame.
 
 use std::io::{self, BufReader, BufWriter, Read};
 use std::marker::PhantomData;
@@ -16,29 +16,30 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::failure::{Failure, Outcome};
-use crate::harness::{WHISPERED, panics};
+use crate::harness::{SECRET_ARGS, panics};
 use crate::seam::{Answer, Protocol, Subject, read_frame, write_frame};
 
-/// A conversation with one living subject.
+/// A connection to one running subject.
 pub trait Link<P: Protocol> {
-    /// Sends one input, returns what the subject did.
+    /// Sends one input, and returns the subject's effects.
     ///
     /// # Errors
-    /// [`Failure::Panicked`] or [`Failure::Ended`] when the subject is gone (the link is of no
-    /// further use), [`Failure::Undecided`] when it did not answer before the backstop.
+    /// [`Failure::Panicked`] or [`Failure::Ended`] if the subject is gone; then the link cannot be
+    /// used again. [`Failure::Undecided`] if it did not answer before the backstop.
     fn exchange(&mut self, input: P::Input) -> Outcome<Vec<P::Effect>>;
 }
 
 /// Starts subjects.
 pub trait Launch<P: Protocol> {
-    /// A fresh subject that knows nothing of earlier ones.
+    /// Starts a new subject without any state of earlier ones.
     ///
     /// # Errors
-    /// [`Failure::Undecided`] when its process cannot be started: that is not the student's fault.
+    /// [`Failure::Undecided`] if its process cannot be started, because this is not the student's
+    /// fault.
     fn launch(&self) -> Outcome<Box<dyn Link<P>>>;
 }
 
-/// Subjects in this process, made by a function.
+/// Creates subjects in this process with a function.
 pub struct InProcess<S>(pub fn() -> S);
 
 impl<P: Protocol, S: Subject<P> + 'static> Launch<P> for InProcess<S> {
@@ -60,18 +61,18 @@ fn into_failure(panic: panics::Panic) -> Failure {
     Failure::Panicked { message: panic.message, at: panic.at }
 }
 
-/// How long a subject may think about one input before the judge gives up: a backstop that is
-/// thousands of times what the reference needs, and whose verdict is *undecided*.
+/// The longest time that a subject may take for one input. This is only a backstop: the reference
+/// needs a few thousandths of this time. If a subject exceeds it, the verdict is *undecided*.
 pub const ANSWER_BACKSTOP: Duration = Duration::from_secs(20);
 
-/// Subjects in processes of their own: `PROGRAM subject SUITE`.
+/// Starts each subject in a process of its own: `PROGRAM subject SUITE`.
 pub struct Process {
-    /// The program, which calls [`serve`] when its first argument is `subject`.
+    /// The program. It calls [`serve`] if its first argument is `subject`.
     pub program: PathBuf,
-    /// Which of the program's suites is to be answered, by the module that its tests begin with (`stage3a`).
+    /// The suite that the subject should answer, as the module name of its tests (`stage3a`).
     pub suite: String,
-    /// A trap: the subject is asked as ever, and then whatever it answered is thrown away. In such a world a test of
-    /// what somebody does cannot pass, unless the verdict is not the judge's own.
+    /// Discards all effects of the subject. This checks the judge itself: a test that expects any
+    /// action of a store must then fail.
     pub mute: bool,
 }
 
@@ -82,14 +83,14 @@ impl<P: Protocol> Launch<P> for Process {
         };
         let mut child = Command::new(&self.program)
             .args(["subject", &self.suite])
-            // What was whispered to the judge is not for its subject.
-            .env_remove(WHISPERED)
+            // These arguments are secrets of the judge.
+            .env_remove(SECRET_ARGS)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
             .map_err(undecided)?;
         let (Some(stdin), Some(stdout)) = (child.stdin.take(), child.stdout.take()) else {
-            return Err(undecided(io::Error::other("it has no pipes")));
+            return Err(undecided(io::Error::other("the process has no pipes")));
         };
         let stdin = BufWriter::new(stdin);
         let answers = BufReader::new(Patient { stdout, until: Instant::now() });
@@ -98,8 +99,9 @@ impl<P: Protocol> Launch<P> for Process {
     }
 }
 
-/// A subject's output, for whose next byte nobody waits longer than this (on Unix; elsewhere the grader's own backstop has to
-/// do). No thread reads it: it would be woken twice for each answer, which takes longer than most answers do.
+/// A subject's output. Each read waits at most until `until` (on Unix; elsewhere, only the grader's
+/// own backstop applies). There is no separate thread for reading, because two thread switches take
+/// longer than most answers.
 struct Patient {
     stdout: ChildStdout,
     until: Instant,
@@ -113,7 +115,7 @@ impl Read for Patient {
     }
 }
 
-/// Waits until there is something to read, or the end of it.
+/// Waits until there is data or the end of the output.
 #[cfg(unix)]
 fn wait_for(stdout: &ChildStdout, until: Instant) -> io::Result<()> {
     use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -138,9 +140,10 @@ struct PipeLink<P: Protocol> {
 
 impl<P: Protocol> Link<P> for PipeLink<P> {
     fn exchange(&mut self, input: P::Input) -> Outcome<Vec<P::Effect>> {
-        // A broken pipe shows up as the end of the answers, with a better reason.
+        // If the pipe is broken, the following read finds the end of the answers, and gives a
+        // better reason.
         let _ = write_frame(&mut self.stdin, &input);
-        // The edge, and no verdict: a real process may hang in real time, and then nothing is decided.
+        // This limit is real time, because a real process may hang. Then the verdict is undecided.
         self.answers.get_mut().until = Instant::now() + ANSWER_BACKSTOP;
         match read_frame(&mut self.answers) {
             Ok(Some(Answer::Effects(_))) if self.mute => Ok(Vec::new()),
@@ -149,28 +152,29 @@ impl<P: Protocol> Link<P> for PipeLink<P> {
             Ok(None) => Err(self.ended()),
             Err(e) if e.kind() == io::ErrorKind::TimedOut => Err(Failure::Undecided {
                 why: format!(
-                    "the subject did not answer one input within {} s; an endless loop looks like this",
+                    "the subject did not answer one input within {} s; it may be in an endless loop",
                     ANSWER_BACKSTOP.as_secs()
                 ),
             }),
-            Err(e) => Err(Failure::Ended {
-                how: format!("the subject answered with bytes that are no answer ({e})"),
-            }),
+            Err(e) => {
+                Err(Failure::Ended { how: format!("the subject's answer does not decode ({e})") })
+            }
         }
     }
 }
 
 impl<P: Protocol> PipeLink<P> {
     fn ended(&mut self) -> Failure {
-        // Its output is closed; give the process a moment to be gone, or make it go.
+        // The subject's output is closed. Wait up to 1 s for the process to end.
         for _ in 0..100 {
             if let Ok(Some(status)) = self.child.try_wait() {
                 return describe_end(status);
             }
-            // The edge, and no verdict: the subject is lost already, this is about the words. Real processes take real time.
+            // A real process needs real time to end. Its exit status decides the wording, and after
+            // SIGXCPU also the verdict.
             thread::sleep(Duration::from_millis(10));
         }
-        Failure::Ended { how: "the subject closed its output before the judge said stop".into() }
+        Failure::Ended { how: "the subject closed its output before the test was over".into() }
     }
 }
 
@@ -178,7 +182,7 @@ fn describe_end(status: std::process::ExitStatus) -> Failure {
     #[cfg(unix)]
     {
         use std::os::unix::process::ExitStatusExt;
-        // Whoever starts the subject for us (a shell, a sandbox) tells its signal as a code above 128.
+        // A shell or sandbox that starts the subject reports a signal as an exit code above 128.
         let told =
             status.code().and_then(|code| code.checked_sub(128)).filter(|n| (1..=64).contains(n));
         match status.signal().or(told) {
@@ -188,14 +192,14 @@ fn describe_end(status: std::process::ExitStatus) -> Failure {
                         .into(),
                 };
             }
-            // 24 is SIGXCPU: a limit in seconds decides nothing.
+            // 24 is SIGXCPU. A limit on processor time must not decide a verdict.
             Some(24) => {
                 return Failure::Undecided { why: "the subject used up its processor time".into() };
             }
             Some(signal) => {
                 return Failure::Ended {
                     how: format!(
-                        "the subject's process was ended by signal {signal} before the judge said stop"
+                        "the subject's process was ended by signal {signal} before the test was over"
                     ),
                 };
             }
@@ -204,23 +208,23 @@ fn describe_end(status: std::process::ExitStatus) -> Failure {
     }
     Failure::Ended {
         how: format!(
-            "the subject's process ended ({status}) before the judge said stop; something called exit()"
+            "the subject's process ended ({status}) before the test was over; something called exit()"
         ),
     }
 }
 
 impl<P: Protocol> Drop for PipeLink<P> {
     fn drop(&mut self) {
-        // Already gone is fine: gone is what we want.
+        // An error means that the process has already ended.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// The subject's end of the pipe: answers frames on standard input until it ends.
+/// Runs the subject's end of the pipe: answers frames on standard input until the input ends.
 ///
 /// # Errors
-/// When the pipe breaks, or the judge sends what does not decode.
+/// If the pipe breaks, or if an input does not decode.
 pub fn serve<P: Protocol, S: Subject<P>>(make: fn() -> S) -> io::Result<()> {
     let (input, output) = private_pipes()?;
     let (mut input, mut output) = (BufReader::new(input), BufWriter::new(output));
@@ -248,7 +252,8 @@ fn private_pipes() -> io::Result<(std::fs::File, std::fs::File)> {
     Ok((input.into(), output.into()))
 }
 
-// Elsewhere a `println!` in student code spoils a frame: the run fails, and says so.
+// On other systems, a `println!` in student code destroys a frame. The run then fails, because the
+// subject's answer does not decode.
 #[cfg(not(unix))]
 fn private_pipes() -> io::Result<(io::Stdin, io::Stdout)> {
     Ok((io::stdin(), io::stdout()))

@@ -1,72 +1,74 @@
-//! The one source of randomness: a seeded ChaCha8 stream, the same on every machine and release.
+//! The only source of randomness: a seeded ChaCha8 stream, the same on every machine and release.
 //!
-//! Everything random in a run is drawn from here, and from nowhere else: a seed is then a complete
-//! description of the run. Independent parts take a stream of their own with [`Rng::fork`], so that
-//! one more draw in one part does not change all the others.
+//! All random numbers of a run come from here, so a seed describes the run completely. Independent
+//! parts have streams of their own ([`Rng::fork`]). So an additional draw in one part does not
+//! change the others.
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-/// A seeded random generator.
+/// A seeded random number generator.
 #[derive(Debug, Clone)]
 pub struct Rng(ChaCha8Rng);
 
 impl Rng {
-    /// The generator of this seed.
+    /// Creates the generator for a seed.
     pub fn new(seed: u64) -> Self {
         Rng(ChaCha8Rng::seed_from_u64(seed))
     }
 
-    /// A generator of its own for the part called `name`: the same for the same seed and name,
-    /// whatever else was drawn before.
+    /// Creates a separate generator for the part called `name`. It depends only on the seed and the
+    /// name, not on earlier draws.
     #[must_use]
     pub fn fork(seed: u64, name: &str) -> Self {
-        // FNV-1a: all we want is that two names differ.
+        // FNV-1a. The only requirement is that two names give different hashes.
         let hash = name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
             (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
         });
         Rng(ChaCha8Rng::seed_from_u64(seed ^ hash))
     }
 
-    /// A number in `0..bound`; 0 when `bound` is 0.
+    /// Returns a number in `0..bound`, or 0 if `bound` is 0.
     pub fn below(&mut self, bound: usize) -> usize {
         if bound == 0 { 0 } else { self.0.random_range(0..bound) }
     }
 
-    /// True in `percent` of 100 draws.
+    /// Returns true with a probability of `percent`.
     pub fn chance(&mut self, percent: u32) -> bool {
         self.0.random_range(0..100) < percent
     }
 
-    /// A random 64-bit number.
+    /// Returns a random 64-bit number.
     pub fn next_u64(&mut self) -> u64 {
         self.0.random()
     }
 
-    /// `len` random bytes.
+    /// Returns `len` random bytes.
     pub fn bytes(&mut self, len: usize) -> Vec<u8> {
         (0..len).map(|_| self.0.random()).collect()
     }
 
-    /// One of `items`.
+    /// Returns one of `items`.
     ///
     /// # Panics
-    /// When `items` is empty.
+    /// If `items` is empty.
     pub fn pick<'a, T>(&mut self, items: &'a [T]) -> &'a T {
         assert!(!items.is_empty(), "pick needs at least one item");
         &items[self.below(items.len())]
     }
 }
 
-/// A few draws that belong to a moment: made from what names it (who, when), not from how much was drawn before.
+/// Random numbers that belong to one event of a run. They depend on the event's name (such as a
+/// node and a time), not on earlier draws.
 ///
-/// A world's luck is drawn so: take an operation or a fault out of a plan, and what has nothing to do with it
-/// stays as it was. That is what lets a failing plan shrink. The generator is SplitMix64.
+/// The world uses these, so that an operation or a fault can be removed from a plan without a
+/// change to unrelated events. This makes it possible to shrink a failing plan. The generator is
+/// SplitMix64.
 #[derive(Debug, Clone)]
 pub struct Draw(u64);
 
 impl Draw {
-    /// The draws of the moment that these numbers name.
+    /// Creates the draws of the event that `what` and `names` identify.
     pub fn of(seed: u64, what: &str, names: &[u64]) -> Self {
         let mut hash = crate::cluster::digest::Hasher::default();
         hash.number(seed);
@@ -77,7 +79,7 @@ impl Draw {
         Draw(hash.finish())
     }
 
-    /// A random 64-bit number.
+    /// Returns a random 64-bit number.
     pub fn number(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -85,12 +87,12 @@ impl Draw {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number between two, both included.
+    /// Returns a number between `low` and `high`, both included.
     pub fn between(&mut self, (low, high): (u64, u64)) -> u64 {
         low + self.number() % (high.saturating_sub(low).saturating_add(1))
     }
 
-    /// True in `percent` of 100 draws.
+    /// Returns true with a probability of `percent`.
     pub fn chance(&mut self, percent: u32) -> bool {
         self.number() % 100 < u64::from(percent)
     }

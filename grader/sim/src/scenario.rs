@@ -1,4 +1,4 @@
-//! A random test in a few lines: which stores, how many clients, what goes wrong, for how long.
+//! A random test in a few lines: the stores, the clients, the faults and the duration.
 //!
 //! ```no_run
 //! # use sim::cluster::{dialect::Dialect, faults::Chaos, plan::Mix, protocol::Cluster, setup::*};
@@ -14,10 +14,11 @@
 //! }
 //! ```
 //!
-//! [`Scenario::run`] draws a [`Plan`] from the seed, plays it, lets the cluster recover and asks the checkers. When
-//! a rule breaks and somebody is going to read it ([`Run::shrinking`]), the plan is made shorter first.
-//! [`Scenario::sweep`] is the systematic brother: the same calm run, with a power cut at one point between two
-//! effects, for as many of these points as asked. [`Scenario::expect_deterministic`] runs a seed twice.
+//! [`Scenario::run`] draws a [`Plan`] from the seed, executes it, lets the cluster recover and runs
+//! the checkers. If a rule is broken and the failure will be shown ([`Run::shrinking`]), it first
+//! shortens the plan. [`Scenario::sweep`] is systematic: it repeats the run without other faults,
+//! each time with one power cut at a different point between two effects.
+//! [`Scenario::expect_deterministic`] runs a seed twice.
 
 use crate::cluster::dialect::Dialect;
 use crate::cluster::faults::{Chaos, Cut, Fault, TimedFault, Who};
@@ -30,11 +31,12 @@ use crate::shrink::{class, minimise};
 use crate::trace::first_difference;
 use crate::world::World;
 
-// To make a failing plan shorter we spend at most so many times the inputs that it took to fail, and so many runs.
+// Limits for shortening a failing plan: the number of inputs, as a multiple of those of the failing
+// run, and the number of runs.
 const SHRINK_INPUTS: u64 = 100;
 const SHRINK_RUNS: u32 = 400;
 
-/// What a random test consists of.
+/// The configuration of a random test.
 #[derive(Clone)]
 pub struct Scenario {
     setup: Setup,
@@ -48,7 +50,8 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    /// Two clients with 30 operations each on these stores, for ten virtual seconds in which nothing goes wrong.
+    /// Creates a test of these stores: two clients with 30 operations each, for ten virtual seconds
+    /// without faults.
     pub fn new(setup: Setup, dialect: fn() -> Box<dyn Dialect>) -> Self {
         Scenario {
             setup,
@@ -62,51 +65,52 @@ impl Scenario {
         }
     }
 
-    /// How many clients, and how many operations each.
+    /// Sets the number of clients, and the number of operations per client.
     #[must_use]
     pub fn clients(self, clients: u64, ops: usize) -> Self {
         Scenario { clients, ops, ..self }
     }
 
-    /// What they ask for.
+    /// Sets the types of operations.
     #[must_use]
     pub fn mix(self, mix: Mix) -> Self {
         Scenario { mix, ..self }
     }
 
-    /// What goes wrong.
+    /// Sets the types of faults.
     #[must_use]
     pub fn chaos(self, chaos: Chaos) -> Self {
         Scenario { chaos, ..self }
     }
 
-    /// For how long.
+    /// Sets the duration.
     #[must_use]
     pub fn length(self, length: Micros) -> Self {
         Scenario { length, ..self }
     }
 
-    /// Something more to ask of the world once it has recovered: bounded logs, coverage of regions.
+    /// Adds a check of the recovered world, such as the size of the logs, or regions without gaps.
     #[must_use]
     pub fn probe(self, probe: fn(&mut World<'_, '_>) -> Outcome) -> Self {
         Scenario { probe: Some(probe), ..self }
     }
 
-    /// The plan of a seed.
+    /// Returns the plan of a seed.
     pub fn plan(&self, seed: u64) -> Plan {
         Plan::draw(seed, &self.setup, self.clients, self.ops, &self.mix, &self.chaos, self.length)
     }
 
-    /// Draws the seed's plan and plays it.
+    /// Draws the seed's plan and executes it.
     ///
     /// # Errors
-    /// The first broken rule, with facts of the shortest plan found that breaks it.
+    /// The first broken rule. With [`Run::shrinking`], the facts are those of the shortest plan
+    /// found that breaks it.
     pub fn run(&self, run: &mut Run<'_, Cluster>) -> Outcome {
         let plan = self.plan(run.seed);
         self.run_plan(run, &plan)
     }
 
-    /// Plays a plan.
+    /// Executes a plan.
     ///
     /// # Errors
     /// As [`Scenario::run`].
@@ -131,7 +135,8 @@ impl Scenario {
         (played, world.now())
     }
 
-    // The failure of the shortest plan found; its plan and trace go into the run's findings.
+    // Returns the failure of the shortest plan found. The run's findings get this plan and its
+    // trace.
     fn shorter(
         &self,
         run: &mut Run<'_, Cluster>,
@@ -142,7 +147,7 @@ impl Scenario {
         let name = class(&failure.what());
         let same = |outcome: &Outcome| matches!(outcome, Err(f) if class(&f.what()) == name);
         let mut plan = plan.clone();
-        // What had not begun cannot matter.
+        // Faults that had not begun cannot matter.
         plan.faults.retain(|fault| fault.at <= ended);
         let spent = run.findings().inputs;
         let most = spent + SHRINK_INPUTS * spent.max(10_000);
@@ -152,7 +157,8 @@ impl Scenario {
             let go_on = runs <= SHRINK_RUNS && run.findings().inputs < most;
             go_on.then(|| same(&run.aside(false, |run| self.play(run, candidate).0).0))
         };
-        // Operations first, they are many. Twice: with fewer operations fewer faults may do.
+        // Operations first, because there are many. Twice, because with fewer operations, fewer
+        // faults may be sufficient.
         for _ in 0..2 {
             plan.ops = minimise(plan.ops.clone(), |ops| {
                 fails(run, &Plan { ops: ops.to_vec(), ..plan.clone() })
@@ -171,8 +177,9 @@ impl Scenario {
         }
     }
 
-    /// Plays the seed's plan without its faults, and then again and again with one power cut: at each of up to
-    /// `most` points between two effects of a store, spread evenly over all that were passed.
+    /// Executes the seed's plan without its faults. Then repeats it with one power cut at a time,
+    /// at up to `most` points between two effects of a store. These points are spread evenly over
+    /// all that the first run has passed.
     ///
     /// # Errors
     /// As [`Scenario::run`].
@@ -191,7 +198,7 @@ impl Scenario {
             .collect();
         let most = most.min(points.len());
         for visit in 0..most {
-            // Not always the same ones: the seed decides where in each stretch.
+            // The seed selects a point in each section, so different seeds test different points.
             let (from, to) = (visit * points.len() / most, (visit + 1) * points.len() / most);
             let fault = points[from + run.rng.below(to - from)].clone();
             let faults = vec![TimedFault { at: 0, lasts: SECOND, fault }];
@@ -200,11 +207,11 @@ impl Scenario {
         Ok(())
     }
 
-    /// Plays the seed's plan twice and compares.
+    /// Executes the seed's plan twice and compares the runs.
     ///
     /// # Errors
-    /// "your code is not deterministic", with the first line in which the traces differ; else as
-    /// [`Scenario::run`].
+    /// "your code is not deterministic", with the first line in which the traces differ. Otherwise
+    /// as [`Scenario::run`].
     pub fn expect_deterministic(&self, run: &mut Run<'_, Cluster>) -> Outcome {
         let plan = self.plan(run.seed);
         let (first, one) = run.aside(true, |run| self.play(run, &plan).0);
@@ -215,7 +222,7 @@ impl Scenario {
         let place = first_difference(&one.trace, &other.trace);
         Err(Failure::broke(
             "your code is not deterministic: the same seed gave two different runs",
-            "the world was the same: seed, times, faults, operations",
+            "both runs had the same seed, times, faults and operations",
             place.unwrap_or_else(|| {
                 "the bytes of its messages, answers or disk writes differed".into()
             }),

@@ -1,12 +1,13 @@
-//! The seam: a subject takes one input and returns its effects, and both are plain values.
+//! The interface between a suite and its subject. The subject takes one input and returns its
+//! effects, and both are plain values.
 //!
-//! A suite names its vocabulary once, as a [`Protocol`]: an enum of inputs and an enum of effects.
-//! Whoever can answer inputs with effects is a [`Subject`] and can be judged: the student's crates,
-//! the reference, another language's implementation behind a pipe.
+//! A suite defines its messages as a [`Protocol`]: an enum of inputs and an enum of effects. Any
+//! code that answers inputs with effects is a [`Subject`], and can be judged: the student's crates,
+//! the reference, or an implementation in another language behind a pipe.
 //!
-//! On a pipe each value is a *frame*: four bytes of length (little-endian), then that many bytes of
-//! postcard. A frame over [`MAX_FRAME`] is refused before it is read: a subject must not be able to
-//! make the judge allocate what it likes.
+//! On a pipe, each value is a *frame*: four bytes of length (little-endian), then that many bytes
+//! of postcard. A frame that is larger than [`MAX_FRAME`] is refused before it is read. Otherwise,
+//! a subject could make the judge allocate any amount of memory.
 
 use std::fmt::Debug;
 use std::io::{self, Read, Write};
@@ -14,33 +15,34 @@ use std::io::{self, Read, Write};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The vocabulary of one suite: what the world tells a node, and what a node does in return.
+/// The messages of one suite.
 pub trait Protocol: 'static {
-    /// What the world tells the subject. Serialises, so that it can cross a pipe.
+    /// An input from the judge to the subject. It is serializable, because it may cross a pipe.
     type Input: Serialize + DeserializeOwned + Debug + Send + 'static;
-    /// What the subject did. Order matters: a disk sync before a reply is a promise kept.
+    /// An effect of the subject. The order of effects matters: a reply may depend on the disk sync
+    /// before it.
     type Effect: Serialize + DeserializeOwned + Debug + Send + 'static;
 }
 
-/// A thing under test: takes an input, changes itself, returns what it did.
+/// The code under test. It takes an input, changes its state, and returns its effects.
 ///
-/// It has no other way out: no socket, no clock, no file. A subject is created anew for each start
-/// of the node; dropping it is the end of that process's life, a crash included.
+/// It has no other output: no socket, no clock and no file. Each start of a node creates a new
+/// subject. A stop or a crash of the node drops it.
 pub trait Subject<P: Protocol> {
-    /// Handles one input to its end and returns the effects in the order in which they happened.
+    /// Handles one input completely, and returns the effects in the order in which they happened.
     fn handle(&mut self, input: P::Input) -> Vec<P::Effect>;
 }
 
-/// What a subject's process sends back for one input.
+/// The answer of a subject's process to one input.
 #[derive(Debug, Serialize, serde::Deserialize)]
 pub enum Answer<E> {
     /// The effects, in order.
     Effects(Vec<E>),
-    /// The subject's code panicked; it will answer nothing more.
+    /// The subject's code panicked. It will not answer again.
     Panicked {
-        /// The panic's message.
+        /// The message of the panic.
         message: String,
-        /// `file:line` of the panic, or empty.
+        /// The place of the panic as `file:line`, or empty.
         at: String,
     },
 }
@@ -51,12 +53,12 @@ pub const MAX_FRAME: usize = 64 << 20;
 /// Writes one frame and flushes it.
 ///
 /// # Errors
-/// When the pipe is closed, or when `value` is larger than [`MAX_FRAME`].
+/// If the pipe is closed, or if `value` is larger than [`MAX_FRAME`].
 pub fn write_frame<T: Serialize>(out: &mut impl Write, value: &T) -> io::Result<()> {
     let bytes = postcard::to_stdvec(value).map_err(io::Error::other)?;
     if bytes.len() > MAX_FRAME {
         return Err(io::Error::other(format!(
-            "a frame of {} bytes is over the limit of {MAX_FRAME}",
+            "a frame of {} bytes is larger than the limit of {MAX_FRAME}",
             bytes.len()
         )));
     }
@@ -66,10 +68,11 @@ pub fn write_frame<T: Serialize>(out: &mut impl Write, value: &T) -> io::Result<
     out.flush()
 }
 
-/// Reads one frame; `None` at a clean end of file (between two frames).
+/// Reads one frame, or returns `None` if the input ends between two frames.
 ///
 /// # Errors
-/// When the pipe breaks inside a frame, the frame is over [`MAX_FRAME`], or its bytes do not decode.
+/// If the pipe breaks inside a frame, if the frame is larger than [`MAX_FRAME`], or if its bytes do
+/// not decode.
 pub fn read_frame<T: DeserializeOwned>(input: &mut impl Read) -> io::Result<Option<T>> {
     let mut len = [0; 4];
     match input.read(&mut len)? {
@@ -79,7 +82,7 @@ pub fn read_frame<T: DeserializeOwned>(input: &mut impl Read) -> io::Result<Opti
     let len = u32::from_le_bytes(len) as usize;
     if len > MAX_FRAME {
         return Err(io::Error::other(format!(
-            "a frame of {len} bytes is over the limit of {MAX_FRAME}"
+            "a frame of {len} bytes is larger than the limit of {MAX_FRAME}"
         )));
     }
     let mut bytes = vec![0; len];

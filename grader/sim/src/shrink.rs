@@ -1,14 +1,16 @@
-//! Makes a failing plan shorter: fewer faults, fewer operations, as long as it still fails in the same way.
+//! Shortens a failing plan: removes faults and operations while the run still fails in the same
+//! way.
 //!
-//! Delta debugging (Zeller, Hildebrandt 2002): leave out halves, then quarters, down to single items, and keep
-//! each cut after which it still fails. The same way means the same broken rule, whichever store or key it
-//! struck. The number of runs is bounded: a plan that is short enough to read is worth more than the shortest.
+//! This is delta debugging (Zeller, Hildebrandt 2002). It removes halves, then quarters, and
+//! finally single items, and keeps each cut after which the run still fails. "The same way" means
+//! the same broken rule, on any store or key. The number of runs is limited: a plan need not be
+//! minimal, only short enough to read.
 
-/// Removes items from `items` while `fails` says that the rest still fails; `None` from it says that enough was
-/// asked.
+/// Removes items from `items` while `fails` returns true for the rest. `fails` returns `None` when
+/// the limit of runs is reached.
 pub fn minimise<T: Clone>(items: Vec<T>, mut fails: impl FnMut(&[T]) -> Option<bool>) -> Vec<T> {
     let mut items = items;
-    // First all at once: often one of the two lists does not matter.
+    // Tries to remove all items first, because often one of the two lists does not matter.
     let mut size = items.len();
     while size > 0 && !items.is_empty() {
         let mut removed = false;
@@ -30,9 +32,9 @@ pub fn minimise<T: Clone>(items: Vec<T>, mut fails: impl FnMut(&[T]) -> Option<b
     items
 }
 
-/// What a failure is called, without the numbers that differ from run to run.
+/// Returns the type of a failure: its text without the numbers that differ between runs.
 pub fn class(what: &str) -> String {
     let plain: String = what.chars().filter(|c| !c.is_ascii_digit()).collect();
-    // Which key or region it was does not matter either.
+    // The key or region does not matter either.
     plain.split(" about ").next().unwrap_or_default().to_owned()
 }

@@ -1,4 +1,4 @@
-//! Whether the bug is gone, and whether its hunter knows what it was.
+//! Checks a bug hunt: whether the bug is fixed, and whether the student knows which rule it broke.
 
 use anyhow::{Result, bail};
 
@@ -11,19 +11,19 @@ use crate::report::progress::Progress;
 use crate::verdict::Status;
 use crate::workspace::Workspace;
 
-/// How a hunt stands.
+/// The result of a check.
 #[derive(Debug)]
 pub struct Checked {
-    /// What to say.
+    /// The message for the student.
     pub text: String,
-    /// Found, mended and named.
+    /// True if the bug is fixed and the right rule was named.
     pub done: bool,
 }
 
-/// Runs the stage of the hunt, and compares the rule that was named (by a test that checks it).
+/// Runs the stage of the hunt and compares the named rule, which is given as a test that checks it.
 ///
 /// # Errors
-/// This is no workspace of a hunt, the test is unknown, or cargo cannot build at all.
+/// This is not the workspace of a hunt, the test is unknown, or cargo cannot build the workspace.
 pub fn check(
     workspace: &Workspace,
     course: &Course,
@@ -36,33 +36,36 @@ pub fn check(
         Options { stages: vec![sealed.stage.clone()], no_fail_fast: true, ..Options::default() };
     let graded = grade::grade(workspace, course, &options, &progress)?;
     drop(progress);
-    let Some(stage) = graded.report.stages.first() else { bail!("stage {} is gone", sealed.stage) };
+    let Some(stage) = graded.report.stages.first() else {
+        bail!("the course no longer has stage {}", sealed.stage)
+    };
     let lower = sealed.stage.to_lowercase();
     if stage.build_error.is_some() {
-        let text = format!("It does not compile right now; `cargo grade {lower}` has the error.\n");
+        let text =
+            format!("The workspace does not compile. To see the error, run cargo grade {lower}.\n");
         return Ok(Checked { text, done: false });
     }
     let green = stage.count(Status::Pass);
     if green < stage.tests.len() {
         let red = count(stage.tests.len() - green, "test");
         let text = format!(
-            "The bug is still there: {red} of stage {} not green. `cargo grade {lower}` tells the first.\n",
+            "The bug is still there: {red} of stage {} not green. To see the first one, run cargo grade {lower}.\n",
             sealed.stage
         );
         return Ok(Checked { text, done: false });
     }
     let Some(test) = named else {
-        let text = "All green: it is mended. Which rule did it break? Name a test that checks it:\n  cargo grade bughunt check --rule TEST\n".to_owned();
+        let text = "All tests are green, so the bug is fixed. Which rule did it break? Name a test that checks this rule:\n  cargo grade bughunt check --rule TEST\n".to_owned();
         return Ok(Checked { text, done: false });
     };
     if !answer.red.contains(&test.name) {
         let text = format!(
-            "Mended, but that is not the rule: {} was green with the bug, too.\n  its rule: {}\n",
+            "The bug is fixed, but it broke another rule: {} was also green with the bug.\n  its rule: {}\n",
             test.name, test.rule
         );
         return Ok(Checked { text, done: false });
     }
-    let mut text = format!("Found, mended, and named: {}\n\n", test.rule);
+    let mut text = format!("You fixed the bug and named the right rule: {}\n\n", test.rule);
     for (label, what) in [("it was", &answer.mistake), ("effect", &answer.users)] {
         for (at, line) in wrap(what, 86).iter().enumerate() {
             text += &format!("  {:<6}  {line}\n", if at == 0 { label } else { "" });
@@ -70,7 +73,7 @@ pub fn check(
     }
     text += &format!("  in      {}\n", answer.files.join(", "));
     text += &format!(
-        "  red     {} of stage {} with it\n",
+        "  failed  {} of stage {} with the bug\n",
         count(answer.red.len(), "test"),
         sealed.stage
     );

@@ -1,13 +1,16 @@
-//! `cargo grade bughunt [STAGE]`: a workspace in which everything is written and one thing is wrong.
+//! `cargo grade bughunt [STAGE]`: creates a workspace in which all code is written and one bug is
+//! planted.
 //!
-//! Reading code for a mistake is another skill than writing it, and the one that is needed later. A hunt takes a bug
-//! from the zoo, by a number that is the student's own, plants it in the reference, and shows what a failing run
-//! looks like: what broke, the two facts, the plan of faults. Find it, mend it, say which rule it broke:
+//! Finding a mistake in existing code is a different skill from writing code, and students need it
+//! later. A hunt selects a bug from the zoo by a seed and plants it in the reference. It shows the
+//! output of a failing run: the failure, the two facts and the schedule of faults. The student
+//! finds the bug, fixes it, and names the rule that it broke with
 //! `cargo grade bughunt check --rule TEST`.
 //!
-//! Nothing in the workspace marks the place: the solutions' markers are gone, the zoo is not there, and there is no
-//! history. What `check` has to know lies in `grader/bughunt.json`, made unreadable for the eye but not secret: the
-//! reference is public, and who compares the two has cheated nobody else.
+//! Nothing in the workspace marks the place of the bug. The markers of the solutions, the zoo and
+//! the history are left out. The answer is in `grader/bughunt.json`, encoded so that it cannot be
+//! read by accident. It is not a secret: the reference is public, and a student could compare the
+//! two.
 
 mod check;
 mod plant;
@@ -20,32 +23,32 @@ use crate::workspace::Workspace;
 pub use check::{Checked, check};
 pub use plant::{Hunt, plant};
 
-/// Where a hunt's workspace keeps what it is about.
+/// The path of the file that describes a hunt, relative to the workspace.
 pub const FILE: &str = "grader/bughunt.json";
 
-/// What stands in that file.
+/// The content of that file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sealed {
     /// The stage.
     pub stage: String,
-    /// The student's number.
+    /// The seed that selected the bug.
     pub seed: u64,
     /// The answer, as hexadecimal digits.
     answer: String,
 }
 
-/// What was planted.
+/// The description of the planted bug.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
-    /// The bug.
+    /// The id of the bug.
     pub bug: String,
-    /// What the code does wrong.
+    /// The mistake in the code.
     pub mistake: String,
-    /// What goes wrong for others.
+    /// The effect on users.
     pub users: String,
-    /// The files that it is in.
+    /// The files that contain the bug.
     pub files: Vec<String>,
-    /// Every test that it turns red.
+    /// The names of all tests that fail with the bug.
     pub red: Vec<String>,
 }
 
@@ -56,14 +59,14 @@ impl Sealed {
         Sealed { stage: stage.to_owned(), seed, answer: hex }
     }
 
-    /// Reads a workspace's own.
+    /// Reads the file of a workspace.
     ///
     /// # Errors
-    /// It is none of a hunt, or the file is damaged.
+    /// This is not the workspace of a hunt, or the file is damaged.
     pub fn read(workspace: &Workspace) -> Result<(Self, Answer)> {
-        let text = workspace
-            .read(FILE)
-            .context("this is no workspace of a bug hunt; `cargo grade bughunt` makes one")?;
+        let text = workspace.read(FILE).context(
+            "this is not the workspace of a bug hunt; `cargo grade bughunt` creates one",
+        )?;
         let sealed: Sealed =
             serde_json::from_str(&text).with_context(|| format!("{FILE} is damaged"))?;
         let bytes = (0..sealed.answer.len() / 2).map(|at| {
@@ -76,7 +79,7 @@ impl Sealed {
     }
 }
 
-/// Its own inverse. Against a glance, not against an adversary.
+/// Encodes or decodes the answer, so that it cannot be read at a glance. This is not encryption.
 fn veil(seed: u64, bytes: &[u8]) -> Vec<u8> {
     let mut state = seed;
     let mut next = || {

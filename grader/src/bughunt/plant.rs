@@ -1,4 +1,4 @@
-//! Chooses a bug, proves that a test sees it, and writes the workspace.
+//! Chooses a bug, checks that a test fails with it, and writes the workspace.
 
 use std::path::PathBuf;
 
@@ -22,25 +22,25 @@ use crate::zoo::{self, Bug};
 
 const README: &str = include_str!("../templates/bughunt.md");
 
-/// A bug that no test sees any more is left aside, but not for ever.
+/// The number of bugs to try. Some may no longer make a test fail.
 const TRIES: usize = 8;
 
-/// What is to be made.
+/// The options of a hunt.
 #[derive(Debug)]
 pub struct Hunt {
-    /// A stage as typed; any if absent.
+    /// The stage, as typed (default: any).
     pub stage: Option<String>,
-    /// The student's number.
+    /// The seed that selects the bug.
     pub seed: u64,
-    /// Where the workspace goes; beside the course if absent.
+    /// The folder for the workspace (default: next to the course).
     pub folder: Option<PathBuf>,
 }
 
-/// Makes the workspace of a hunt from `source`, a course whose stages are written. Returns its folder, and the
-/// stage.
+/// Creates the workspace of a hunt from `source`, a course whose stages are written. Returns its
+/// folder and the stage.
 ///
 /// # Errors
-/// There is no bug to plant, the folder is not empty, or something does not build.
+/// There is no bug to plant, the folder is not empty, or a program does not build.
 pub fn plant(source: &Workspace, hunt: &Hunt, progress: &Progress) -> Result<(PathBuf, String)> {
     let course = source.course()?;
     let asked: Vec<String> = hunt.stage.iter().cloned().collect();
@@ -50,7 +50,7 @@ pub fn plant(source: &Workspace, hunt: &Hunt, progress: &Progress) -> Result<(Pa
     leave_out_authors_parts(&mut files)?;
     files.remove(BASE);
     for bug in bugs.iter().take(TRIES) {
-        // A patch that rots is the authors' affair; `grade check` tells them.
+        // Skip a patch that no longer applies. `grade check` reports it to the authors.
         let Ok(changed) = bug.patch.apply(&files) else { continue };
         let Some(stage) = course.stages.iter().find(|s| s.id == bug.stage) else { continue };
         let default = || source.root.with_file_name(format!("bughunt-{}-{}", stage.id, hunt.seed));
@@ -75,15 +75,15 @@ pub fn plant(source: &Workspace, hunt: &Hunt, progress: &Progress) -> Result<(Pa
         tree::write(&folder, &files)?;
         return Ok((folder, stage.id.clone()));
     }
-    bail!("none of the bugs that were tried is seen by a test; try another --seed")
+    bail!("no test fails with any of the bugs that were tried; try another --seed")
 }
 
-/// The bugs of these stages, in an order that the seed decides.
+/// Returns the bugs of these stages, in an order that depends on the seed.
 fn bugs(source: &Workspace, course: &Course, stages: &[&Stage], seed: u64) -> Result<Vec<Bug>> {
     let (mut bugs, _) = zoo::load(source)?;
     if bugs.is_empty() {
         bail!(
-            "{} has no bugs to plant: a hunt needs a clone of the course, or a checkpoint\nName one: --reference DIR.",
+            "{} contains no bugs to plant\nName a clone of the course, or a checkpoint from your instructor, with --reference DIR.",
             source.root.display()
         );
     }
@@ -93,19 +93,22 @@ fn bugs(source: &Workspace, course: &Course, stages: &[&Stage], seed: u64) -> Re
     bugs.retain(|bug| stages.iter().any(|s| s.id == bug.stage && is_written(s)));
     if bugs.is_empty() {
         let ids: Vec<&str> = stages.iter().map(|s| s.id.as_str()).collect();
-        bail!("the zoo has no bug for {} here, or that stage is not written in it", ids.join(", "));
+        bail!(
+            "the zoo has no bug for stage {}, or the code of that stage is not written here",
+            ids.join(", ")
+        );
     }
     bugs.sort_by_key(|bug| crc32fast::hash(format!("{seed} {}", bug.id).as_bytes()));
     Ok(bugs)
 }
 
-/// The markers would show which code is a student's; the bug is always there.
+/// Removes the markers, because they show where students write code, and all bugs are in that code.
 fn without_markers(source: &Workspace, course: &Course, files: &mut Files) -> Result<()> {
     for folder in source.student_folders(course)?.values() {
         let folder = format!("{folder}/src/");
         for (path, content) in files.iter_mut().filter(|(path, _)| tree::is_source(path, &folder)) {
-            let text =
-                std::str::from_utf8(content).with_context(|| format!("{path} is no text"))?;
+            let text = std::str::from_utf8(content)
+                .with_context(|| format!("{path} is not valid UTF-8 text"))?;
             let silent = |line: &&str| markers::begin(line).is_none() && !markers::end(line);
             *content = text.split_inclusive('\n').filter(silent).collect::<String>().into();
         }
@@ -113,8 +116,8 @@ fn without_markers(source: &Workspace, course: &Course, files: &mut Files) -> Re
     Ok(())
 }
 
-/// The tests that are red in these files, and the first of them told in full. `None` if none is, or if they do not
-/// compile.
+/// Returns the tests that fail with these files, and the full outcome of the first one. Returns
+/// `None` if no test fails or the files do not compile.
 fn red(
     source: &Workspace,
     course: &Course,
@@ -140,12 +143,15 @@ fn red(
     Ok(Some((red.iter().map(|(test, _)| test.name.clone()).collect(), shown)))
 }
 
-/// The README of the hunt: what was seen, without the rule that it breaks.
+/// Renders the README of the hunt. It shows the failure, but not the rule that is broken.
 fn story(stage: &Stage, shown: &Outcome) -> String {
     let mut lines = vec![shown.broke.clone(), String::new()];
     lines.extend(shown.facts.iter().map(|fact| format!("fact    {fact}")));
     for (title, text) in [
-        ("the shortest plan that still fails:", shown.world.schedule.clone().unwrap_or_default()),
+        (
+            "the shortest schedule that still fails:",
+            shown.world.schedule.clone().unwrap_or_default(),
+        ),
         ("the last lines of the run:", shown.world.last.join("\n")),
     ] {
         if !text.trim().is_empty() {

@@ -1,4 +1,5 @@
-//! What the course's authors ask for: check it, cut it, doubt its suites.
+//! Commands for the authors of the course: check it, make starters from it, and test its test
+//! suites.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -13,16 +14,16 @@ use crate::handout::{Assistant, Scope};
 use crate::list::count;
 use crate::{check, handout, ladder, list, sweep, tree, zoo};
 
-/// For authors: check the course, its markers and its book
+/// For authors: check that course file, markers, tests and book agree
 #[derive(Debug, Args)]
 pub struct Check {
-    /// Climb the ladder too: each prefix of holes filled, each hole cut alone
+    /// Also run the tests while the holes are filled one by one, and with each hole alone empty
     #[arg(long)]
     ladder: bool,
-    /// Only what can be checked without building
+    /// Check only what needs no build
     #[arg(long, conflicts_with = "ladder")]
     quick: bool,
-    /// Only these stages (with --ladder)
+    /// Fill and empty only the holes of these stages (needs --ladder)
     #[arg(requires = "ladder")]
     stages: Vec<String>,
 }
@@ -46,7 +47,7 @@ impl Check {
                 list::count(tests, "test")
             ));
         } else {
-            say(&format!("\n{} to mend.\n", complaints.len()));
+            say(&format!("\n{} to fix.\n", complaints.len()));
         }
         if !self.ladder {
             return Ok(success(complaints.is_empty()));
@@ -61,21 +62,21 @@ impl Check {
     }
 }
 
-/// For authors: make the starter, the workspace that a student gets
+/// For authors: make a starter, the workspace that students get
 #[derive(Debug, Args)]
 pub struct Handout {
-    /// Where; the folder has to be empty or new
+    /// The folder for the starter; it must be new or empty
     dir: PathBuf,
-    /// Only the stages up to this one
+    /// Include only the stages up to this one
     #[arg(long, value_name = "STAGE", conflicts_with = "stages")]
     until: Option<String>,
-    /// Only these stages, with commas between them
+    /// Include only these stages, separated by commas
     #[arg(long, value_name = "STAGES", value_delimiter = ',')]
     stages: Vec<String>,
-    /// A checkpoint: the stages before this one come solved
+    /// Make a checkpoint: the stages before this one are already solved
     #[arg(long, value_name = "STAGE")]
     checkpoint: Option<String>,
-    /// What AGENTS.md asks of coding assistants
+    /// The rules for coding assistants in AGENTS.md
     #[arg(long, value_enum, default_value_t)]
     assistant: Assistant,
 }
@@ -96,16 +97,13 @@ impl Handout {
             let solved = if solved.is_empty() { "none".into() } else { solved.join(", ") };
             format!("The checkpoint is in {}: {files} files. Solved: {solved}", dir.display())
         } else {
-            format!(
-                "The starter is in {}: {files} files, no solution in any of them",
-                dir.display()
-            )
+            format!("The starter is in {}: {files} files, none with a solution", dir.display())
         };
-        say(&format!("{what}.\nNext: cd there, and type cargo grade.\n"));
+        say(&format!("{what}.\nNext: cd into that folder and run cargo grade.\n"));
         let missing = scope.missing(&course)?;
         if !missing.is_empty() {
             say(&format!(
-                "note: {} {} left out, not solved. What stands on that stays red until its source is brought along; --checkpoint puts it in.\n",
+                "note: {} {} left out and not solved. Tests that need this code fail until you add its source; --checkpoint adds it.\n",
                 missing.join(", "),
                 if missing.len() == 1 { "is" } else { "are" }
             ));
@@ -114,21 +112,21 @@ impl Handout {
     }
 }
 
-/// For authors: run many seeds of every test, in sittings
+/// For authors: run every test with many seeds; an interrupted sweep continues
 #[derive(Debug, Args)]
 pub struct Sweep {
-    /// Only these stages
+    /// Sweep only these stages
     stages: Vec<String>,
-    /// Seeds 1 to this
+    /// Run the seeds from 1 to N
     #[arg(long, value_name = "N", default_value_t = 1000)]
     seeds: u64,
-    /// Start over, whatever was done before
+    /// Start over and ignore saved progress
     #[arg(long)]
     fresh: bool,
-    /// Let the judge run them
+    /// Run the tests under the judge
     #[arg(long)]
     judge: bool,
-    /// How many tests at once (default: 2)
+    /// The number of tests to run at once (default: 2)
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
 }
@@ -153,28 +151,29 @@ impl Sweep {
     }
 }
 
-/// For authors: plant each known mistake, and demand a red test
+/// For authors: plant each known mistake and check that a test catches it
 #[derive(Debug, Args)]
 pub struct Zoo {
-    /// Stages or bugs; none means all
+    /// Stages or bugs to try (default: all)
     #[arg(value_name = "STAGE|BUG")]
     what: Vec<String>,
-    /// Show what there is; run nothing
+    /// List the bugs and run nothing
     #[arg(long)]
     list: bool,
-    /// Forget what was caught before
+    /// Try every bug again, also those caught before
     #[arg(long)]
     fresh: bool,
-    /// How many tests at once (default: one a core)
+    /// The number of tests to run at once (default: one per core)
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Write the findings for machines
+    /// Write the findings to FILE as JSON
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Write what caught what, as a page of Markdown
+    /// Write a Markdown table of the bugs and the tests that caught them to FILE
     #[arg(long, value_name = "FILE")]
     matrix: Option<PathBuf>,
-    /// Hunt what is in this list, which `cargo mutants --list --json --diff` printed, in place of the zoo
+    /// Plant the mutants in FILE, the output of `cargo mutants --list --json --diff`, instead of
+    /// the zoo
     #[arg(long, value_name = "FILE")]
     mutants: Option<PathBuf>,
 }
@@ -219,13 +218,13 @@ impl Zoo {
     }
 }
 
-/// The mutants of the course's holes in a list.
+/// Reads a list of mutants and keeps those in the bodies of holes.
 fn mutants_in(list: &Path, app: &App, course: &Course) -> Result<Vec<zoo::Bug>> {
     let json =
         std::fs::read_to_string(list).with_context(|| format!("cannot read {}", list.display()))?;
     let files = tree::read_course(&app.workspace.root)?;
     let (bugs, others) = zoo::mutants::read(&json, &files, course)?;
     let others = count(others, "other");
-    say(&format!("{} in the bodies of holes; {others} left alone.\n", count(bugs.len(), "mutant")));
+    say(&format!("{} in the bodies of holes; {others} skipped.\n", count(bugs.len(), "mutant")));
     Ok(bugs)
 }

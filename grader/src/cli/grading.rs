@@ -1,4 +1,4 @@
-//! The daily loop: grade, explain, replay, and the demo.
+//! The commands of the daily loop: grade, explain, replay, and the demo.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -15,46 +15,47 @@ use crate::report::{Standing, explain, json, table};
 use crate::workspace::Workspace;
 use crate::{cargo_build, class, debugger, demo, lint, list, replay, submission, watch};
 
-/// Grading: what is done when no command is named.
+/// The options of `cargo grade` without a command: grade the workspace.
 #[derive(Debug, Args)]
 pub struct Grade {
-    /// Stages to grade, in any case; `2` means all that begin with 2; none means all
+    /// Stages to grade, in upper or lower case; `2` means all stages that begin with 2 (default:
+    /// all)
     #[arg(value_name = "STAGE")]
     stages: Vec<String>,
-    /// Run only tests whose name contains this
+    /// Run only tests whose name contains PART
     #[arg(long, value_name = "PART")]
     test: Option<String>,
-    /// Run each test on this seed in place of the public ones
+    /// Run each test with seed N instead of the public seeds
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// How many tests at once (default: one a core)
+    /// The number of tests to run at once (default: one per core)
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Go on after a stage that does not pass
+    /// Continue after a stage that does not pass
     #[arg(long)]
     no_fail_fast: bool,
-    /// Let the judge, a process without student code, give the verdicts
+    /// Let the judge decide: a separate process without student code
     #[arg(long)]
     judge: bool,
-    /// Grade the sources below this folder with our own tests
+    /// Grade the sources in DIR with the tests of this workspace
     #[arg(long, value_name = "DIR", requires = "judge", conflicts_with = "watch")]
     submission: Option<PathBuf>,
-    /// Grade each stage of the submission on the reference's earlier projects, too, in a sandbox
+    /// Also grade each stage of the submission on the reference's earlier projects, in a sandbox
     #[arg(long, requires = "submission", conflicts_with_all = ["test", "seed", "json"])]
     isolate: bool,
     /// Grade again whenever a source file changes
     #[arg(long)]
     watch: bool,
-    /// Write a report for machines
+    /// Write the report to FILE as JSON
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Show the sum behind the points
+    /// Show how the points were calculated
     #[arg(long)]
     why_points: bool,
-    /// Show what each test of a simulated world exercised
+    /// Show what each simulated test exercised
     #[arg(long)]
     verbose: bool,
-    /// Seconds after which a test counts as hanging (undecided, not wrong)
+    /// Stop a test after this many seconds; it then counts as undecided, not as failed
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     backstop: Option<u64>,
 }
@@ -108,7 +109,7 @@ impl Grade {
         Ok(code(&graded.report))
     }
 
-    /// What another program has to know about a submission that is graded on two bases.
+    /// The arguments for the `class` program, which grades a submission on two bases.
     fn isolated(&self) -> Vec<OsString> {
         let mut arguments: Vec<OsString> = vec!["one".into()];
         arguments.extend(self.submission.iter().map(|path| path.clone().into()));
@@ -128,7 +129,7 @@ impl Grade {
     }
 }
 
-/// The table, and what to say below it.
+/// The table of results, followed by notes and the first explanation.
 fn tell(app: &App, workspace: &Workspace, course: &Course, graded: &Graded) -> Result<String> {
     let (paint, report) = (app.paint(), &graded.report);
     let mut text = table::render(report, paint);
@@ -150,30 +151,31 @@ fn tell(app: &App, workspace: &Workspace, course: &Course, graded: &Graded) -> R
         && report.first_open().is_some_and(|open| open.id != stage.id)
     {
         text += &paint.dim(format!(
-            "Stage {0} is a warm-up for who is new to Rust; cargo grade {0} begins it.\n",
+            "Stage {0} is a warm-up if you are new to Rust. To start it, run cargo grade {0}.\n",
             stage.id
         ));
     }
     if report.warnings > 0 {
         let warnings = list::count(report.warnings, "warning");
-        text += &paint.dim(format!("{warnings} of the compiler:\n"));
+        text += &paint.dim(format!("{warnings} from the compiler:\n"));
         for warning in graded.warnings.iter().take(3) {
             text += &paint.dim(format!("  {warning}\n"));
         }
         if report.warnings > 3 {
-            text += &paint.dim("  and more; cargo check shows them.\n");
+            text += &paint.dim("  and more; run cargo check to see them all.\n");
         }
     }
     if report.partial {
-        text += &paint.dim("Only some tests were asked for, so there are no points.\n");
+        text += &paint.dim("No points: only some of the tests were selected.\n");
     }
+    text += &table::another_look(report);
     let holes = Holes::find(workspace, course)?;
     if report.passed()
         && !report.partial
         && let Some((stage, _)) = holes.next(course)
     {
         text += &paint.dim(format!(
-            "Next: stage {}, {}. Read docs/src/{}, then type cargo grade {}.\n",
+            "Next: stage {}, {}. Read docs/src/{}, then run cargo grade {}.\n",
             stage.id,
             stage.title,
             stage.chapter,
@@ -196,10 +198,10 @@ fn tell(app: &App, workspace: &Workspace, course: &Course, graded: &Graded) -> R
     Ok(text)
 }
 
-/// Tell what a test is about: its rule, the long form, where to read
+/// Explain a test: its rule, its full description, and the chapter to read
 #[derive(Debug, Args)]
 pub struct Explain {
-    /// The name of the test, or enough of it
+    /// The test's name, or a part of it that fits no other test
     test: String,
 }
 
@@ -207,9 +209,10 @@ impl Explain {
     pub(super) fn run(self, app: &App) -> Result<ExitCode> {
         let course = app.workspace.course()?;
         let (stage, test) = course.test(&self.test)?;
-        let progress = app.progress();
-        let doc = replay::long_form(&app.workspace, &course, (stage, test), &progress);
-        drop(progress);
+        let doc = match test.spot {
+            Some(_) => None,
+            None => replay::long_form(&app.workspace, &course, (stage, test), &app.progress()),
+        };
         let holes = Holes::find(&app.workspace, &course)?;
         let docs = doc.map(|doc| (test.name.clone(), doc)).into_iter().collect();
         let paint = app.paint();
@@ -229,8 +232,8 @@ impl Explain {
         text += &context.row("read", &stage.reading(test));
         text += &context.command("run", &format!("cargo grade replay {} --seed 1", test.name));
         text += &match context.long_form(&test.name) {
-            none if none.is_empty() => {
-                "\n  The long form is in the suite, which does not build right now.\n".to_owned()
+            none if none.is_empty() && test.spot.is_none() => {
+                "\n  No full description: the test suite does not compile. Run cargo grade to see the error.\n".to_owned()
             }
             doc => doc,
         };
@@ -239,21 +242,21 @@ impl Explain {
     }
 }
 
-/// Run one test in the foreground, with its output
+/// Run one test in the foreground and show its output
 #[derive(Debug, Args)]
 pub struct Replay {
-    /// The name of the test, or enough of it
+    /// The test's name, or a part of it that fits no other test
     test: String,
-    /// The seed
+    /// The seed to run the test with
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
-    /// Let the judge run it
+    /// Run the test under the judge
     #[arg(long)]
     judge: bool,
-    /// Write the trace of a simulated world: a line of JSON an event
+    /// Write the trace of a simulated test to FILE, one JSON object per line
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
-    /// Run nothing; build it for a debugger, and tell how to start that
+    /// Build the test and print the commands that start it in a debugger
     #[arg(long, conflicts_with_all = ["judge", "trace"])]
     debugger: bool,
 }
@@ -293,10 +296,10 @@ impl Replay {
     }
 }
 
-/// Watch a famous bug: figure 8 of the Raft paper, broken on purpose
+/// Show a famous bug: figure 8 of the Raft paper, broken on purpose
 #[derive(Debug, Args)]
 pub struct Demo {
-    /// Only what the simulator finds with this seed
+    /// Show only the simulator's findings for seed N
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
 }

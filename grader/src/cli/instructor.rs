@@ -1,4 +1,4 @@
-//! What somebody asks for who has a class.
+//! Commands for instructors: compare the submissions of a class, and prepare an oral exam.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -10,18 +10,18 @@ use super::{App, say};
 use crate::grade::Options;
 use crate::{similar, viva};
 
-/// For instructors: who wrote what somebody else has
+/// For instructors: find submissions that share code
 #[derive(Debug, Args)]
 pub struct Similar {
-    /// The folder of the submissions, each a folder
+    /// The folder with the submissions, one folder each
     class: PathBuf,
-    /// Other work to compare with: an older release, the class of another year
+    /// Also compare with this folder, such as an older release or last year's class
     #[arg(long, value_name = "DIR")]
     against: Vec<PathBuf>,
-    /// Write a page with the lines side by side
+    /// Write a page to FILE that shows the shared lines side by side
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Write the pairs for machines
+    /// Write the pairs to FILE as JSON
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
 }
@@ -45,15 +45,15 @@ impl Similar {
     }
 }
 
-/// For instructors: three questions about a submission, with answers
+/// For instructors: draw three questions about a submission, with answers
 #[derive(Debug, Args)]
 pub struct Viva {
     /// The folder of the submission
     submission: PathBuf,
-    /// Only about these stages
+    /// Ask only about these stages
     #[arg(value_name = "STAGE")]
     stages: Vec<String>,
-    /// Draws the questions; the same number, the same sheet
+    /// The seed for drawing the questions; the same seed gives the same sheet
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
 }

@@ -1,11 +1,14 @@
-//! The command line. Each command is a few lines here; the work is in the other modules.
+//! The command line. Each command is a few lines here; other modules do the work. This file lists
+//! the commands. Their options are in four files, grouped by user: [`grading`] (the daily loop),
+//! [`student`], [`instructor`] and [`author`]. A command with many options defines them in its own
+//! module.
 //!
-//! This file has the list of commands. What a command takes, and the few lines that hand it on, stand in one of
-//! four files, after who types it: [`grading`] (the daily loop), [`student`], [`instructor`], [`author`]. A command with many
-//! options of its own brings them from its own module.
+//! Exit codes:
 //!
-//! Exit codes: 0 if all that was asked for passed, 1 if not, 2 if the grader could not do what it was
-//! asked to do (a typing error, a workspace that cargo does not understand, a full disk).
+//! - 0: everything that was requested passed.
+//! - 1: something did not pass.
+//! - 2: the grader could not do its work. Examples are a misspelled argument, a workspace that
+//!   cargo cannot read, and a full disk.
 
 mod author;
 mod grading;
@@ -29,7 +32,7 @@ use crate::upgrade;
 use crate::view;
 use crate::workspace::Workspace;
 
-/// Builds your crates, runs each test in a process of its own, and explains the first failure.
+/// Builds your crates, runs each test in its own process, and explains the first failure.
 #[derive(Debug, Parser)]
 #[command(
     name = "grade",
@@ -43,7 +46,7 @@ struct Cli {
     command: Option<Command>,
     #[command(flatten)]
     grade: grading::Grade,
-    /// No colours, no progress line
+    /// Print without colours and without a progress line
     #[arg(long, global = true)]
     plain: bool,
 }
@@ -72,7 +75,7 @@ enum Command {
     Limited(Limited),
 }
 
-/// The grader's own command, see [`limits`].
+/// An internal command that runs a program under resource limits; see [`limits`].
 #[derive(Debug, Args)]
 struct Limited {
     #[arg(long)]
@@ -92,7 +95,7 @@ impl Limited {
     }
 }
 
-/// The whole program.
+/// Runs the command line and returns the exit code.
 pub fn main() -> ExitCode {
     match run(Cli::parse()) {
         Ok(code) => code,
@@ -103,22 +106,24 @@ pub fn main() -> ExitCode {
     }
 }
 
-/// The names of all commands, for "did you mean".
+/// The names of all visible commands, for "did you mean" suggestions.
 pub fn commands() -> Vec<String> {
     let visible = |c: &&clap::Command| !c.is_hide_set();
     Cli::command().get_subcommands().filter(visible).map(|c| c.get_name().to_owned()).collect()
 }
 
 fn run(cli: Cli) -> Result<ExitCode> {
-    // A limited process has no course round it, and needs none.
+    // A limited process does not run inside a course and does not need one.
     if let Some(Command::Limited(limited)) = cli.command {
         return Ok(limited.exec());
     }
-    let here = std::env::current_dir().context("the current folder is gone")?;
+    let here = std::env::current_dir()
+        .context("the current folder no longer exists; cd into the workspace again")?;
     let app = App { workspace: Workspace::find(&here)?, here, plain: cli.plain };
     if let Some(version) = upgrade::finish(&app.workspace)? {
-        say(&format!("An upgrade to course {version} had been interrupted; it is done now.\n"));
+        say(&format!("The interrupted upgrade to course {version} is now complete.\n"));
     }
+    upgrade::carried::record(&app.workspace)?;
     match cli.command {
         None => cli.grade.run(&app),
         Some(Command::List(list)) => list.run(&app),
@@ -146,29 +151,29 @@ fn run(cli: Cli) -> Result<ExitCode> {
     }
 }
 
-/// What every command needs.
+/// The values that every command needs.
 #[derive(Debug)]
 pub struct App {
-    /// The course that the command was typed in.
+    /// The course that contains the current folder.
     pub workspace: Workspace,
-    /// The folder that it was typed in: paths on the command line begin here.
+    /// The current folder. Relative paths on the command line start here.
     pub here: PathBuf,
     plain: bool,
 }
 
 impl App {
-    /// How to paint.
+    /// The colours for standard output.
     pub fn paint(&self) -> Paint {
         Paint::detect(self.plain)
     }
 
-    /// The line that shows what is going on. Drop it before anything else is printed.
+    /// Starts the progress line. Drop it before you print anything else.
     pub fn progress(&self) -> Progress {
         Progress::detect(self.plain)
     }
 }
 
-/// The exit code for what passed, or did not.
+/// The exit code: success if `good`, failure otherwise.
 pub fn success(good: bool) -> ExitCode {
     if good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
@@ -177,7 +182,7 @@ fn code(report: &Report) -> ExitCode {
     success(report.passed())
 }
 
-/// Prints; a reader that has gone away (`| head`) is no reason to panic.
+/// Prints text. Ignores write errors, so a closed pipe (`| head`) does not cause a panic.
 pub fn say(text: &str) {
     let mut out = std::io::stdout().lock();
     let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());

@@ -1,4 +1,4 @@
-//! What a student asks for between two runs.
+//! Commands that help a student between two runs of the grader.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::path::PathBuf;
@@ -12,10 +12,10 @@ use crate::holes::Holes;
 use crate::results::Results;
 use crate::{bughunt, hint, list, reset, solution, tidy, upgrade};
 
-/// Show the stages, their holes and how far each is, their tests
+/// List the stages with their holes, tests and progress
 #[derive(Debug, Args)]
 pub struct List {
-    /// Only these stages
+    /// List only these stages
     stages: Vec<String>,
 }
 
@@ -35,7 +35,7 @@ impl List {
 /// Show the next hint for a hole
 #[derive(Debug, Args)]
 pub struct Hint {
-    /// The hole; the next one that is not written if absent
+    /// The hole (default: the next one that is not written)
     hole: Option<String>,
 }
 
@@ -48,15 +48,15 @@ impl Hint {
     }
 }
 
-/// Show how the reference wrote a hole, once its tests are green
+/// Show the reference solution of a hole, once its tests pass
 #[derive(Debug, Args)]
 pub struct Solution {
     /// The hole
     hole: String,
-    /// Where to read it: a clone of the course, or a checkpoint
+    /// The folder to read the solution from: a clone of the course, or a checkpoint
     #[arg(long, value_name = "DIR")]
     reference: Option<PathBuf>,
-    /// Show it before they are green, and note that
+    /// Show the solution before the tests pass, and record that
     #[arg(long)]
     give_up: bool,
 }
@@ -73,7 +73,7 @@ impl Solution {
     }
 }
 
-/// Put a hole's cut body back; what you wrote is kept aside
+/// Restore a hole to its original state and keep a copy of your code
 #[derive(Debug, Args)]
 pub struct Reset {
     /// The hole
@@ -88,10 +88,10 @@ impl Reset {
     }
 }
 
-/// Turn the compiler's lints on again in crates that are finished
+/// Turn compiler lints back on in crates that are finished
 #[derive(Debug, Args)]
 pub struct Tidy {
-    /// Only the crates of these stages
+    /// Clean up only the crates of these stages
     stages: Vec<String>,
 }
 
@@ -104,30 +104,30 @@ impl Tidy {
     }
 }
 
-/// Find a mistake that was planted in working code
+/// Practise debugging: find a mistake planted in working code
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct Bughunt {
     #[command(subcommand)]
     check: Option<BughuntCheck>,
-    /// A bug of this stage; of any if absent
+    /// The stage to plant the bug in (default: any)
     stage: Option<String>,
-    /// Your number: another one is another hunt (drawn if absent)
+    /// The seed that selects the bug (default: random)
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Where the workspace goes (default: beside this one)
+    /// The folder for the new workspace (default: next to this one)
     #[arg(long, value_name = "DIR")]
     to: Option<PathBuf>,
-    /// Where working code and bugs come from: a clone of the course, or a checkpoint
+    /// The folder with working code and bugs: a clone of the course, or a checkpoint
     #[arg(long, value_name = "DIR")]
     reference: Option<PathBuf>,
 }
 
 #[derive(Debug, Subcommand)]
 enum BughuntCheck {
-    /// In the workspace of a hunt: is it mended, and which rule was broken?
+    /// Check a bug hunt: is the bug fixed, and which rule did it break?
     Check {
-        /// The rule, by the name of a test that checks it, or enough of that
+        /// The broken rule, given as the name of a test that checks it, or a part of that name
         #[arg(long, value_name = "TEST")]
         rule: Option<String>,
     },
@@ -143,7 +143,7 @@ impl Bughunt {
         }
         let reference = self.reference.map(|folder| app.here.join(folder));
         let source = solution::source(&app.workspace, reference.as_deref())?;
-        // The state of a std hasher is drawn by the system: the one dice that needs no dependency.
+        // The system seeds each std hasher at random, so this needs no extra dependency.
         let drawn = || RandomState::new().build_hasher().finish() % 1_000_000;
         let hunt = bughunt::Hunt {
             stage: self.stage,
@@ -154,7 +154,7 @@ impl Bughunt {
         let (folder, stage) = bughunt::plant(&source, &hunt, &progress)?;
         drop(progress);
         say(&format!(
-            "One bug is in {}, somewhere in stage {stage} or below (seed {}).\nNext: cd there, and read README.md. The first build takes as long as the first one here did.\n",
+            "{} contains one bug, in stage {stage} or an earlier one (seed {}).\nNext: cd into that folder and read README.md. The first build takes as long as your first build here.\n",
             folder.display(),
             hunt.seed
         ));
@@ -162,15 +162,15 @@ impl Bughunt {
     }
 }
 
-/// Take over a newer release of the course; your code stays
+/// Upgrade to a newer release of the course and keep your code
 #[derive(Debug, Args)]
 pub struct Upgrade {
-    /// The newer starter
+    /// The folder with the newer starter
     dir: PathBuf,
-    /// Only say what would be done
+    /// Show the changes and write nothing
     #[arg(long)]
     dry_run: bool,
-    /// Where both sides changed the same lines, put both there, marked
+    /// Where you and the release changed the same lines, write both versions with conflict marks
     #[arg(long)]
     with_conflicts: bool,
 }
@@ -185,13 +185,16 @@ impl Upgrade {
         }
         if !plan.conflicts.is_empty() && !self.with_conflicts {
             say(
-                "Nothing was changed. Move your lines out of the way, or use --with-conflicts to get both, marked.\n",
+                "Nothing was changed because of these conflicts. Move your lines elsewhere, or use --with-conflicts to write both versions with conflict marks.\n",
             );
             return Ok(ExitCode::FAILURE);
         }
         plan.mark_conflicts();
         let old = upgrade::apply(&app.workspace, &plan)?;
-        say(&format!("Done. What was replaced is in {} (until cargo clean).\n", old.display()));
+        say(&format!(
+            "The upgrade is complete. Copies of the old files are in {} until you run cargo clean.\n",
+            old.display()
+        ));
         Ok(success(plan.conflicts.is_empty()))
     }
 }

@@ -1,8 +1,8 @@
-//! The first thing that stands in the way, told in full and in an order that helps: the rule, what
-//! broke, the two facts, the seed, the command that runs just that again, where to read.
+//! Explains the first problem in a report: the rule, the failure, the two facts, the seed, the
+//! command that runs the test again, and the chapter to read.
 //!
-//! There is one explanation in a report, not one for each failure. Who repairs the first often repairs
-//! the others, and a page of red teaches nothing. A hole that is not written yet is no failure: its
+//! A report has one explanation, not one for each failure. The first repair often fixes the other
+//! failures too, and a page of errors teaches nothing. An unwritten hole is not a failure: its
 //! explanation is the next task.
 
 use std::collections::BTreeMap;
@@ -14,27 +14,28 @@ use crate::holes::{Holes, State};
 use crate::list::count;
 use crate::verdict::{Status, World};
 
-/// What explaining needs beside the report.
+/// The data that an explanation needs in addition to the report.
 #[derive(Debug)]
 pub struct Context<'a> {
     /// The course.
     pub course: &'a Course,
     /// The holes of the source tree.
     pub holes: &'a Holes,
-    /// The long form of each test's failure text.
+    /// The full description of each test, by name.
     pub docs: &'a BTreeMap<String, String>,
-    /// How to paint.
+    /// The colours.
     pub paint: Paint,
-    /// Places that may be the reason if the code is not deterministic.
+    /// Places in the source that may explain non-deterministic behaviour.
     pub suspects: &'a [String],
-    /// Show the last lines of the trace, too.
+    /// Also show the last lines of the trace.
     pub in_full: bool,
 }
 
-/// The width of explanations: a paragraph wider than this is hard to read, whatever the terminal.
+/// The width of explanations in characters, on terminals of any size. Wider paragraphs are hard to
+/// read.
 const WIDTH: usize = 96;
 
-/// So many other failures are named.
+/// The number of other failures that are listed by name.
 const NAMED: usize = 5;
 
 impl Context<'_> {
@@ -85,7 +86,7 @@ impl Context<'_> {
         if undecided {
             text += &self.row(
                 "means",
-                "a person should look: it ran again alone and was undecided again. It is not counted as wrong, and not as right",
+                "the test gave no verdict, also when it ran again alone. It counts neither as passed nor as failed. Run it again, or ask your instructor to look at it",
             );
         }
         let seed = outcome.seed.or(report.seed).unwrap_or(1);
@@ -100,14 +101,14 @@ impl Context<'_> {
                 .command("see", &format!("cargo grade view {} --seed {seed}{judge}", test.name));
         }
         text += &self.row("read", &test.reading);
-        // Where the code itself says what is wrong, the hint is about another mistake.
+        // After a panic, the panic message names the mistake. The hint would be about another one.
         text += &match outcome.broke.starts_with("your code panicked") {
             true => self.task(&test.name),
             false => self.long_form(&test.name),
         };
         text += &self.world(&outcome.world);
         if !outcome.said.is_empty() {
-            text += &self.paint.dim("\n  The last lines it printed:\n");
+            text += &self.paint.dim("\n  The last lines of its output:\n");
             for line in outcome.said.lines() {
                 text += &self.paint.dim(format!("    {line}\n"));
             }
@@ -116,7 +117,7 @@ impl Context<'_> {
         text
     }
 
-    /// The other failures of the stage, by name: one of them may say it better.
+    /// Lists the other failures of the stage by name. One of them may be easier to understand.
     fn others(&self, stage: &StageReport, told: &TestReport) -> String {
         let failed = |t: &&TestReport| {
             matches!(t.outcome.status, Status::Fail | Status::Undecided) && t.name != told.name
@@ -125,8 +126,11 @@ impl Context<'_> {
         if others.is_empty() {
             return String::new();
         }
-        let mut text =
-            format!("\n  {} more in stage {}; this one comes first.\n", others.len(), stage.id);
+        let mut text = format!(
+            "\n  {} more did not pass in stage {}. Start with the one above.\n",
+            others.len(),
+            stage.id
+        );
         for test in others.iter().take(NAMED) {
             text += &self.paint.dim(format!("    {}\n", test.name));
         }
@@ -137,7 +141,7 @@ impl Context<'_> {
         text
     }
 
-    /// What the simulated world has to say besides.
+    /// The findings of the simulated world: the shortest schedule, non-determinism, and the trace.
     fn world(&self, world: &World) -> String {
         let mut text = String::new();
         let mut block = |title: &str, lines: &[&str]| {
@@ -147,21 +151,21 @@ impl Context<'_> {
             }
         };
         let schedule: Vec<&str> = world.schedule.iter().flat_map(|text| text.lines()).collect();
-        block("The shortest plan that still fails:", &schedule);
+        block("The shortest schedule that still fails:", &schedule);
         if world.deterministic == Some(false) {
             let mut told: Vec<&str> = world.differs.iter().flat_map(|text| text.lines()).collect();
             told.extend(self.suspects.iter().map(String::as_str));
             block(
-                "WARNING: your code is not deterministic: a second run of this seed went another way.",
+                "WARNING: your code is not deterministic. A second run with the same seed behaved differently.",
                 &told,
             );
         }
         if self.in_full {
             let last: Vec<&str> = world.last.iter().map(String::as_str).collect();
-            block("The last lines of the trace that matter:", &last);
+            block("The last relevant lines of the trace:", &last);
         }
         if let Some(file) = &world.trace {
-            text += &format!("\n  The whole trace: {}\n", file.display());
+            text += &format!("\n  The full trace: {}\n", file.display());
         }
         text
     }
@@ -171,9 +175,9 @@ impl Context<'_> {
         let head = if report.partial {
             format!("not written yet: {}", test.name)
         } else if stage.standing() == Standing::NotStarted {
-            format!("stage {}: {green} of {all} tests pass: this is where you start.", stage.id)
+            format!("stage {}: {green} of {all} tests pass. Start here.", stage.id)
         } else {
-            format!("stage {}: {green} of {all} tests pass, and nothing is broken.", stage.id)
+            format!("stage {}: {green} of {all} tests pass, and none fails.", stage.id)
         };
         let mut text = self.paint.open(head) + "\n\n";
         let of_stage = self.course.stages.iter().find(|s| s.id == stage.id);
@@ -183,8 +187,8 @@ impl Context<'_> {
             let id = test.outcome.hole.as_deref()?;
             self.course.hole(id).ok().map(|(_, hole)| hole)
         };
-        // The next task is the first unwritten hole in course order, whichever a test tripped over; but who
-        // asked for one test wants to know what that one needs.
+        // The next task is the first unwritten hole in course order, not the hole that the test
+        // reached. A run of selected tests shows the hole that the test needs.
         let task = if report.partial { tripped().or(next) } else { next.or_else(tripped) };
         if let Some(hole) = task {
             let label = match (report.partial, green) {
@@ -209,12 +213,12 @@ impl Context<'_> {
         text += &self.row("rule", &test.rule);
         text += &self.row("read", &test.reading);
         text += &self.command("again", &format!("cargo grade {}", stage.id.to_lowercase()));
-        // Nothing is wrong yet, so nobody asked for a hint: `cargo grade hint` begins with a question.
+        // Nothing is wrong yet, so leave the hint out. `cargo grade hint` starts with a question.
         text += &self.task(&test.name);
         text
     }
 
-    /// The long form without its hint.
+    /// The full description without its hint.
     fn task(&self, test: &str) -> String {
         let long = self.long_form(test);
         match long.split_once("\n  Hint:") {
@@ -223,9 +227,13 @@ impl Context<'_> {
         }
     }
 
-    /// The doc comment of a test, as it stands in the suite.
+    /// The full description of a test: its doc comment in the suite.
     pub fn long_form(&self, test: &str) -> String {
-        let doc = self.docs.get(test).map(|d| d.trim()).unwrap_or_default();
+        let described = self.course.test(test).ok().filter(|(_, test)| test.spot.is_some());
+        let doc = match described {
+            Some((_, test)) => test.doc.as_str(),
+            None => self.docs.get(test).map(|d| d.trim()).unwrap_or_default(),
+        };
         if doc.is_empty() {
             return String::new();
         }
@@ -236,12 +244,12 @@ impl Context<'_> {
         text
     }
 
-    /// A row that is to be copied: never wrapped.
+    /// A row with a command. It is never wrapped, so that it can be copied.
     pub fn command(&self, label: &str, command: &str) -> String {
         format!("  {}  {command}\n", self.paint.dim(format!("{label:<6}")))
     }
 
-    /// `  label  text`, wrapped; nothing if there is no text.
+    /// A row `  label  text`, wrapped. Empty if there is no text.
     pub fn row(&self, label: &str, text: &str) -> String {
         if text.is_empty() {
             return String::new();
@@ -268,11 +276,11 @@ fn when(test: &TestReport) -> String {
     parts.join(", ")
 }
 
-/// Breaks a line at spaces. Words that are longer than the width stay whole: commands are copied.
+/// Breaks a line at spaces. Words longer than the width stay whole, so that commands can be copied.
 pub fn wrap(line: &str, width: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     let mut used = 0;
-    // Leading spaces belong to the text (aligned facts), so words are cut behind each space.
+    // Leading spaces align the facts, so each word keeps the space after it.
     for word in line.split_inclusive(' ') {
         let length = word.trim_end().chars().count();
         if used > 0 && used + length > width {

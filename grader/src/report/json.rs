@@ -1,4 +1,4 @@
-//! The report for machines.
+//! The report as JSON.
 
 use std::path::Path;
 
@@ -19,7 +19,7 @@ struct Whole<'a> {
     report: &'a Report,
 }
 
-/// The report as JSON.
+/// Renders the report as JSON.
 pub fn render(report: &Report) -> String {
     let whole = Whole {
         format: 1,
@@ -32,7 +32,7 @@ pub fn render(report: &Report) -> String {
     serde_json::to_string_pretty(&whole).unwrap_or_default() + "\n"
 }
 
-/// Writes it to a file.
+/// Writes the report to a file as JSON.
 ///
 /// # Errors
 /// The file cannot be written.

@@ -1,11 +1,11 @@
-//! What a run found, and the three ways to tell it.
+//! The results of a run, and three ways to present them.
 //!
-//! A [`Report`] is a plain value: stages, tests, outcomes. [`table`] is for the eye, [`explain`] takes
-//! the one failure that matters and tells it in full, [`json`] is for machines. [`paint`] and
-//! [`progress`] know the terminal; nothing here does anything but write text.
+//! A [`Report`] is a plain value: stages, tests, outcomes. [`table`] prints an overview,
+//! [`explain`] describes the most important failure in full, and [`json`] writes the report for
+//! other programs. [`paint`] and [`progress`] handle the terminal. This module only produces text.
 //!
-//! A stage's points are its worth times the share of weight that its green tests carry. Nothing else
-//! enters, so that a score can be checked by hand (`--why-points`).
+//! A stage's points are its worth, multiplied by the share of test weight that passes. Nothing else
+//! counts, so you can check a score by hand (`--why-points`).
 
 pub mod explain;
 pub mod json;
@@ -18,89 +18,97 @@ use serde::Serialize;
 use crate::course::{Stage, Test};
 use crate::verdict::{Outcome, Status};
 
-/// All that a run found.
+/// The results of a run.
 #[derive(Debug, Serialize)]
 pub struct Report {
     /// The version of the course.
     pub course: String,
-    /// The compiler.
+    /// The version of the compiler.
     pub rustc: String,
-    /// Whether the judge gave the verdicts, from outside the student's process.
+    /// True if the judge gave the verdicts, from outside the student's process.
     pub judge: bool,
-    /// The seed that replaced the public ones.
+    /// The seed from the command line, which replaces the public seeds.
     pub seed: Option<u64>,
-    /// Whether only some tests were asked for; then there are no points.
+    /// True if the run was limited to some tests. Such a run earns no points.
     pub partial: bool,
-    /// Warnings of the compiler about the workspace's own packages.
+    /// The number of compiler warnings in the workspace's own packages.
     pub warnings: usize,
-    /// The stages that were asked for.
+    /// The selected stages.
     pub stages: Vec<StageReport>,
 }
 
-/// What a run found in one stage.
+/// The results of one stage.
 #[derive(Debug, Serialize)]
 pub struct StageReport {
-    /// Its id.
+    /// The stage's id.
     pub id: String,
-    /// Its title.
+    /// The stage's title.
     pub title: String,
-    /// What it is worth.
+    /// The points that the stage is worth.
     pub worth: u32,
-    /// Extra credit.
+    /// True if the stage is extra credit.
     pub extra: bool,
     /// The sum of the weights of all its tests.
     pub weight: u32,
-    /// The compiler's text, if it did not build.
+    /// The compiler's error, if the stage does not compile.
     pub build_error: Option<String>,
-    /// How long its tests took, in seconds.
+    /// The time that its tests took, in seconds.
     pub seconds: f64,
-    /// Its tests, in course order.
+    /// The stage's tests, in course order.
     pub tests: Vec<TestReport>,
 }
 
-/// What a run found about one test.
+/// The result of one test.
 #[derive(Debug, Serialize)]
 pub struct TestReport {
-    /// Its name.
+    /// The test's name.
     pub name: String,
-    /// Its rule.
+    /// The rule that the test checks.
     pub rule: String,
-    /// Where to read.
+    /// The chapter to read, with an anchor.
     pub reading: String,
-    /// Its weight.
+    /// The test's weight.
     pub weight: u32,
-    /// The verdict.
+    /// The last hole that the test needs.
+    pub after: String,
+    /// The earlier release that the hole was written for, if the test is newer. A failure then
+    /// costs no points.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub carried_from: Option<String>,
+    /// The verdict and its details.
     #[serde(flatten)]
     pub outcome: Outcome,
 }
 
-/// How a stage stands, in a word.
+/// The state of a stage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Standing {
-    /// All its tests pass.
+    /// All tests pass.
     Passed,
-    /// Some rule is broken.
+    /// At least one test fails.
     Failed,
-    /// It does not compile.
+    /// The stage does not compile.
     BuildError,
-    /// Nothing is broken, but a person should look at some test.
+    /// No test fails, but at least one gave no verdict.
     Undecided,
-    /// Nothing is broken; some holes are not written yet.
+    /// No test fails, but some holes are not written yet.
     Unfinished,
-    /// None of its holes is written.
+    /// No hole of the stage is written.
     NotStarted,
-    /// It was not run.
+    /// The stage was not run.
     NotRun,
 }
 
 impl Report {
-    /// Whether everything that was asked for passed. Extra credit that nobody has begun was not asked for.
+    /// Returns true if every selected stage passed. Extra-credit stages that are not started do not
+    /// count.
     pub fn passed(&self) -> bool {
         self.first_open().is_none()
     }
 
-    /// The first stage that did not pass. Extra stages that nobody has begun count if nothing else was asked for.
+    /// The first stage that did not pass. Extra-credit stages that are not started count only if
+    /// nothing else was selected.
     pub fn first_open(&self) -> Option<&StageReport> {
         let asked = self.stages.iter().all(|stage| stage.extra);
         let open = |stage: &&StageReport| asked && stage.standing() != Standing::Passed;
@@ -110,7 +118,7 @@ impl Report {
 
     /// The points, without extra credit.
     pub fn points(&self) -> f64 {
-        // An empty sum of floats is minus zero, and looks so.
+        // `sum` of no floats is -0.0, which would be printed as `-0.0`.
         self.stages
             .iter()
             .filter(|stage| !stage.extra)
@@ -118,7 +126,7 @@ impl Report {
             .fold(0.0, |a, b| a + b)
     }
 
-    /// The points of extra credit.
+    /// The points for extra credit.
     pub fn extra_points(&self) -> f64 {
         self.stages
             .iter()
@@ -129,7 +137,7 @@ impl Report {
 }
 
 impl StageReport {
-    /// A stage before any test of it has run.
+    /// Creates the report of a stage before any of its tests has run.
     pub fn new(stage: &Stage, tests: &[&Test]) -> Self {
         StageReport {
             id: stage.id.clone(),
@@ -146,20 +154,24 @@ impl StageReport {
                     rule: test.rule.clone(),
                     reading: stage.reading(test),
                     weight: test.weight,
+                    after: test.after.clone(),
+                    carried_from: None,
                     outcome: Outcome::not_run(),
                 })
                 .collect(),
         }
     }
 
-    /// How many tests ended so.
+    /// The number of tests with this status.
     pub fn count(&self, status: Status) -> usize {
         self.tests.iter().filter(|t| t.outcome.status == status).count()
     }
 
-    /// How the stage stands.
+    /// The state of the stage.
     pub fn standing(&self) -> Standing {
-        let has = |status| self.count(status) > 0;
+        let has = |status| {
+            self.tests.iter().any(|t| t.outcome.status == status && !t.needs_another_look())
+        };
         if self.build_error.is_some() {
             Standing::BuildError
         } else if has(Status::Fail) {
@@ -175,28 +187,28 @@ impl StageReport {
         }
     }
 
-    /// Whether what comes behind has to wait for this stage.
+    /// Returns true if later stages must wait for this one.
     pub fn holds_up(&self) -> bool {
         match self.standing() {
             Standing::Passed => false,
             Standing::NotStarted => !self.extra,
-            // Who has left the warm-up half-way goes on with the course.
+            // A half-finished warm-up does not block the rest of the course.
             Standing::Unfinished => !self.is_unscored(),
             _ => true,
         }
     }
 
-    /// Whether it is worth nothing: a warm-up.
+    /// Returns true if the stage is a warm-up, which is worth no points.
     pub fn is_unscored(&self) -> bool {
         self.worth == 0
     }
 
-    /// The weight that its green tests carry.
+    /// The weight that the stage's tests earned.
     pub fn earned_weight(&self) -> u32 {
-        self.tests.iter().filter(|t| t.outcome.status == Status::Pass).map(|t| t.weight).sum()
+        self.tests.iter().map(TestReport::earned_weight).sum()
     }
 
-    /// Its points.
+    /// The points that the stage earned.
     pub fn points(&self) -> f64 {
         if self.weight == 0 {
             return 0.0;
@@ -204,14 +216,31 @@ impl StageReport {
         f64::from(self.worth) * f64::from(self.earned_weight()) / f64::from(self.weight)
     }
 
-    /// The test that is worth explaining: a broken rule before an open question before an empty hole, and of broken rules the
-    /// first that a small test found. A storm tells which rule broke; a small test, where.
+    /// The test to explain. Failures come first, then undecided tests, then unwritten holes. Among
+    /// failures, small tests come before storms (tests with many random faults): a storm shows
+    /// which rule is broken, a small test shows where.
     pub fn first_failure(&self) -> Option<&TestReport> {
-        let ended = |status| self.tests.iter().filter(move |t| t.outcome.status == status);
+        let ended = |status| {
+            let counts = move |t: &&TestReport| t.outcome.status == status;
+            self.tests.iter().filter(counts).filter(|t| !t.needs_another_look())
+        };
         ended(Status::Fail)
             .find(|t| !t.outcome.came_in_a_storm())
             .or_else(|| ended(Status::Fail).next())
             .or_else(|| ended(Status::Undecided).next())
             .or_else(|| ended(Status::NotWritten).next())
+    }
+}
+
+impl TestReport {
+    /// Returns true if the test fails and is newer than the student's code.
+    pub fn needs_another_look(&self) -> bool {
+        self.outcome.status == Status::Fail && self.carried_from.is_some()
+    }
+
+    /// The weight that the test earned.
+    pub fn earned_weight(&self) -> u32 {
+        let earned = self.outcome.status == Status::Pass || self.needs_another_look();
+        if earned { self.weight } else { 0 }
     }
 }

@@ -1,26 +1,27 @@
-//! Colours: only on a terminal, never the only sign.
+//! Colours for the terminal. They only repeat information that is also in the text.
 
 use std::fmt::Display;
 use std::io::{IsTerminal, stdout};
 
-/// Paints, or does not.
+/// A painter that adds colours, or leaves text unchanged.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Paint {
     colours: bool,
 }
 
 impl Paint {
-    /// Paints nothing.
+    /// Adds no colours.
     pub const PLAIN: Paint = Paint { colours: false };
 
-    /// Paints if standard output is a terminal that wants it (`NO_COLOR`, `TERM=dumb`).
+    /// Adds colours if standard output is a terminal and neither `NO_COLOR` nor `TERM=dumb` forbids
+    /// them.
     pub fn detect(plain: bool) -> Self {
         let unwanted = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
         let dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
         Paint { colours: !plain && stdout().is_terminal() && !unwanted("NO_COLOR") && !dumb }
     }
 
-    /// Whether it paints.
+    /// Returns true if colours are on.
     pub fn colours(self) -> bool {
         self.colours
     }
@@ -31,31 +32,32 @@ impl Paint {
         if !self.colours || inner.is_empty() {
             return text;
         }
-        // Line breaks stay outside, so that no colour runs on into what somebody else prints.
+        // Line breaks stay outside the colour codes, so that a colour never reaches the next
+        // program's output.
         text.replacen(inner, &format!("\x1b[{code}m{inner}\x1b[0m"), 1)
     }
 
-    /// What passed.
+    /// For tests that pass.
     pub fn good(self, text: impl Display) -> String {
         self.style("32", text)
     }
 
-    /// What is broken.
+    /// For failures.
     pub fn bad(self, text: impl Display) -> String {
         self.style("1;31", text)
     }
 
-    /// What is open: unwritten, undecided.
+    /// For open work: unwritten or undecided.
     pub fn open(self, text: impl Display) -> String {
         self.style("33", text)
     }
 
-    /// What may be overlooked.
+    /// For less important text.
     pub fn dim(self, text: impl Display) -> String {
         self.style("2", text)
     }
 
-    /// What should not be.
+    /// For headings and totals.
     pub fn strong(self, text: impl Display) -> String {
         self.style("1", text)
     }

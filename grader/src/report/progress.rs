@@ -1,10 +1,10 @@
-//! One line that says what is going on, where a person sits: standard error is a terminal.
+//! The progress line on standard error.
 //!
-//! The line names the test that has been running for longest, so that an endless loop is seen long
-//! before the backstop. A thread redraws it twice a second; when the work is done the line is gone.
+//! The line names the test that has been running longest, so an endless loop is visible long before
+//! the time limit. A thread redraws the line twice a second and clears it at the end.
 //!
-//! Elsewhere, and with `--plain`, work of unknown length is named once if it takes more than a moment: a first build is minutes
-//! of silence.
+//! Without a terminal, and with `--plain`, long work of unknown length is announced once. A first
+//! build takes minutes and would otherwise be silent.
 
 use std::io::{IsTerminal, Write, stderr};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,10 +12,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-/// Work that is done sooner needs no word.
+/// Work that takes less time than this is not announced without a terminal.
 const SILENCE: Duration = Duration::from_secs(5);
 
-/// The progress line.
+/// The progress line. Dropping it clears the line.
 #[derive(Default)]
 pub struct Progress {
     shared: Option<Arc<Shared>>,
@@ -35,17 +35,17 @@ struct State {
     done: usize,
     total: usize,
     running: Vec<(String, Instant)>,
-    /// When the work began, if nobody knows how long it takes.
+    /// The start of the work, if its length is unknown.
     began: Option<Instant>,
 }
 
 impl Progress {
-    /// Shows nothing.
+    /// Creates a progress line that shows nothing.
     pub fn silent() -> Self {
         Self::default()
     }
 
-    /// Shows a line if standard error is a terminal, and else some words.
+    /// Shows a line if standard error is a terminal. Otherwise announces long work in plain text.
     pub fn detect(plain: bool) -> Self {
         let words = plain || !stderr().is_terminal();
         let shared = Arc::new(Shared::default());
@@ -66,18 +66,18 @@ impl Progress {
         Progress { shared: Some(shared), drawer: Some(drawer) }
     }
 
-    /// Begins a piece of work with `total` steps (0: nobody knows).
+    /// Starts a phase with `total` steps (0: unknown).
     pub fn phase(&self, what: &str, total: usize) {
         let began = (total == 0).then(Instant::now);
         self.change(|state| *state = State { what: what.into(), total, began, ..State::default() });
     }
 
-    /// It is done, and nobody has said yet what comes next.
+    /// Ends the current phase. The line stays empty until the next one starts.
     pub fn done(&self) {
         self.change(|state| *state = State::default());
     }
 
-    /// A sentence about a step without an end of its own.
+    /// Shows this step instead of the current one, and adds one to the number of finished steps.
     pub fn step(&self, what: &str) {
         self.change(|state| {
             state.done += 1;
@@ -85,12 +85,12 @@ impl Progress {
         });
     }
 
-    /// A step begins.
+    /// Starts a step.
     pub fn begin(&self, what: &str) {
         self.change(|state| state.running.push((what.into(), Instant::now())));
     }
 
-    /// It ends.
+    /// Ends a step.
     pub fn end(&self, what: &str) {
         self.change(|state| {
             state.done += 1;
@@ -127,7 +127,7 @@ impl Shared {
         let state = self.lock();
         let slow = state.began.is_some_and(|began| began.elapsed() >= SILENCE);
         if slow && !self.named.swap(true, Ordering::Relaxed) {
-            // A reader that is gone needs no words.
+            // Ignore errors: standard error may be closed.
             let _ = writeln!(stderr(), "{} ...", state.what);
         }
     }
@@ -153,7 +153,7 @@ fn draw(line: &str) {
     let width = width().saturating_sub(1);
     let line: String = line.chars().take(width).collect();
     let mut out = stderr().lock();
-    // A terminal that is gone needs no progress.
+    // Ignore errors: standard error may be closed.
     let _ = write!(out, "\r\x1b[K{line}");
     let _ = out.flush();
 }

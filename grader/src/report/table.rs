@@ -1,11 +1,11 @@
-//! The table: a row for each stage, a line for the sum.
+//! The table of results: a row for each stage, and the total.
 
 use super::explain::wrap;
 use super::paint::Paint;
 use super::{Report, StageReport, Standing};
 use crate::verdict::Status;
 
-/// The table as text.
+/// Renders the table as text.
 pub fn render(report: &Report, paint: Paint) -> String {
     let rows: Vec<[String; 5]> = report.stages.iter().map(|stage| row(report, stage)).collect();
     let head = ["stage", "title", "passed", "points", "time"].map(str::to_owned);
@@ -42,7 +42,7 @@ fn row(report: &Report, stage: &StageReport) -> [String; 5] {
     ]
 }
 
-// Extra credit comes on top, and looks so.
+// Extra credit has a plus sign, because it is added to the total.
 fn points(stage: &StageReport) -> String {
     let sign = if stage.extra { "+" } else { "" };
     format!("{sign}{:.1}/{}", stage.points(), stage.worth)
@@ -69,7 +69,7 @@ fn total(report: &Report) -> [String; 5] {
     ]
 }
 
-/// Words left, numbers right.
+/// One row of the table: text aligned left, numbers aligned right.
 fn line(cells: &[String; 5], widths: &[usize; 5], word: &str) -> String {
     let [id, title, passed, points, time] = cells;
     let [a, b, c, d, e] = widths;
@@ -89,7 +89,7 @@ fn word(standing: Standing, paint: Paint) -> String {
     }
 }
 
-/// `0.8 s`, `12 s`, `3 min 20 s`.
+/// Formats a duration: `0.8 s`, `12 s`, `3 min 20 s`.
 pub fn seconds(seconds: f64) -> String {
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss)]
     // a run takes less than 2^64 s
@@ -101,13 +101,13 @@ pub fn seconds(seconds: f64) -> String {
     }
 }
 
-/// The sum behind the points, so that a reader can check it by hand.
+/// The calculation of the points, so that a reader can check it by hand.
 pub fn why_points(report: &Report) -> String {
     if report.partial {
-        return "Only some tests were run, so there are no points.\n".into();
+        return "No points: only some of the tests were selected.\n".into();
     }
     let mut text =
-        String::from("points = worth x weight of the green tests / weight of all tests\n");
+        String::from("points = worth x weight of the passed tests / weight of all tests\n");
     for stage in report.stages.iter().filter(|stage| !stage.is_unscored()) {
         text += &format!(
             "stage {}{}: {} x {} / {} = {:.1}\n",
@@ -119,14 +119,31 @@ pub fn why_points(report: &Report) -> String {
             stage.points()
         );
         for test in &stage.tests {
-            let earned = if test.outcome.status == Status::Pass { test.weight } else { 0 };
-            text += &format!("  {earned:>3} of {:>3}  {}\n", test.weight, test.name);
+            let (earned, weight) = (test.earned_weight(), test.weight);
+            let look = if test.needs_another_look() { "  (needs another look)" } else { "" };
+            text += &format!("  {earned:>3} of {weight:>3}  {}{look}\n", test.name);
         }
     }
     text
 }
 
-/// What each test of a simulated world exercised.
+/// Lists holes that were written for an earlier release and fail a newer test. Empty if there are
+/// none.
+pub fn another_look(report: &Report) -> String {
+    let tests = || report.stages.iter().flat_map(|stage| &stage.tests);
+    let mut text = String::new();
+    for test in tests().filter(|test| test.needs_another_look()) {
+        if text.is_empty() {
+            text += "\nThese holes were written for an earlier release and fail tests that are new. They keep their points here,\n\
+                     but these tests count when your instructor grades with this release.\n";
+        }
+        text += &format!("  hole {} needs another look: {}\n", test.after, test.rule);
+        text += &format!("    cargo grade replay {}\n", test.name);
+    }
+    text
+}
+
+/// Lists what each simulated test exercised.
 pub fn coverage(report: &Report) -> String {
     let mut text = String::new();
     for test in report.stages.iter().flat_map(|stage| &stage.tests) {
@@ -145,7 +162,7 @@ pub fn coverage(report: &Report) -> String {
         }
     }
     if text.is_empty() {
-        text += "No test ran in a simulated world that counts.\n";
+        text += "No coverage to show: none of these tests ran in the simulator.\n";
     }
     text
 }

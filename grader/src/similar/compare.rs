@@ -1,64 +1,68 @@
-//! What two works share, and how much that says.
+//! Computes how much two works have in common, and how suspicious that is. A *work* is one
+//! submission, the reference, or other code that was given for comparison.
 //!
-//! A shared fingerprint weighs little where everybody has it, because the course forces it: its weight falls with the
-//! number of works of the class that have it. And it weighs little in a short function, which has few ways to be
-//! written. The *share* of a work in another is the weight of its shared fingerprints over the weight of all of its own,
-//! so that a copy of one file in a large work shows less than a copy of everything; the *spans* show where.
+//! A *fingerprint* is the hash of a short run of tokens. It has little weight if most of the class
+//! has it, because then it probably comes from the course. It also has little weight in a short
+//! function, which can be written in only a few ways. The *share* of a work in another is the
+//! weight of its shared fingerprints, divided by the weight of all its fingerprints. So copying one
+//! file of a large work gives a lower share than copying everything. The *spans* show the common
+//! lines.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::corpus::{Corpus, Kind, Source, Work, frequency};
 use super::winnow::RUN;
 
-/// A function of so many tokens weighs in full.
+/// Functions with at least this number of tokens have full weight.
 const LONG: usize = 120;
 
-/// Lines that stand in both.
+/// Lines that two works have in common.
 #[derive(Debug, Clone)]
 pub struct Span {
-    /// Index into the sources of the first work, and its first and last line.
+    /// The index of the source in the first work, and the first and the last line there.
     pub left: (usize, usize, usize),
-    /// The same of the second work.
+    /// The same for the second work.
     pub right: (usize, usize, usize),
-    /// How many tokens.
+    /// The number of common tokens.
     pub tokens: usize,
-    /// How much that weighs.
+    /// The weight of the fingerprints in the span.
     pub weight: f64,
 }
 
-/// Two works that share something.
+/// Two works that have something in common.
 #[derive(Debug, Clone)]
 pub struct Pair {
-    /// Indices into the works of the corpus. The left one is of the class.
+    /// The index of the left work in the corpus. It belongs to the class.
     pub left: usize,
-    /// The other.
+    /// The index of the right work.
     pub right: usize,
-    /// How much of the left one stands in the right one, 0 to 1.
+    /// The share of the left work that is also in the right one, from 0 to 1.
     pub share: f64,
-    /// What they share, the weightiest first.
+    /// The common lines, highest weight first.
     pub spans: Vec<Span>,
 }
 
-/// A work that has what only a bug of the zoo has.
+/// A work that contains code which is otherwise only in a bug of the zoo.
 #[derive(Debug, Clone)]
 pub struct Carrier {
-    /// Index into the works.
+    /// The index of the work.
     pub work: usize,
-    /// The bug.
+    /// The id of the bug.
     pub bug: String,
-    /// What it does wrong.
+    /// The mistake.
     pub what: String,
-    /// How much of what is the bug's own, 0 to 1.
+    /// The share of the bug's own code that the work contains, from 0 to 1.
     pub share: f64,
 }
 
-/// A pair below this is not worth a person's minute.
+/// The share below which a pair is not reported.
 const WORTH: f64 = 0.05;
 
-/// So much of a bug's own runs make a carrier.
+/// A work is reported if it contains at least this share of a bug's own code.
 const CARRIES: f64 = 0.5;
 
-/// All pairs of the corpus that share something: those with the reference first, then the others, each by share.
+/// Returns all pairs of works with something in common. Pairs with the reference come first, then
+/// the others, sorted by share.
 pub fn pairs(corpus: &Corpus) -> Vec<Pair> {
     let common = frequency(&corpus.works);
     let class = corpus.works.iter().filter(|w| w.kind == Kind::Submission).count();
@@ -69,7 +73,8 @@ pub fn pairs(corpus: &Corpus) -> Vec<Pair> {
         for right in left + 1..corpus.works.len() {
             let share = indexed[left].share_in(&indexed[right]);
             let back = indexed[right].share_in(&indexed[left]);
-            // Whoever took half of a long work has all of a short one: the larger of the two tells.
+            // A copied half of a long work can be all of a short one, so use the higher of the two
+            // shares.
             let of_class = corpus.works[right].kind == Kind::Submission;
             let share = if of_class { share.max(back) } else { share };
             if share >= WORTH {
@@ -83,7 +88,7 @@ pub fn pairs(corpus: &Corpus) -> Vec<Pair> {
     found
 }
 
-/// Who carries which mistake of the zoo.
+/// Returns the works that contain a mistake of the zoo.
 pub fn carriers(corpus: &Corpus) -> Vec<Carrier> {
     let mut found = Vec::new();
     for (work, of) in corpus.works.iter().enumerate().filter(|(_, w)| w.kind != Kind::Reference) {
@@ -101,7 +106,7 @@ pub fn carriers(corpus: &Corpus) -> Vec<Carrier> {
     found
 }
 
-/// A work's fingerprints with their places and weights.
+/// The fingerprints of a work, with their places and weights.
 struct Indexed<'a> {
     work: &'a Work,
     places: BTreeMap<u64, Vec<(usize, usize)>>,
@@ -134,14 +139,16 @@ impl<'a> Indexed<'a> {
     }
 }
 
-/// 1 for what one or two have, towards 0 for what all of a large class have.
+/// Returns 1 for a fingerprint that only one or two works have, and close to 0 if all of a large
+/// class have it.
 fn rarity(having: usize, class: usize) -> f64 {
     #[expect(clippy::cast_precision_loss)] // people of a class
     let others = having.saturating_sub(2) as f64 / class.max(1) as f64;
     (1.0 - others).max(0.02)
 }
 
-/// For each token the length of the outermost function round it, in tokens; 0 outside of functions.
+/// Returns for each token the length of the outermost function around it, in tokens. Returns 0
+/// outside of functions.
 fn function_lengths(source: &Source) -> Vec<usize> {
     let tokens = &source.tokens;
     let mut lengths = vec![0; tokens.len()];
@@ -158,7 +165,8 @@ fn function_lengths(source: &Source) -> Vec<usize> {
     lengths
 }
 
-/// The index behind the body of the function that begins at `at`; behind `;` if it has none.
+/// Returns the index after the body of the function that starts at `at`, or after its `;` if it has
+/// no body.
 fn end_of_function(source: &Source, at: usize) -> Option<usize> {
     let (mut round, mut braces) = (0_usize, 0_usize);
     for (index, token) in source.tokens.iter().enumerate().skip(at) {
@@ -179,10 +187,10 @@ fn end_of_function(source: &Source, at: usize) -> Option<usize> {
     None
 }
 
-/// A token: the index of its file, and its own.
+/// The place of a token: the index of its file, and its index there.
 type At = (usize, usize);
 
-/// A common stretch of tokens: where it begins in both works, and how long it is.
+/// A common sequence of tokens: its start in both works, and its length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Stretch {
     left: At,
@@ -191,7 +199,7 @@ struct Stretch {
 }
 
 impl Stretch {
-    /// A common fingerprint, made as long as it goes in both directions.
+    /// Extends a common fingerprint as far as possible in both directions.
     fn round(left: &Work, right: &Work, (file, at): At, (there, to): At) -> Self {
         let (l, r) = (&left.sources[file].tokens, &right.sources[there].tokens);
         let mut back = 0;
@@ -206,7 +214,7 @@ impl Stretch {
     }
 }
 
-/// The longest common stretches, each token in one at most.
+/// Returns the longest common sequences. Each token is in at most one of them.
 fn spans(left: &Indexed<'_>, right: &Indexed<'_>) -> Vec<Span> {
     let mut all = BTreeSet::new();
     for (hash, here) in &left.places {

@@ -1,4 +1,4 @@
-//! Who is compared with whom: a class, the reference, other years, the zoo.
+//! Reads the works to compare: the class, the reference, older works, and the zoo.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -14,69 +14,70 @@ use crate::tree::{self, Files};
 use crate::workspace::Workspace;
 use crate::zoo;
 
-/// No source file that a person wrote is larger.
+/// The maximum size of a source file, in bytes. Larger files are skipped.
 const LARGEST: u64 = 1 << 20;
 
-/// A file, read.
+/// A source file.
 #[derive(Debug)]
 pub struct Source {
-    /// From the root of the workspace.
+    /// The path, relative to the root of the workspace.
     pub path: String,
-    /// As it stands there.
+    /// The text of the file.
     pub text: String,
-    /// What is compared.
+    /// The tokens, which are compared.
     pub tokens: Vec<Token>,
-    /// What is looked for in others.
+    /// The fingerprints, which are searched for in other works.
     pub prints: Vec<Print>,
 }
 
-/// Whose files these are.
+/// The origin of a work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     /// The published solution.
     Reference,
-    /// What was given with `--against`: an older release, or somebody of another year.
+    /// A work that was given with `--against`, such as an older release or a submission of another
+    /// year.
     Other,
-    /// One of the class.
+    /// A submission of the class.
     Submission,
 }
 
 /// All files of one author.
 #[derive(Debug)]
 pub struct Work {
-    /// The folder's name; nothing else about a person is read or written.
+    /// The name of the folder. No other personal data is read or written.
     pub name: String,
-    /// Whose it is.
+    /// The origin of the work.
     pub kind: Kind,
-    /// The files that are the student's to write.
+    /// The files that students write.
     pub sources: Vec<Source>,
-    /// Files that could not be read, and why.
+    /// The files that could not be read, with the reasons.
     pub unread: Vec<String>,
 }
 
-/// A mistake of the zoo: the runs of tokens that the reference does not have.
+/// A mistake of the zoo, with the code that is not in the reference.
 #[derive(Debug)]
 pub struct Mistake {
-    /// The bug.
+    /// The id of the bug.
     pub id: String,
-    /// What it does wrong.
+    /// The mistake.
     pub what: String,
-    /// Its own runs.
+    /// The hashes of the token sequences that only the bug has.
     pub runs: BTreeSet<u64>,
 }
 
-/// Everything that was read.
+/// All data to compare.
 #[derive(Debug, Default)]
 pub struct Corpus {
-    /// The class first, in the order of names; then the others.
+    /// The class, sorted by name, followed by the other works.
     pub works: Vec<Work>,
-    /// The zoo.
+    /// The mistakes of the zoo.
     pub mistakes: Vec<Mistake>,
-    /// What lies beside the submissions and is none: archives, most often.
+    /// The names of other files and folders next to the submissions. Most of them are archives.
     pub left_out: Vec<String>,
 }
 
-/// What the starter has, which proves nothing.
+/// The content of the starter. Every student has it, so it proves nothing.
 pub struct Starter {
     names: BTreeSet<String>,
     runs: BTreeSet<u64>,
@@ -88,10 +89,10 @@ impl Starter {
         let marked = |content: &Vec<u8>| {
             String::from_utf8_lossy(content).lines().any(|line| markers::begin(line).is_some())
         };
-        // A starter has no solution to cut out: it is its own.
+        // A workspace without solutions is a starter itself.
         let cut = if reference.values().any(marked) {
             let files = handout::starter(workspace, course, &Scope::default())
-                .context("what the starter has cannot be taken out, so nothing can be compared")?;
+                .context("the starter cannot be created, so the works cannot be compared")?;
             student_files(workspace, course, &files)?
         } else {
             reference.clone()
@@ -113,7 +114,7 @@ impl Starter {
         let mut work = Work { name, kind, sources: Vec::new(), unread: Vec::new() };
         for (path, content) in files {
             let read = std::str::from_utf8(content)
-                .map_err(|_| "it is no text".to_owned())
+                .map_err(|_| "it is not valid UTF-8 text".to_owned())
                 .and_then(|text| self.source(path, text));
             match read {
                 Ok(source) => work.sources.push(source),
@@ -124,13 +125,14 @@ impl Starter {
     }
 }
 
-/// A name, and where the course of it lies.
+/// The name of a submission, and the folder with its course.
 type Member = (String, std::path::PathBuf);
 
-/// Reads the class below `class`, each `others` (a workspace, or a folder of them), the reference and the zoo.
+/// Reads the class in `class`, the `others` (each a workspace or a folder of workspaces), the
+/// reference and the zoo.
 ///
 /// # Errors
-/// A folder that cannot be read, or a class of nobody.
+/// A folder cannot be read, or the class has no submissions.
 pub fn read(
     workspace: &Workspace,
     course: &Course,
@@ -150,10 +152,10 @@ pub fn read(
     }
     if corpus.works.is_empty() {
         bail!(
-            "{} holds no submission: a submission is a folder with {} or one of its brothers{}",
+            "{} contains no submission: a submission is a folder that contains {} or another project folder{}",
             class.display(),
             folders.first().map_or("", String::as_str),
-            if corpus.left_out.is_empty() { "" } else { "; archives have to be unpacked first" }
+            if corpus.left_out.is_empty() { "" } else { "; unpack archives first" }
         );
     }
     for other in others {
@@ -169,7 +171,8 @@ pub fn read(
     Ok(corpus)
 }
 
-/// A workspace is one member; a folder of workspaces is as many. And the names of what else lies there.
+/// Returns the workspaces in a folder, which may be a workspace itself. Also returns the names of
+/// all other entries.
 fn members(folder: &Path, student: &[String]) -> Result<(Vec<Member>, Vec<String>)> {
     let is_workspace = |root: &Path| student.iter().any(|s| root.join(s).join("src").is_dir());
     if is_workspace(folder) {
@@ -180,7 +183,7 @@ fn members(folder: &Path, student: &[String]) -> Result<(Vec<Member>, Vec<String
     let (mut found, mut left_out) = (Vec::new(), Vec::new());
     for entry in listed {
         let entry = entry.with_context(|| format!("cannot list {}", folder.display()))?;
-        let kind = entry.file_type().context("cannot tell a folder from a file")?;
+        let kind = entry.file_type().context("cannot read the type of an entry")?;
         let name = file_name(&entry.path());
         if kind.is_dir() && is_workspace(&entry.path()) {
             found.push((name, entry.path()));
@@ -228,7 +231,7 @@ fn student_files(workspace: &Workspace, course: &Course, files: &Files) -> Resul
     Ok(files.iter().filter(|(p, _)| ours(p)).map(|(p, c)| (p.clone(), c.clone())).collect())
 }
 
-/// What each bug has that the reference has not. A bug that only takes something away has nothing of its own.
+/// Returns the code that each bug has and the reference does not. Skips bugs that only remove code.
 fn mistakes(
     workspace: &Workspace,
     reference: &Files,
@@ -252,7 +255,7 @@ fn mistakes(
     Ok(found)
 }
 
-/// In how many works of the class each fingerprint stands.
+/// Counts for each fingerprint how many works of the class have it.
 pub fn frequency(works: &[Work]) -> BTreeMap<u64, usize> {
     let mut count = BTreeMap::new();
     for work in works.iter().filter(|w| w.kind == Kind::Submission) {

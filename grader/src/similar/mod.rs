@@ -1,15 +1,17 @@
-//! `cargo grade similar DIR`: who wrote what somebody else has.
+//! `cargo grade similar DIR`: finds submissions that share code.
 //!
-//! The sources of a class are compared with each other, with the reference (it is public), with whatever `--against` names
-//! (older releases, other years) and with the mistakes of the zoo (somebody who handed in a bug hunt). A file is
-//! [turned into tokens](tokens), so that renaming, reformatting and commenting change nothing; what the starter has is
-//! taken out; [winnowing](winnow) keeps some fingerprints; what two works share is [weighed](compare), and
-//! [told](report) with the lines side by side.
+//! The sources of a class are compared with each other, with the public reference, and with the
+//! works given by `--against` (older releases, other years). They are also compared with the bugs
+//! of the zoo, because a student may hand in the code of a bug hunt. Each file is [turned into
+//! tokens](tokens), so that renaming, formatting and comments make no difference. The code of the
+//! starter is removed. [Winnowing](winnow) selects some fingerprints of the rest. A fingerprint
+//! that most of the class has [counts less](compare). The [`report`] shows the lines side by side.
 //!
-//! There is no verdict, and there cannot be one: two people who worked together on a whiteboard, and one who copied, look
-//! alike here; so do two who read the same book. What this finds is where a person should look. Left out, since each
-//! costs more than it finds in a course of this size: a tree comparison that sees through reordered statements, and the
-//! history of a student's commits (MOSS and JPlag do the first, course platforms the second).
+//! The result is not a verdict. Students who worked together at a whiteboard, copied from each
+//! other, or read the same book all look the same. The report only shows where a person should
+//! look. Two methods are left out, because they cost more than they find in a course of this size:
+//! a comparison of syntax trees, which detects reordered statements (MOSS and JPlag do this), and
+//! the history of a student's commits (course platforms do this).
 
 pub mod compare;
 pub mod corpus;
@@ -24,21 +26,21 @@ use anyhow::Result;
 use crate::course::Course;
 use crate::workspace::Workspace;
 
-/// What was found.
+/// The result of a comparison.
 #[derive(Debug)]
 pub struct Similar {
-    /// What was read.
+    /// The works that were compared.
     pub corpus: corpus::Corpus,
-    /// Who shares what with whom.
+    /// The pairs of works that share code.
     pub pairs: Vec<compare::Pair>,
-    /// Who has a mistake of the zoo, in its words.
+    /// The works that contain a mistake of the zoo.
     pub carriers: Vec<compare::Carrier>,
 }
 
-/// Compares a class.
+/// Compares the submissions of a class.
 ///
 /// # Errors
-/// A folder that cannot be read, or one that holds no submission.
+/// A folder cannot be read, or contains no submission.
 pub fn similar(
     workspace: &Workspace,
     course: &Course,

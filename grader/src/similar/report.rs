@@ -1,4 +1,4 @@
-//! What was found, for a terminal, for machines, and as a page with the lines side by side.
+//! Reports the result: as text, as JSON, and as a page that shows the lines side by side.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -12,24 +12,25 @@ use super::corpus::{Kind, Work};
 use crate::report::explain::wrap;
 use crate::report::paint::Paint;
 
-/// So many rows are shown on a terminal.
+/// The number of rows that the text shows.
 const ROWS: usize = 20;
 
-/// So many of those who were not compared are named on a terminal.
+/// The number of names that the text shows for works that were not compared.
 const NAMES: usize = 10;
 
-/// So many spans of a pair are shown on the page.
+/// The number of spans per pair that the page shows.
 const SPANS: usize = 12;
 
-/// What the numbers can tell, and what they cannot. It stands in every report.
+/// An explanation of the numbers and their limits. Every report contains it.
 pub const PROSE: &str = "\
-The share is how much of a work's own writing stands in the other one, in the same order, whatever its variables are \
-called; what the starter gives and what nearly everybody writes counts little or nothing. A high share says that two \
-texts have one origin. It does not say which of them came first, whether both come from a third, whether the two were \
-allowed to work together, or whether anybody knew. A low share says nothing: who rewrites thoroughly is not found. \
-Look at the lines before you speak with anyone, and let the person explain their code (`cargo grade viva`).";
+The share is the part of a work's own code that is also in the other work, in the same order. Names of variables make \
+no difference. Code of the starter does not count, and code that most of the class has counts little. A high share \
+means that two texts have a common origin. It does not show which text came first, whether both come from a third \
+one, or whether the two students were allowed to work together. A low share proves nothing: code that was rewritten \
+thoroughly is not found. Read the lines before you speak with a student, and ask the student to explain the code \
+(`cargo grade viva`).";
 
-/// Rows by share; the reference's first.
+/// Renders the pairs as text, sorted by share. Pairs with the reference come first.
 pub fn text(found: &Similar, paint: Paint) -> String {
     let works = &found.corpus.works;
     let name = |at: usize| works[at].name.as_str();
@@ -52,13 +53,13 @@ pub fn text(found: &Similar, paint: Paint) -> String {
         let _ = writeln!(text, "       {} more (--out shows all)", found.pairs.len() - ROWS);
     }
     if found.pairs.is_empty() {
-        text += "       nobody shares anything that is worth a look\n";
+        text += "       no pair shares enough code to be reported\n";
     }
     for carrier in &found.carriers {
         let who = name(carrier.work);
         let _ = writeln!(
             text,
-            "\n{who} has what only bug {} of the zoo has ({}): {}",
+            "\n{who} has code that is otherwise only in bug {} of the zoo ({} of the bug's code): {}",
             carrier.bug,
             percent(carrier.share),
             carrier.what
@@ -73,14 +74,14 @@ pub fn text(found: &Similar, paint: Paint) -> String {
     text + "\n" + &wrap(PROSE, 100).join("\n") + "\n"
 }
 
-/// Who was not compared, up to so many by name.
+/// Lists the entries that were not compared, with at most `most` names.
 fn left_out(found: &Similar, most: usize) -> Option<String> {
     let (left_out, works) = (&found.corpus.left_out, &found.corpus.works);
     let compared = works.iter().filter(|w| w.kind == Kind::Submission).count();
     let named: Vec<&str> = left_out.iter().take(most).map(String::as_str).collect();
     (!left_out.is_empty()).then(|| {
         format!(
-            "not compared, since they are no folders with the course in them (unpack archives first): {} of {}: {}{}",
+            "not compared, because these are not folders with the course (unpack archives first): {} of {}: {}{}",
             left_out.len(),
             left_out.len() + compared,
             named.join(", "),
@@ -113,7 +114,7 @@ struct Place {
     tokens: usize,
 }
 
-/// The pairs for machines.
+/// Writes the pairs to a file as JSON.
 ///
 /// # Errors
 /// The file cannot be written.
@@ -151,15 +152,12 @@ pub fn json(found: &Similar, file: &Path) -> Result<()> {
     std::fs::write(file, text + "\n").with_context(|| format!("cannot write {}", file.display()))
 }
 
-/// The page: a table, and below it each pair with its lines side by side.
+/// Renders the page: a table, followed by the lines of each pair side by side.
 pub fn page(found: &Similar) -> String {
     let works = &found.corpus.works;
     let mut page = String::from(HEAD);
-    let _ = write!(
-        page,
-        "<h1>Who wrote what somebody else has</h1><p class=prose>{}</p>",
-        escape(PROSE)
-    );
+    let _ =
+        write!(page, "<h1>Submissions that share code</h1><p class=prose>{}</p>", escape(PROSE));
     if let Some(left_out) = left_out(found, usize::MAX) {
         let _ = write!(page, "<p class=prose>{}</p>", escape(&left_out));
     }
@@ -188,7 +186,7 @@ pub fn page(found: &Similar) -> String {
             side_by_side(&mut page, left, right, span);
         }
         if pair.spans.len() > SPANS {
-            let _ = write!(page, "<p>{} shorter ones are not shown.</p>", pair.spans.len() - SPANS);
+            let _ = write!(page, "<p>{} more spans are not shown.</p>", pair.spans.len() - SPANS);
         }
     }
     page + "</main></html>\n"
@@ -209,7 +207,7 @@ fn side_by_side(page: &mut String, left: &Work, right: &Work, span: &Span) {
     *page += "</div>";
 }
 
-/// What strangers wrote, harmless in a page.
+/// Escapes text from submissions, so that a page can contain it safely.
 fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

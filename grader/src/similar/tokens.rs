@@ -1,4 +1,5 @@
-//! A source file as what cannot be changed by renaming, reformatting and commenting.
+//! Turns a source file into tokens that stay the same when the file is renamed, formatted or
+//! commented.
 
 use std::collections::BTreeSet;
 
@@ -7,22 +8,24 @@ use proc_macro2::{Delimiter, Spacing, Span, TokenStream, TokenTree};
 /// One token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Token {
-    /// What is compared: the same for two names that the student chose.
+    /// The text to compare. It is the same for all names that students chose.
     pub text: String,
-    /// Its line, from 1.
+    /// The line of the token, from 1.
     pub line: usize,
 }
 
-/// What a name is replaced by, unless the course gave it.
+/// The replacement for names that do not come from the course.
 const NAME: &str = "_";
 
-/// The tokens of a file. Comments, documentation and attributes are left out; a literal counts as its kind, but for
-/// short numbers. A variable counts as any other; the name of a function, a field, a type or a module counts as itself
-/// if it is one of `given` (the starter has it): whoever copies a function can rename its variables and helpers, but not
-/// what the course calls so.
+/// Returns the tokens of a file. Comments, documentation and attributes are left out. A literal is
+/// replaced by its kind, except for short numbers. Every variable becomes the same token. The name
+/// of a function, field, type or module is kept if it is in `given`, the names of the starter. A
+/// student who copies a function can rename its variables and helpers, but not the names that the
+/// course uses.
 ///
 /// # Errors
-/// It is not made of Rust's tokens (a bracket or a quote that does not close), and then no compiler takes it either.
+/// The text does not consist of Rust tokens, for example because a bracket or a quote is not
+/// closed. Such a file does not compile either.
 pub fn tokens(text: &str, given: &BTreeSet<String>) -> Result<Vec<Token>, String> {
     let stream: TokenStream = text.parse().map_err(|e| format!("{e}"))?;
     let mut found = Vec::new();
@@ -30,7 +33,7 @@ pub fn tokens(text: &str, given: &BTreeSet<String>) -> Result<Vec<Token>, String
     Ok(found)
 }
 
-/// Every name in a file: what the starter uses is known to everybody who has the starter.
+/// Returns every name in a file. Used for the starter, whose names all students have.
 pub fn names(text: &str) -> BTreeSet<String> {
     fn collect(stream: TokenStream, names: &mut BTreeSet<String>) {
         for tree in stream {
@@ -54,13 +57,13 @@ fn flatten(stream: TokenStream, given: &BTreeSet<String>, found: &mut Vec<Token>
     let mut trees = stream.into_iter().peekable();
     while let Some(tree) = trees.next() {
         match tree {
-            // `#[..]` and `#![..]`: documentation comes this way, too.
+            // `#[..]` and `#![..]`. Doc comments also have this form.
             TokenTree::Punct(punct) if punct.as_char() == '#' => {
                 trees.next_if(|t| matches!(t, TokenTree::Punct(p) if p.as_char() == '!'));
                 let attribute = |t: &TokenTree| matches!(t, TokenTree::Group(g) if g.delimiter() == Delimiter::Bracket);
                 trees.next_if(attribute);
             }
-            // `->`, `::`, `&&` count as one.
+            // Count `->`, `::` and `&&` as one token each.
             TokenTree::Punct(punct) => {
                 let mut text = punct.as_char().to_string();
                 let (span, mut joint) = (punct.span(), punct.spacing() == Spacing::Joint);

@@ -1,8 +1,10 @@
-//! The gates of the ladder: each shuts one hole of the reference from outside. This file is generated.
+//! Makes filled holes panic like empty ones, for `cargo grade check --ladder`. Each filled hole of
+//! the reference first calls [`gate`]. So the check can empty a hole without a new build. This file
+//! is generated.
 
 use std::sync::OnceLock;
 
-/// Passes, unless the list in `TINYKV_CUT` names this hole.
+/// Panics if the list in `TINYKV_CUT` contains this hole.
 #[track_caller]
 pub(crate) fn gate(id: &str) {
     static CUT: OnceLock<String> = OnceLock::new();

@@ -1,4 +1,5 @@
-//! Carries a plan out: prepared beside the tree, with a journal, all or nothing.
+//! Carries out the plan of an upgrade. New files are prepared first, and a journal makes the change
+//! atomic.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,7 +12,7 @@ use super::Plan;
 use crate::tree;
 use crate::workspace::Workspace;
 
-/// What has to be done; there as long as it is not done.
+/// The journal lists the remaining work. It exists until the upgrade is complete.
 const JOURNAL: &str = "journal.json";
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -25,20 +26,21 @@ fn folder(workspace: &Workspace) -> PathBuf {
     workspace.scratch().join("upgrade")
 }
 
-/// Carries it out. Returns the folder that holds what was there before.
+/// Carries out a plan. Returns the folder with copies of the old files.
 ///
 /// # Errors
-/// A file that cannot be read or written. Then the workspace is as it was.
+/// A file cannot be read or written. In that case, the workspace is unchanged.
 pub fn apply(workspace: &Workspace, plan: &Plan) -> Result<PathBuf> {
     prepare(workspace, plan)?;
     finish(workspace)?;
     Ok(folder(workspace).join("old"))
 }
 
-/// Writes the new files and copies of the old ones beside the tree, and the journal. Nothing in the tree changes.
+/// Writes the new files, copies of the old files, and the journal to the scratch folder. The
+/// workspace does not change.
 ///
 /// # Errors
-/// A file that cannot be read or written.
+/// A file cannot be read or written.
 pub fn prepare(workspace: &Workspace, plan: &Plan) -> Result<()> {
     let folder = folder(workspace);
     if folder.exists() {
@@ -64,11 +66,11 @@ pub fn prepare(workspace: &Workspace, plan: &Plan) -> Result<()> {
     replace(&folder.join(JOURNAL), &text).context("cannot write the journal of the upgrade")
 }
 
-/// Goes on with an upgrade that was prepared. Returns the version that the workspace has now; `None` if there was
-/// nothing to do.
+/// Completes a prepared upgrade. Returns the new version of the workspace, or `None` if no upgrade
+/// was prepared.
 ///
 /// # Errors
-/// A file that cannot be written. Then all of it is taken back.
+/// A file cannot be written. In that case, all changes are undone.
 pub fn finish(workspace: &Workspace) -> Result<Option<String>> {
     let folder = folder(workspace);
     let Ok(text) = fs::read(folder.join(JOURNAL)) else { return Ok(None) };
@@ -77,16 +79,17 @@ pub fn finish(workspace: &Workspace) -> Result<Option<String>> {
     let done = forward(workspace, &folder, &journal);
     if let Err(e) = done {
         back(workspace, &folder, &journal)
-            .context("an upgrade failed, and taking it back failed too; the old files are in target/grade/upgrade/old")?;
+            .context("the upgrade failed, and its changes could not be undone; the old files are in target/grade/upgrade/old")?;
         fs::remove_file(folder.join(JOURNAL)).context("cannot remove the journal")?;
-        return Err(e.context("the upgrade failed, and the workspace is as it was"));
+        return Err(e.context("the upgrade failed, and the workspace is unchanged"));
     }
     fs::remove_file(folder.join(JOURNAL)).context("cannot remove the journal")?;
     Ok(Some(journal.to))
 }
 
 fn forward(workspace: &Workspace, folder: &Path, journal: &Journal) -> Result<()> {
-    // The grader last: as long as it is the old one, it compiles, and goes on with what was begun.
+    // Replace the grader last. Until then, the old grader still compiles and can complete the
+    // upgrade.
     let (graders, others): (Vec<_>, Vec<_>) =
         journal.write.iter().partition(|path| path.starts_with("grader/src/"));
     for path in others.into_iter().chain(graders) {
@@ -120,7 +123,7 @@ fn back(workspace: &Workspace, folder: &Path, journal: &Journal) -> Result<()> {
     Ok(())
 }
 
-/// A file's new content, by one rename.
+/// Replaces a file with a single rename.
 fn replace(path: &Path, content: &[u8]) -> Result<()> {
     let parent = path.parent().context("a file has a folder")?;
     fs::create_dir_all(parent).with_context(|| format!("cannot make {}", parent.display()))?;

@@ -1,20 +1,23 @@
-//! `cargo grade upgrade DIR`: a newer release of the course, without losing a line of the student's.
+//! `cargo grade upgrade DIR`: installs a newer release of the course and keeps the student's code.
 //!
-//! `DIR` is the newer starter. What students write in is merged three ways, line by line (the old starter from
-//! `grader/base.json`, the student's text, the newer starter): helpers, fields and written holes stay, what the course
-//! changed elsewhere in the file comes in. Everything else is the course's own and is replaced; a copy of what the
-//! student had changed there is kept.
+//! `DIR` contains the newer starter. Files that students write in are merged line by line from
+//! three versions: the old starter (in `grader/base.json`), the student's text, and the newer
+//! starter. The student's helpers, fields and written holes stay, and the course's changes
+//! elsewhere in the file are added. All other files belong to the course and are replaced. If the
+//! student had changed one, a copy is kept.
 //!
 //! Invariants:
 //!
-//! - *Conflicts are named, never decided.* With one, nothing at all changes, unless `--with-conflicts` asks for the
-//!   usual marks in the file.
-//! - *All or nothing.* The new files are prepared beside the tree, the old ones copied aside, and a journal is written;
-//!   only then do files change, each by one rename. An error on the way takes all of it back. Whoever is interrupted
-//!   (a closed lid, a power cut) finds the journal at the next call of any command, and the upgrade goes on.
-//! - *A file that the course does not know is not touched.*
+//! - *Conflicts are reported, never resolved.* If there is one, no file changes, unless
+//!   `--with-conflicts` asks for conflict marks in the files.
+//! - *All or nothing.* The new files are prepared in another folder, the old ones are copied, and a
+//!   journal is written. Only then do files change, each by a single rename. An error undoes all
+//!   changes. After an interruption, such as a power failure, the next command finds the journal
+//!   and completes the upgrade.
+//! - *Files that are not part of the course stay unchanged.*
 
 mod apply;
+pub mod carried;
 mod plan;
 
 pub use apply::{apply, finish, prepare};
@@ -22,18 +25,18 @@ pub use plan::{Conflict, Plan, plan};
 
 use crate::list::count;
 
-/// What a plan would do, for a person.
+/// Describes the effects of a plan.
 pub fn render(plan: &Plan) -> String {
-    let mut text = format!("From course {} to {}.\n", plan.from, plan.to);
+    let mut text = format!("Upgrade from course {} to course {}.\n", plan.from, plan.to);
     let mut block = |title: &str, files: &[String]| {
         if !files.is_empty() {
             text += &format!("\n{title}\n");
             files.iter().for_each(|file| text += &format!("  {file}\n"));
         }
     };
-    block("Your changes and the course's, in one file:", &plan.merged);
-    block("Replaced, although you had changed it (a copy is kept):", &plan.replaced);
-    block("Yours now; the course has no such file any more:", &plan.kept);
+    block("Merged: these files have your changes and the changes of the course:", &plan.merged);
+    block("Replaced, although you had changed them (copies are kept):", &plan.replaced);
+    block("Kept: the course no longer has these files, but you had changed them:", &plan.kept);
     if !plan.conflicts.is_empty() {
         text += &format!("\n{}:\n", count(plan.conflicts.len(), "conflict"));
         for conflict in &plan.conflicts {
@@ -41,7 +44,7 @@ pub fn render(plan: &Plan) -> String {
         }
     }
     text + &format!(
-        "\n{} to write, {} to remove; everything else stays.\n",
+        "\n{} to write, {} to remove. All other files stay unchanged.\n",
         count(plan.write.len(), "file"),
         plan.remove.len()
     )

@@ -1,4 +1,4 @@
-//! What an upgrade does to each file. Nothing is written here.
+//! Decides what an upgrade does to each file. Writes nothing.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -11,37 +11,37 @@ use crate::list::count;
 use crate::tree::{self, Files};
 use crate::workspace::Workspace;
 
-/// What an upgrade would do.
+/// The effects of an upgrade.
 #[derive(Debug, Default)]
 pub struct Plan {
-    /// The version that the workspace has.
+    /// The current version of the workspace.
     pub from: String,
-    /// The version that comes.
+    /// The newer version.
     pub to: String,
-    /// Files with their new content.
+    /// Files to write, with their new content.
     pub write: Files,
-    /// Files that go.
+    /// Files to remove.
     pub remove: BTreeSet<String>,
-    /// Files with changes of both sides.
+    /// Files that both the student and the course changed.
     pub merged: Vec<String>,
-    /// The course's own files that the student had changed.
+    /// Files of the course that the student had changed, and that are replaced.
     pub replaced: Vec<String>,
-    /// Files that the course has dropped and the student had changed.
+    /// Files that the course no longer has and that the student had changed.
     pub kept: Vec<String>,
-    /// What a person has to decide.
+    /// Conflicts that the student must resolve.
     pub conflicts: Vec<Conflict>,
 }
 
-/// Two changes that do not go together.
+/// Two changes that cannot be combined.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Conflict {
     /// The file.
     pub file: String,
-    /// The lines of the student's file where it is, as far as they can be told.
+    /// The lines of the conflicts in the student's file, if they can be found.
     pub lines: Vec<usize>,
-    /// In plain words.
+    /// The description of the conflict.
     pub what: String,
-    /// The file with conflict marks; `None` if there is nothing to mark.
+    /// The file with conflict marks, or `None` if there is nothing to mark.
     pub marked: Option<String>,
 }
 
@@ -54,25 +54,25 @@ impl fmt::Display for Conflict {
     }
 }
 
-/// Compares three trees: the old starter, this workspace, and the newer starter in `folder`.
+/// Compares the old starter, this workspace, and the newer starter in `folder`.
 ///
 /// # Errors
-/// One of them cannot be read, or the newer one is no starter.
+/// One of them cannot be read, or the newer one is not a starter.
 pub fn plan(workspace: &Workspace, folder: &Path) -> Result<Plan> {
     let newer = Workspace::find(folder).context("the newer release cannot be used")?;
     let old = Base::read(workspace)?;
     let new = Base::read(&newer)
-        .context("the newer release is no starter; `cargo grade handout` makes one from a clone")?;
+        .context("the folder of the newer release is not a starter; `cargo grade handout` makes one from a clone")?;
     let theirs = tree::read_course(&newer.root)?;
     let mine = tree::read_course(&workspace.root)?;
-    // A starter that somebody has begun to write in is nobody's release.
+    // A starter with a student's changes is not a release.
     let touched = new
         .sources
         .iter()
         .find(|(path, text)| theirs.get(*path).map(Vec::as_slice) != Some(text.as_bytes()));
     if let Some((path, _)) = touched {
         bail!(
-            "{} is not as it was handed out ({path} was changed); unpack the newer starter again",
+            "{path} was changed in {}, so it is not the original starter; unpack the newer starter again",
             newer.root.display()
         );
     }
@@ -92,7 +92,7 @@ pub fn plan(workspace: &Workspace, folder: &Path) -> Result<Plan> {
 }
 
 impl Plan {
-    /// A file that students write in.
+    /// Plans a file that students write in.
     fn source(
         &mut self,
         path: &str,
@@ -107,10 +107,10 @@ impl Plan {
             marked: None,
         };
         match (old, mine, theirs) {
-            // Nothing new, or the same change on both sides.
+            // Nothing is new, or both sides made the same change.
             (_, mine, theirs) if mine == theirs => {}
             (old, _, theirs) if old == theirs => {}
-            // The student has not touched it.
+            // The student has not changed the file.
             (old, mine, Some(theirs)) if old == mine => {
                 self.write.insert(path.to_owned(), theirs.to_owned());
             }
@@ -120,10 +120,10 @@ impl Plan {
             (_, Some(_), None) => self.kept.push(path.to_owned()),
             (Some(_), None, Some(_)) => self
                 .conflicts
-                .push(conflict("you removed or moved it, and the newer release changes it")),
-            (None, Some(_), Some(_)) => self
-                .conflicts
-                .push(conflict("you have a file of this name, and the newer release brings one")),
+                .push(conflict("you removed or moved this file, and the newer release changes it")),
+            (None, Some(_), Some(_)) => self.conflicts.push(conflict(
+                "you created this file, and the newer release adds a file with the same name",
+            )),
             (Some(old), Some(mine), Some(theirs)) => self.merge(path, old, mine, theirs),
             (None, None, _) | (_, None, None) => {}
         }
@@ -141,7 +141,7 @@ impl Plan {
             Ok(merged) => self.conflicts.push(Conflict {
                 file: path.to_owned(),
                 lines: Vec::new(),
-                what: "both changes together are no Rust any more".into(),
+                what: "the merged file is not valid Rust".into(),
                 marked: Some(merged),
             }),
             Err(marked) => {
@@ -159,12 +159,12 @@ impl Plan {
         }
     }
 
-    /// A file that is the course's own.
+    /// Plans a file that belongs to the course.
     fn other(&mut self, path: &str, old: Option<u32>, mine: Option<&[u8]>, theirs: Option<&[u8]>) {
         let untouched = mine.is_none_or(|mine| old == Some(crc32fast::hash(mine)));
         match theirs {
             Some(theirs) if mine != Some(theirs) => {
-                // Cargo itself writes the lock file.
+                // Cargo changes the lock file, so this is not a change of the student.
                 if !untouched && path != "Cargo.lock" && path != BASE {
                     self.replaced.push(path.to_owned());
                 }
@@ -178,7 +178,7 @@ impl Plan {
         }
     }
 
-    /// Puts conflict marks where there are conflicts, so that nothing is left to decide before.
+    /// Writes conflict marks into the files with conflicts, so that the upgrade can continue.
     pub fn mark_conflicts(&mut self) {
         for conflict in &self.conflicts {
             if let Some(marked) = &conflict.marked {
@@ -188,7 +188,7 @@ impl Plan {
     }
 }
 
-/// The lines of the student's file at which the conflicts stand.
+/// Returns the lines of the conflicts in the student's file.
 fn places(marked: &str, mine: &str) -> Vec<usize> {
     let mut lines = Vec::new();
     let mut rest = marked;

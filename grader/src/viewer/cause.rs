@@ -1,28 +1,31 @@
-//! Where a failure comes from: the last event on which both of its facts depend.
+//! Finds the cause of a failure: the last event that both of its facts depend on.
 //!
-//! Two facts contradict each other. Each is about something that happened, at a node or to a client, and that depends on
-//! all that happened there before and on the messages that arrived there, with all that *their* senders knew: Lamport's
-//! "happened before". The latest event that is before both facts is where the two stories part. It is a good place to
-//! begin to read, and no proof: the mistake may lie on either branch.
+//! Two facts contradict each other. Each fact is about an event at a node or at a client. That
+//! event depends on all earlier events in the same place. Through the messages that arrived there,
+//! it also depends on earlier events of their senders. This is Lamport's "happened before". The
+//! latest event that happened before both facts is a good place to start reading. It is not a
+//! proof: the mistake may be in a later event.
 //!
-//! Facts are sentences. An event is found in one by the names in it: `n3`, `t=812.4ms`, `tick 41.20`, and by the
-//! attempts that a violation names. A fact without a time is true since the last of its nodes became what it says: since its
-//! role, its term or its log changed, or its commit index, if the fact is about that.
+//! Facts are sentences. The names in a sentence identify its event: `n3`, `t=812.4ms` or
+//! `tick 41.20`. A violation can also name client operations. A fact without a time is about the
+//! last change of its nodes: a change of the role, the term or the log, or of the commit index if
+//! the fact is about that.
 
 use std::collections::BTreeMap;
 
 use sim::trace::{Event, Line};
 
-/// What is to be marked in a trace.
+/// The events to mark in a trace.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Points {
-    /// Of each fact the event that it is about.
+    /// The event of each fact.
     pub facts: Vec<Option<usize>>,
-    /// The last event on which both depend.
+    /// The last event that both facts depend on.
     pub cause: Option<usize>,
 }
 
-/// Finds facts and cause of the trace's violation; nothing where there is none.
+/// Finds the facts and the cause of the trace's violation. Returns nothing if there is no
+/// violation.
 pub fn find(lines: &[Line]) -> Points {
     let Some(end) = lines.iter().rposition(|l| matches!(l.event, Event::Violation { .. })) else {
         return Points::default();
@@ -33,13 +36,14 @@ pub fn find(lines: &[Line]) -> Points {
     let nodes = homes(&lines[..end]);
     let mut found: Vec<Option<usize>> =
         facts.iter().map(|fact| event_of(fact, what, &lines[..end], &nodes)).collect();
-    // Attempts are named exactly.
+    // Client operations are identified exactly.
     for (place, op) in found.iter_mut().zip(ops) {
         if let Some(at) = attempt(*op, &lines[..end]) {
             *place = Some(at);
         }
     }
-    // What is so *now* is so until the end, if the other fact is about its beginning.
+    // If both facts are about the same event, the second one is true until the end. So use the last
+    // event in the same place.
     if let [Some(a), Some(b)] = found[..]
         && a == b
     {
@@ -47,7 +51,7 @@ pub fn find(lines: &[Line]) -> Points {
     }
     let cause = match found[..] {
         [Some(a), Some(b)] if a != b => {
-            // That everything depends on a start says nothing.
+            // Every event depends on a first start, so it explains nothing.
             let tells = |place: &usize| {
                 *place < a.max(b) && !matches!(lines[*place].event, Event::Open { life: 1, .. })
             };
@@ -58,14 +62,14 @@ pub fn find(lines: &[Line]) -> Points {
     Points { facts: found, cause }
 }
 
-/// A process of the trace: a node, or a client.
+/// The place of an event: a node or a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Home {
     Node(u64),
     Client(u64),
 }
 
-/// Where each event happens.
+/// Returns the place of each event.
 fn homes(lines: &[Line]) -> Vec<Option<Home>> {
     let mut clients = BTreeMap::new();
     let home = |line: &Line| match &line.event {
@@ -79,7 +83,8 @@ fn homes(lines: &[Line]) -> Vec<Option<Home>> {
     lines.iter().map(home).collect()
 }
 
-/// The event that a sentence is about. Where it names no node, it is about the first that is named by what is broken.
+/// Returns the event that a sentence is about. If the sentence names no node, it is about the first
+/// node that the violation names.
 fn event_of(fact: &str, what: &str, lines: &[Line], homes: &[Option<Home>]) -> Option<usize> {
     let mut nodes: Vec<u64> = named_nodes(fact).collect();
     if nodes.is_empty() {
@@ -89,7 +94,7 @@ fn event_of(fact: &str, what: &str, lines: &[Line], homes: &[Option<Home>]) -> O
     let at_home = |i: &usize| node.is_none_or(|n| homes[*i] == Some(Home::Node(n)));
     match named_time(fact) {
         Some(time) => {
-            // The last that happened by then: a fact is told after the event.
+            // Take the last event up to this time, because a fact is stated after its event.
             let until = lines.partition_point(|line| line.t <= time);
             let exact = (0..until).rev().take_while(|i| lines[*i].t == time).find(at_home);
             exact.or_else(|| (0..until).rev().find(at_home))
@@ -102,7 +107,7 @@ fn event_of(fact: &str, what: &str, lines: &[Line], homes: &[Option<Home>]) -> O
     }
 }
 
-/// The last change of a node in what failures say of it.
+/// Returns the last change of a node's state that a failure can be about.
 fn changed(node: u64, commit_too: bool, lines: &[Line]) -> Option<usize> {
     let mut last = None;
     let mut before = None;
@@ -124,7 +129,7 @@ fn changed(node: u64, commit_too: bool, lines: &[Line]) -> Option<usize> {
     last
 }
 
-/// The return of an attempt, or its call where there is none.
+/// Returns the end of a client operation, or its start if it did not end.
 fn attempt(wanted: usize, lines: &[Line]) -> Option<usize> {
     lines.iter().rposition(|line| match &line.event {
         Event::Return { op, .. } | Event::Call { op, .. } => *op == wanted,
@@ -132,30 +137,31 @@ fn attempt(wanted: usize, lines: &[Line]) -> Option<usize> {
     })
 }
 
-/// Each `n3` of a sentence.
+/// Returns the number of each node in a sentence, such as 3 for `n3`.
 fn named_nodes(fact: &str) -> impl Iterator<Item = u64> {
     let words = fact.split(|c: char| !c.is_ascii_alphanumeric());
     words.filter_map(|word| word.strip_prefix('n')?.parse().ok())
 }
 
-/// The last `t=812.4ms` or `tick 41.20` of a sentence, in microseconds.
+/// Returns the last time in a sentence (`t=812.4ms` or `tick 41.20`), in microseconds.
 fn named_time(fact: &str) -> Option<u64> {
     let number = |text: &str| -> Option<f64> {
         let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
         text[..end].trim_end_matches('.').parse().ok()
     };
     let last = |mark: &str, unit: f64| {
-        // `commit=2` and `last=3@4` are no times.
+        // `commit=2` and `last=3@4` are not times.
         let whole = |at: &usize| !fact[..*at].ends_with(|c: char| c.is_alphanumeric());
         let places = fact.rmatch_indices(mark).map(|(at, _)| at).filter(whole);
         let found = places.map(|at| &fact[at + mark.len()..]).find_map(number);
-        // Times are far below 2^53.
+        // Times are far below 2^53, so the conversion is exact enough.
         found.map(|value| (value * unit).round() as u64)
     };
     last("t=", 1_000.0).or_else(|| last("tick ", 100_000.0))
 }
 
-/// For each event those on which it depends directly: the one before at its home, and the one that caused it.
+/// Returns for each event the events that it depends on directly: the previous event in the same
+/// place, and the event that caused it.
 fn causes(lines: &[Line], homes: &[Option<Home>]) -> Vec<[Option<usize>; 3]> {
     let mut last: BTreeMap<Home, usize> = BTreeMap::new();
     let mut sends = BTreeMap::new();
@@ -178,7 +184,8 @@ fn causes(lines: &[Line], homes: &[Option<Home>]) -> Vec<[Option<usize>; 3]> {
             }
             _ => {}
         }
-        // When a request reaches its store is not told: it is in whatever the store does next.
+        // The trace does not show when a request reaches its store. Assume that it did before the
+        // store's next event.
         if let Some(Home::Node(n)) = homes[i] {
             also = asked.remove(&n);
         }

@@ -1,5 +1,6 @@
-//! The pictures of the book's gallery: famous disasters, each a real run of a test on the reference, with one mistake of
-//! the zoo planted in it, or with none. Made by `cargo grade view --gallery DIR`, so that they can be made again.
+//! Creates the pictures of the book's gallery with `cargo grade view --gallery DIR`. Each shows a
+//! famous failure in a real run of a test on the reference, with or without a planted bug of the
+//! zoo.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -22,28 +23,29 @@ use super::page;
 /// A picture.
 #[derive(Debug, Clone, Copy)]
 pub struct Picture {
-    /// The name of its files.
+    /// The name of its files, without extension.
     pub name: &'static str,
-    /// The mistake of the zoo; `None`: the reference as it is.
+    /// The planted bug of the zoo, or `None` for the unchanged reference.
     pub bug: Option<&'static str>,
     /// The test.
     pub test: &'static str,
     /// The seed.
     pub seed: u64,
-    /// What is to be seen, for somebody who knows nothing of it.
+    /// A description for readers who do not know the failure.
     pub about: &'static str,
-    /// Where the page opens: the part of its address behind `#`; empty: at the violation.
+    /// The position at which the page opens: the part of its address after `#`. If empty, the page
+    /// opens at the violation.
     pub position: &'static str,
 }
 
-/// All of them, in the order of the book.
+/// All pictures, in the order of the book.
 pub const PICTURES: [Picture; 9] = [
     Picture {
         name: "figure-8",
         bug: Some("2AB-01"),
         test: "stage2ab::figures::figure_8_an_old_entry_on_a_majority_is_not_committed",
         seed: 1,
-        about: "A leader counts copies of an entry of an earlier term, and calls it committed (figure 8 of the paper).",
+        about: "A leader counts the copies of an entry of an earlier term and treats it as committed (figure 8 of the paper).",
         position: "",
     },
     Picture {
@@ -51,7 +53,7 @@ pub const PICTURES: [Picture; 9] = [
         bug: Some("2AB-03"),
         test: "stage2ab::append::a_late_short_append_takes_nothing_back",
         seed: 1,
-        about: "A late append, shorter than the log, cuts off what was acknowledged since.",
+        about: "A late append that is shorter than the log removes entries that were acknowledged since.",
         position: "",
     },
     Picture {
@@ -59,7 +61,7 @@ pub const PICTURES: [Picture; 9] = [
         bug: Some("2AA-01"),
         test: "stage2aa::campaign::a_vote_answer_of_an_older_term_does_not_count",
         seed: 1,
-        about: "A vote of an earlier term is counted in this one.",
+        about: "A candidate counts a vote from an earlier term.",
         position: "",
     },
     Picture {
@@ -67,7 +69,7 @@ pub const PICTURES: [Picture; 9] = [
         bug: Some("2B-58"),
         test: "stage2b::cluster::what_was_acknowledged_survives_the_end_of_all_stores",
         seed: 1,
-        about: "A follower acknowledges entries that its disk has not synced; then its power goes.",
+        about: "A follower acknowledges entries that its disk has not synced. Then its power fails.",
         position: "find=n1@6%20-%3E%20n3%20AppendResponse&z=84,181",
     },
     Picture {
@@ -75,7 +77,7 @@ pub const PICTURES: [Picture; 9] = [
         bug: Some("3B-12"),
         test: "stage3b::behind::a_snapshot_waits_until_there_is_room",
         seed: 2,
-        about: "A store that slept through a split is sent a snapshot that covers the other half, too.",
+        about: "A store that missed a split gets a snapshot that also covers the other half.",
         position: "",
     },
     Picture {
@@ -83,7 +85,7 @@ pub const PICTURES: [Picture; 9] = [
         bug: Some("3A-59"),
         test: "stage3a::leave::one_of_two_hands_over_before_it_goes",
         seed: 1,
-        about: "One of two members is removed: the other cannot know it.",
+        about: "One of two members is removed, and the other one cannot know it.",
         position: "",
     },
     Picture {
@@ -91,7 +93,7 @@ pub const PICTURES: [Picture; 9] = [
         bug: None,
         test: "stage3b::split::a_split_while_the_network_is_in_two",
         seed: 1,
-        about: "A leader is cut off with one follower of five just as it splits its region. The others elect a leader, and cut elsewhere: only one of the two splits may count.",
+        about: "The leader of a region with five members splits the region while it is cut off with one follower. The others elect a leader, which splits the region at another key. Only one of the two splits may take effect.",
         position: "to=birth",
     },
     Picture {
@@ -99,7 +101,7 @@ pub const PICTURES: [Picture; 9] = [
         bug: None,
         test: "stage4c::bank::money_survives_clients_that_die",
         seed: 1,
-        about: "Percolator's client dies between its primary and its secondary; whoever meets the lock asks at the primary, and finishes what was decided there.",
+        about: "A Percolator client dies after it has committed its primary key and before its secondary. Another client finds the lock, looks at the primary, and completes the transaction.",
         position: "text=277&find=commit%20the%20locks%20of%20txn%20277",
     },
     Picture {
@@ -107,15 +109,15 @@ pub const PICTURES: [Picture; 9] = [
         bug: Some("4D-51"),
         test: "stage4d::scenes::a_coordinator_may_die_after_any_message",
         seed: 1,
-        about: "A coordinator commits both keys at once, and dies when only the second was told; whoever meets the first rolls it back.",
+        about: "A coordinator commits both keys at once and dies when only the second one is committed. Another client finds the first one and rolls it back.",
         position: "text=95944704&find=KvCommit&z=296,1362",
     },
 ];
 
-/// Makes all pages in `folder`, and their pictures.
+/// Creates all pages in `folder`, and a picture of each.
 ///
 /// # Errors
-/// A mistake is not in the zoo or does not apply, a program does not build, a test leaves no trace.
+/// A bug is not in the zoo or does not apply, a program does not build, or a test writes no trace.
 pub fn make(
     workspace: &Workspace,
     course: &Course,
@@ -152,11 +154,11 @@ pub fn make(
     Ok(told)
 }
 
-/// Runs a test on the reference with a mistake of the zoo in it, or with none. `about`: what is to be seen, and the command
-/// that shows it.
+/// Runs a test on the reference, with or without a planted bug. `about` contains the description
+/// and the command that shows the run.
 ///
 /// # Errors
-/// As [`make`].
+/// See [`make`].
 pub fn planted(
     workspace: &Workspace,
     course: &Course,
@@ -170,7 +172,7 @@ pub fn planted(
     if let Some(id) = bug {
         let (bugs, _) = zoo::load(workspace)?;
         let &[bug] = &zoo::select(&bugs, &[id.to_owned()])?[..] else {
-            bail!("one mistake at a time: `{id}` means several");
+            bail!("`{id}` matches several bugs; name one");
         };
         let changed = bug.patch.apply(&files).map_err(|e| anyhow::anyhow!("{id}: {e}"))?;
         files.extend(changed);
@@ -185,7 +187,7 @@ pub fn planted(
     view::trace_of(&runner, job, about, &workspace.scratch().join("view"))
 }
 
-/// The page as a browser of 1280 by 860 pixels shows it.
+/// Takes a picture of the page in a browser window of 1280 by 860 pixels.
 fn photograph(program: &Path, page: &Path, picture: &Picture) -> Result<String> {
     let image = page.with_extension("png");
     let profile = page.with_extension("profile");

@@ -1,16 +1,19 @@
-//! The trace viewer: a trace becomes one page that needs no network, no server and no program but a browser; or text.
+//! The trace viewer: turns a trace into a single web page, or into text. The page needs only a
+//! browser, no network and no server.
 //!
-//! What happened is a list of [`Line`]s, one an event (`sim::trace` has the schema). Three things are made of them here,
-//! and all drawing is the page's own affair (`grader/viewer/`: plain modules, CSS, a canvas):
+//! A trace is a list of [`Line`]s, one for each event (`sim::trace` describes the format). This
+//! module prepares three things. The page does all the drawing, with the plain modules, CSS and
+//! canvas of `grader/viewer/`.
 //!
-//! - each event in the compact notation, by the simulator's one formatter, so that page, terminal and failure texts
-//!   speak alike;
-//! - where the two facts of a failure are, and the last event on which both depend ([`cause`]);
-//! - the page itself: modules and styles put into one file, with the trace as data. The modules are ES modules
-//!   (a dashboard may serve them as they are); in the page they are one script, so `import` lines and the word `export`
-//!   are taken out. A name may therefore stand in one of them only.
+//! - Each event in the compact notation. The simulator formats it, so that the page, the terminal
+//!   and failure texts use the same notation.
+//! - The events of the two facts of a failure, and the last event that both depend on ([`cause`]).
+//! - The page itself: modules and styles in one file, with the trace as data. The modules are ES
+//!   modules, which a dashboard can serve directly. In the page they become one script, so `import`
+//!   lines and the word `export` are removed. Therefore all modules share one namespace, and a
+//!   top-level name may be defined only once.
 //!
-//! [`text`] says the same without a browser.
+//! [`text`] shows the same information without a browser.
 
 pub mod cause;
 pub mod gallery;
@@ -24,7 +27,7 @@ pub use cause::Points;
 const PAGE: &str = include_str!("../../viewer/index.html");
 const PALETTE: &str = include_str!("../../viewer/palette.css");
 const STYLE: &str = include_str!("../../viewer/style.css");
-/// The modules of the page, in the order in which they need each other.
+/// The modules of the page, each after the ones that it needs.
 pub const MODULES: [&str; 11] = [
     include_str!("../../viewer/model.js"),
     include_str!("../../viewer/pen.js"),
@@ -41,55 +44,55 @@ pub const MODULES: [&str; 11] = [
 const START: &str =
     "window.page = openPage(JSON.parse(document.getElementById(\"data\").textContent));\n";
 
-/// A trace, with what is known about it besides.
+/// A trace with its description.
 #[derive(Debug, Clone, Default)]
 pub struct Shown {
-    /// The test, or the file.
+    /// The name of the test or of the file.
     pub title: String,
-    /// The command that shows it again; empty: none.
+    /// The command that shows the trace again. Empty if there is none.
     pub command: String,
-    /// A sentence or two for a reader who knows nothing of it: a test's rule.
+    /// A short description for readers: the rule of the test.
     pub about: String,
-    /// What happened.
+    /// The events.
     pub lines: Vec<Line>,
 }
 
 impl Shown {
-    /// Reads a trace as `grade replay --trace` wrote it.
+    /// Reads a trace that `grade replay --trace` wrote.
     ///
     /// # Errors
-    /// There is not one event in it that this version knows.
+    /// The text contains no event that this version can read.
     pub fn read(title: &str, json: &str) -> Result<Self, String> {
         let lines = parse(json);
         if lines.is_empty() {
             return Err(format!(
-                "{title} holds no event that this version knows: a trace is a line of JSON an event, as `cargo grade replay TEST --trace FILE` writes it"
+                "{title} contains no event that this version can read; create a trace with `cargo grade replay TEST --trace FILE`"
             ));
         }
         Ok(Shown { title: title.to_owned(), lines, ..Shown::default() })
     }
 
-    /// The event that broke a rule.
+    /// Returns the event that broke a rule.
     pub fn violation(&self) -> Option<usize> {
         self.lines.iter().rposition(|line| matches!(line.event, Event::Violation { .. }))
     }
 }
 
-/// What the page reads. The lines go as they are, each with its text.
+/// The data of the page. Each line also has its text.
 #[derive(Serialize)]
 struct Data<'a> {
     title: &'a str,
     command: &'a str,
     about: &'a str,
-    /// The last event on which both facts depend; -1: not known.
+    /// The last event that both facts depend on, or -1.
     cause: i64,
-    /// Where the facts are; -1: not known.
+    /// The events of the facts, or -1 for each that is not known.
     facts: Vec<i64>,
     text: Vec<String>,
     lines: &'a [Line],
 }
 
-/// The page of a trace: one file.
+/// Renders the page of a trace, as a single file.
 pub fn page(shown: &Shown) -> String {
     let points = cause::find(&shown.lines);
     let number = |place: Option<usize>| place.and_then(|i| i64::try_from(i).ok()).unwrap_or(-1);
@@ -99,7 +102,7 @@ pub fn page(shown: &Shown) -> String {
         about: &shown.about,
         cause: number(points.cause),
         facts: points.facts.into_iter().map(number).collect(),
-        // The time stands beside the text.
+        // The page shows the time next to the text.
         text: render(&shown.lines),
         lines: &shown.lines,
     };
@@ -108,12 +111,12 @@ pub fn page(shown: &Shown) -> String {
         MODULES.iter().map(|module| inline(module)).chain([START.into()]).collect();
     PAGE.replacen("/* palette.css style.css */", &format!("{PALETTE}{STYLE}"), 1)
         .replacen("<title>trace</title>", &format!("<title>{}</title>", escaped(&shown.title)), 1)
-        // No text inside can end the element: `<` is written as JSON's escape.
+        // No text in the data can end the script element, because `<` is written as a JSON escape.
         .replacen("/* trace */", &data.replace('<', "\\u003c"), 1)
         .replacen("/* modules */", &script, 1)
 }
 
-/// A module as a part of the page's one script.
+/// Converts a module into a part of the page's script.
 fn inline(module: &str) -> String {
     let lines = module.lines().filter(|line| !line.starts_with("import "));
     lines.map(|line| format!("{}\n", line.strip_prefix("export ").unwrap_or(line))).collect()

@@ -1,4 +1,5 @@
-//! The viewer without a browser: the story, who led when, what clients saw, the logs at a moment, the events.
+//! Shows a trace as text: a summary, the leaders and faults, the client operations, the logs at one
+//! moment, and the events.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -8,22 +9,23 @@ use sim::trace::{Event, Line, moment, render};
 
 use super::{Shown, cause};
 
-/// What of a trace is wanted.
+/// The selected parts of a trace.
 #[derive(Debug, Clone, Default)]
 pub struct Wanted {
-    /// The event (its number, from 1) at which logs are shown; the violation, or the end, if absent.
+    /// The number of the event at which the logs are shown, from 1 (default: the violation, or the
+    /// last event).
     pub at: Option<usize>,
-    /// Only events of this node.
+    /// Show only events of this node.
     pub node: Option<u64>,
-    /// Only events of this region.
+    /// Show only events of this region.
     pub region: Option<u64>,
-    /// Only events whose text holds all these words.
+    /// Show only events whose text contains all these words.
     pub find: Vec<String>,
-    /// So many events before `at`, and none after; all if absent.
+    /// Show only this many events up to `at` (default: all events).
     pub last: Option<usize>,
 }
 
-/// The trace as text.
+/// Renders the trace as text.
 pub fn twin(shown: &Shown, wanted: &Wanted) -> String {
     let told = render(&shown.lines);
     let points = cause::find(&shown.lines);
@@ -90,7 +92,7 @@ fn story(out: &mut String, shown: &Shown, points: &cause::Points, told: &[String
     out.push('\n');
 }
 
-/// Who began to lead, who stopped, who went down: the lanes.
+/// Lists the events that change a leader, and all faults.
 fn leaders(out: &mut String, lines: &[Line], told: &[String]) {
     let mut roles: BTreeMap<(u64, u64), (Role, u64)> = BTreeMap::new();
     let mut text = String::new();
@@ -119,7 +121,7 @@ fn leaders(out: &mut String, lines: &[Line], told: &[String]) {
     }
 }
 
-/// What clients asked, when, and what they were told.
+/// Lists the client operations with their times and results.
 fn clients(out: &mut String, lines: &[Line]) {
     let blamed = lines.iter().rev().find_map(|line| match &line.event {
         Event::Violation { ops, .. } => Some(ops.clone()),
@@ -158,7 +160,7 @@ fn clients(out: &mut String, lines: &[Line]) {
     out.push('\n');
 }
 
-/// A peer, as its state lines tell it.
+/// The state of a peer, collected from its state events.
 #[derive(Default, Clone)]
 struct Peer {
     role: Role,

@@ -1,5 +1,5 @@
-//! *Which rule breaks?* A condition in a hole that the student wrote is turned round, and the tests of its stage say what
-//! comes of it.
+//! *Which rule breaks?* Negates a condition in a hole that the student wrote, and runs the tests of
+//! the stage.
 
 use anyhow::{Result, bail};
 use syn::spanned::Spanned;
@@ -12,7 +12,7 @@ use crate::run::{Job, Runner};
 use crate::tree::{self, Files};
 use crate::verdict::{Outcome, Status};
 
-/// So many conditions are tried before the question is given up: some change nothing that a test can see.
+/// The number of conditions to try. Some changes have no effect that a test can see.
 const TRIES: usize = 6;
 
 pub(super) fn ask(exam: &Exam<'_>) -> Result<Question> {
@@ -22,7 +22,7 @@ pub(super) fn ask(exam: &Exam<'_>) -> Result<Question> {
         places.extend(conditions(&text, own).into_iter().map(|c| (own, c)));
     }
     if places.is_empty() {
-        bail!("no hole that is written here has a condition");
+        bail!("none of the written holes has a condition");
     }
     for attempt in 0..TRIES.min(places.len()) as u64 {
         let (own, condition) = places.swap_remove(exam.draw(2 + (attempt << 8), places.len()));
@@ -30,19 +30,17 @@ pub(super) fn ask(exam: &Exam<'_>) -> Result<Question> {
             return Ok(question(exam, own, &condition, &outcome));
         }
     }
-    bail!(
-        "{TRIES} conditions were turned round, and no test of their stages was red without hanging"
-    );
+    bail!("up to {TRIES} conditions were negated, and no test failed");
 }
 
-/// A test that is red with a condition turned round.
+/// A test that fails with a negated condition.
 struct Red {
     test: String,
     rule: String,
     outcome: Outcome,
 }
 
-/// An `if` whose condition is an expression (not a pattern).
+/// An `if` whose condition is an expression, not a pattern.
 #[derive(Debug, Clone)]
 struct Condition {
     line: usize,
@@ -76,7 +74,8 @@ fn conditions(text: &str, own: &Own<'_>) -> Vec<Condition> {
     finder.found
 }
 
-/// The first red test of the stage with the condition turned round. None: nothing was red, or it does not build.
+/// Returns the first test of the stage that fails with the negated condition. Returns `None` if no
+/// test fails or the code does not build.
 fn try_out(exam: &Exam<'_>, own: &Own<'_>, condition: &Condition) -> Result<Option<Red>> {
     let text = exam.copy.read(&own.file)?;
     let turned = format!(
@@ -99,7 +98,7 @@ fn first_red(exam: &Exam<'_>, own: &Own<'_>) -> Result<Option<Red>> {
     let built = cargo_build::build(exam.copy, &wanted(&[stage], false), false, exam.progress)?;
     let folder = exam.copy.root.join(&exam.copy.student_folders(exam.course)?[&stage.package]);
     let Ok(programs) = Programs::of(stage, &folder, &built, false) else { return Ok(None) };
-    exam.progress.phase("a condition turned round", stage.tests.len());
+    exam.progress.phase("with a negated condition", stage.tests.len());
     let runner = Runner { stop_at_red: true, ..runner(exam.course, exam.options)? };
     let job = |test: &crate::course::Test| Job {
         brief: true,
@@ -117,7 +116,7 @@ fn question(exam: &Exam<'_>, own: &Own<'_>, condition: &Condition, red: &Red) ->
     let mut answer = vec![
         format!("Rule: {rule}"),
         format!(
-            "It was tried: {test} (seed {}) then says: {}",
+            "This was tested. {test} (seed {}) then fails with: {}",
             outcome.seed.unwrap_or(1),
             outcome.broke
         ),
@@ -125,7 +124,7 @@ fn question(exam: &Exam<'_>, own: &Own<'_>, condition: &Condition, red: &Red) ->
     answer.extend(outcome.facts.iter().map(|fact| format!("- {fact}")));
     Question {
         ask: format!(
-            "Line {} of your {} asks `{}`. What would go wrong, and who would notice first, if it asked the opposite?",
+            "Line {} of your {} checks `{}`. What would go wrong if it checked the opposite, and who would notice first?",
             condition.line,
             own.place(),
             condition.text.split_whitespace().collect::<Vec<_>>().join(" ")

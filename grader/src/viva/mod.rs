@@ -1,15 +1,19 @@
-//! `cargo grade viva SUBMISSION`: three questions about somebody's own code, with answers for the examiner.
+//! `cargo grade viva SUBMISSION`: creates three questions about a student's own code, with answers
+//! for the examiner.
 //!
-//! Who wrote a function can say what it does next, and what breaks without one of its lines. Each question is made from
-//! the submission itself and has been tried before it is asked, so that its answer is what happens and not what an
-//! author believes:
+//! The author of a function can predict its next step, and can say which rule breaks without one of
+//! its lines. Each question is made from the submission and tested before it is asked. So the
+//! answer is the real behaviour, not an assumption.
 //!
-//! - [*what is sent next*](next): a test that passes is run with a trace, which is stopped where a message arrives;
-//! - [*which rule breaks*](broken): a condition in a hole that they wrote is turned round, and the stage's tests run;
-//! - [*what would users see*](users): a mistake of the zoo in a function that they wrote, told in words.
+//! - [*What is sent next?*](next) Runs a passing test with a trace, and stops the trace where a
+//!   message arrives.
+//! - [*Which rule breaks?*](broken) Negates a condition in a hole that the student wrote, and runs
+//!   the stage's tests.
+//! - [*What would users see?*](users) Describes a mistake of the zoo in a function that the student
+//!   wrote.
 //!
-//! Questions are drawn with a seed, so that two students get different ones and an examiner can print the same sheet
-//! again. The code runs without a sandbox here, as it does under `--submission`.
+//! A seed selects the questions. So two students can get different ones, and an examiner can print
+//! the same sheet again. The code runs without a sandbox, as with `--submission`.
 
 mod broken;
 mod next;
@@ -34,15 +38,15 @@ use crate::workspace::Workspace;
 /// A question and its answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Question {
-    /// What is asked, in a sentence or two.
+    /// The question, in one or two sentences.
     pub ask: String,
-    /// What the student may look at: code, or the end of a trace.
+    /// The material for the student: code, or the end of a trace.
     pub show: Vec<String>,
-    /// What happens, and how that was found.
+    /// The answer, and how it was found.
     pub answer: Vec<String>,
 }
 
-/// A function of the submission that stands where the reference has a hole.
+/// A function of the submission that is a hole in the reference.
 #[derive(Debug, Clone)]
 struct Own<'a> {
     stage: &'a Stage,
@@ -51,7 +55,7 @@ struct Own<'a> {
     function: Function,
 }
 
-/// Who is asked, and with what.
+/// The submission and the settings for its questions.
 struct Exam<'a> {
     workspace: &'a Workspace,
     copy: &'a Workspace,
@@ -62,10 +66,11 @@ struct Exam<'a> {
     seed: u64,
 }
 
-/// Makes the questions. Those that cannot be made (nothing passes, nothing is written) are left out, and it is said why.
+/// Creates the questions. Also returns the reasons for questions that could not be created, for
+/// example because no test passes.
 ///
 /// # Errors
-/// The folder is no submission, or nothing of it is the student's own.
+/// The folder is not a submission, or contains no written hole.
 pub fn viva(
     workspace: &Workspace,
     course: &Course,
@@ -79,7 +84,7 @@ pub fn viva(
     let own = own(workspace, &copy, course, &stages)?;
     if own.is_empty() {
         bail!(
-            "no hole of these stages is written in {}: there is nothing to ask about",
+            "no hole of these stages is written in {}, so there are no questions",
             folder.display()
         );
     }
@@ -94,7 +99,7 @@ pub fn viva(
     Ok((questions, left_out))
 }
 
-/// The functions of a submission that are holes in the reference and are written.
+/// Returns the written functions of a submission that are holes in the reference.
 fn own<'a>(
     workspace: &Workspace,
     copy: &Workspace,
@@ -106,7 +111,7 @@ fn own<'a>(
     let mut functions: Vec<(String, Function)> = Vec::new();
     for folder in copy.student_folders(course)?.values() {
         for file in tree::rust_files(&copy.root, &format!("{folder}/src"))? {
-            // What does not parse has no functions to ask about.
+            // Skip files that do not parse.
             let found = copy.read(&file).map(|text| cut::functions(&text).unwrap_or_default());
             functions.extend(found.unwrap_or_default().into_iter().map(|f| (file.clone(), f)));
         }
@@ -116,7 +121,7 @@ fn own<'a>(
         for hole in stage.holes.iter().filter(|h| holes.state(&h.id) != State::Unwritten) {
             let Some(path) = names.get(&hole.id) else { continue };
             let here = functions.iter().filter(|(_, f)| f.path == *path);
-            // A function may have moved; its own file comes first.
+            // The student may have moved the function. Prefer the original file.
             let best = here.min_by_key(|(file, _)| *file != hole.file);
             if let Some((file, function)) = best {
                 own.push(Own { stage, hole, file: file.clone(), function: function.clone() });
@@ -126,7 +131,7 @@ fn own<'a>(
     Ok(own)
 }
 
-/// The path of the function that each hole is the body of, as the course names it.
+/// Returns the path of the function for each hole, from the reference.
 fn hole_functions(workspace: &Workspace, course: &Course) -> Result<BTreeMap<String, String>> {
     let mut names = BTreeMap::new();
     let mut files: Vec<&str> = course.holes().map(|(_, h)| h.file.as_str()).collect();
@@ -142,16 +147,16 @@ fn hole_functions(workspace: &Workspace, course: &Course) -> Result<BTreeMap<Str
     }
     if names.is_empty() {
         bail!(
-            "only the reference knows where the holes were: run this in the instructor's workspace"
+            "this workspace has no markers of the holes; run the command in a clone of the whole course"
         );
     }
     Ok(names)
 }
 
 impl Exam<'_> {
-    /// One of several, drawn: the same for the same seed, file names and question.
+    /// Draws a number below `of`. The same seed and question give the same number.
     fn draw(&self, question: u64, of: usize) -> usize {
-        // SplitMix64, one step: neighbours get numbers that have nothing to do with each other.
+        // One step of SplitMix64, so that neighbouring seeds give unrelated numbers.
         let mut z = self.seed.wrapping_add(question << 32).wrapping_add(0x9e37_79b9_7f4a_7c15);
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -164,7 +169,7 @@ impl Own<'_> {
         format!("`{}` ({}:{})", self.function.path, self.file, self.function.open)
     }
 
-    /// The lines of its body, with numbers.
+    /// Returns the lines of the function, with numbers.
     fn lines(&self, text: &str) -> Vec<String> {
         let inside = |number: &usize| (self.function.open..=self.function.close).contains(number);
         let lines = (1..).zip(text.lines()).filter(|(n, _)| inside(n));
@@ -172,7 +177,7 @@ impl Own<'_> {
     }
 }
 
-/// The sheet for the examiner.
+/// Renders the sheet for the examiner.
 pub fn render(name: &str, questions: &[Question], left_out: &[String], paint: Paint) -> String {
     let mut text = format!("{}\n", paint.strong(format!("Questions for {name}")));
     for (number, question) in (1..).zip(questions) {
@@ -190,7 +195,7 @@ pub fn render(name: &str, questions: &[Question], left_out: &[String], paint: Pa
         }
     }
     for why in left_out {
-        text += &format!("\n{}\n", paint.dim(format!("One question could not be made: {why}")));
+        text += &format!("\n{}\n", paint.dim(format!("One question is missing: {why}")));
     }
     text
 }

@@ -1,5 +1,5 @@
-//! *What is sent next?* A passing test is run with a trace, and the trace is stopped where a message arrives at a node
-//! that answers it at once.
+//! *What is sent next?* Runs a passing test with a trace. Stops the trace where a message arrives
+//! at a node that answers it at once.
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
@@ -10,10 +10,10 @@ use crate::course::Test;
 use crate::grade::{Programs, runner, wanted};
 use crate::verdict::Status;
 
-/// So many lines before the stop are shown.
+/// The number of lines to show before the stop.
 const BEFORE: usize = 14;
 
-/// So many tests are tried for a trace.
+/// The number of tests to try for a trace.
 const TRIES: u64 = 4;
 
 pub(super) fn ask(exam: &Exam<'_>) -> Result<Question> {
@@ -32,7 +32,7 @@ pub(super) fn ask(exam: &Exam<'_>) -> Result<Question> {
             }
         }
     }
-    bail!("no test of these stages passes and writes a trace with messages");
+    bail!("no test was found that passes and writes a trace with messages");
 }
 
 fn stop_somewhere(exam: &Exam<'_>, programs: &Programs, test: &Test) -> Result<Option<Question>> {
@@ -56,14 +56,13 @@ fn stop_somewhere(exam: &Exam<'_>, programs: &Programs, test: &Test) -> Result<O
         return Ok(None);
     }
     let (at, sent) = &stops[exam.draw(7, stops.len())];
-    let node = lines[*at]["n"].as_u64().context("a message arrives at a node")?;
+    let node = lines[*at]["n"].as_u64().context("the trace has a delivery without a node")?;
     let shown: Vec<String> = lines[..=*at].iter().filter_map(|line| tell(line, &lines)).collect();
     let from = shown.len().saturating_sub(BEFORE);
-    let mut answer =
-        vec!["It was run; this is what it sends before anything else reaches it:".to_owned()];
+    let mut answer = vec!["This was tested. The node sends this before its next input:".to_owned()];
     answer.extend(sent.iter().cloned());
     answer.push(format!(
-        "cargo grade replay {} --seed {seed} --trace FILE shows all of it.",
+        "To see the full trace, run cargo grade replay {} --seed {seed} --trace FILE.",
         test.name
     ));
     Ok(Some(Question {
@@ -76,7 +75,7 @@ fn stop_somewhere(exam: &Exam<'_>, programs: &Programs, test: &Test) -> Result<O
     }))
 }
 
-/// What the node sends after the message that arrives in line `at`, before its next input.
+/// Returns the messages that the node sends between the delivery in line `at` and its next input.
 fn answered(lines: &[Value], at: usize) -> Option<Vec<String>> {
     let line = &lines[at];
     if line["k"] != "deliver" {
@@ -92,7 +91,7 @@ fn answered(lines: &[Value], at: usize) -> Option<Vec<String>> {
     (!sent.is_empty() && sent.len() <= 6).then_some(sent)
 }
 
-/// A line of a trace for a person; none for what only draws lanes.
+/// Renders a line of a trace for a reader. Returns `None` for events that are not shown.
 fn tell(line: &Value, lines: &[Value]) -> Option<String> {
     let at = line["t"].as_u64()? / 1000;
     let what = match line["k"].as_str()? {

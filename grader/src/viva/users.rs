@@ -1,4 +1,4 @@
-//! *What would users see?* A mistake of the zoo, in words, where the student wrote the function that it is in.
+//! *What would users see?* Describes a mistake of the zoo in a function that the student wrote.
 
 use anyhow::{Context, Result};
 
@@ -21,17 +21,17 @@ pub(super) fn ask(exam: &Exam<'_>) -> Result<Question> {
     }
     let at = exam.draw(3, fitting.len());
     let (bug, own) =
-        fitting.get(at).context("no mistake of the zoo is in a function that is written here")?;
+        fitting.get(at).context("the zoo has no mistake in any of the written functions")?;
     let text = exam.copy.read(&own.file)?;
     let tests = own.stage.tests.iter().filter(|t| t.after == own.hole.id);
     let mut answer = vec![
         bug.users.clone(),
-        format!("(Bug {} of the zoo.) The rules that stand behind this function:", bug.id),
+        format!("(This is bug {} of the zoo.) The function must keep these rules:", bug.id),
     ];
     answer.extend(tests.take(4).map(|t| format!("- {}", t.rule)));
     Ok(Question {
         ask: format!(
-            "Look at your {}. Suppose it were written so: \"{}\" Which line of yours prevents that today? Tell a story with three machines in which somebody would notice.",
+            "Look at your {}. Suppose that it had this mistake: \"{}\" Which of your lines prevents it? Describe a scene with three machines in which a user would notice the mistake.",
             own.place(),
             bug.mistake
         ),

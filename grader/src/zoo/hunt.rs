@@ -1,4 +1,4 @@
-//! Plants each bug, and waits for a red test.
+//! Plants each bug and runs the tests until one fails.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,70 +18,70 @@ use crate::tree::{self, Files};
 use crate::verdict::{Outcome, Status};
 use crate::workspace::Workspace;
 
-/// What became of a bug.
+/// The result for a bug.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "fate", rename_all = "snake_case")]
-pub enum Fate {
-    /// A test is red.
+pub enum HuntResult {
+    /// A test failed.
     Caught {
-        /// The test.
+        /// The name of the test.
         test: String,
-        /// What it says.
+        /// Its failure text.
         broke: String,
-        /// With which seed.
+        /// The seed with which it failed.
         seed: u64,
     },
-    /// No test is red.
+    /// No test failed.
     Survived {
-        /// How many were asked.
+        /// The number of tests that ran.
         tests: usize,
-        /// How many of them had no verdict: a loop without end, most likely.
+        /// The number of tests without a verdict. The most likely reason is an endless loop.
         undecided: usize,
     },
-    /// The patch rots.
+    /// The code that the bug changes no longer exists.
     DoesNotApply {
-        /// Where and why.
+        /// The place and the reason.
         why: String,
     },
-    /// The compiler's text.
+    /// The code with the bug does not compile.
     DoesNotCompile {
-        /// The first error.
+        /// The first error of the compiler.
         error: String,
     },
-    /// Without the bug a test is not green either, so a red one would prove nothing.
+    /// A test does not pass without the bug either, so its failure would prove nothing.
     ReferenceIsRed {
-        /// That test.
+        /// The name of that test.
         test: String,
     },
-    /// Its stage is not in the course yet.
+    /// The stage of the bug is not in the course yet.
     Waits,
 }
 
-/// What was found out about one bug.
+/// The result for one bug, with details.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Finding {
     /// The bug.
     pub bug: String,
-    /// The stage that must catch it.
+    /// The stage that must catch the bug.
     pub stage: String,
-    /// What became of it.
+    /// The result.
     #[serde(flatten)]
-    pub fate: Fate,
-    /// How long that took, in seconds.
+    pub result: HuntResult,
+    /// The duration of the hunt for this bug, in seconds.
     pub seconds: f64,
-    /// Found in an earlier run, on the same sources.
+    /// True if the result comes from an earlier run with the same sources.
     #[serde(default, skip_deserializing)]
     pub remembered: bool,
 }
 
 impl Finding {
-    /// Whether a suite did its duty.
+    /// Returns true if the suite caught the bug or need not catch it yet.
     pub fn is_good(&self) -> bool {
-        matches!(self.fate, Fate::Caught { .. } | Fate::Waits)
+        matches!(self.result, HuntResult::Caught { .. } | HuntResult::Waits)
     }
 }
 
-/// What is kept between runs.
+/// The results that are saved between runs.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Memory {
     #[serde(default)]
@@ -90,15 +90,15 @@ struct Memory {
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Remembered {
-    /// Of the sources and the patch.
+    /// The fingerprint of the sources and the bug.
     fingerprint: u64,
     finding: Finding,
 }
 
-/// Hunts these bugs.
+/// Plants each of these bugs and runs the tests.
 ///
 /// # Errors
-/// The copy cannot be made, or cargo cannot build the reference.
+/// The copy cannot be created, or cargo cannot build the reference.
 pub fn hunt(
     workspace: &Workspace,
     course: &Course,
@@ -138,20 +138,20 @@ pub fn hunt(
             findings.push(Finding { remembered: true, ..known.finding.clone() });
             continue;
         }
-        let last = known.and_then(|known| match &known.finding.fate {
-            Fate::Caught { test, .. } => Some(test.clone()),
+        let last = known.and_then(|known| match &known.finding.result {
+            HuntResult::Caught { test, .. } => Some(test.clone()),
             _ => None,
         });
         let started = Instant::now();
         let what = format!("{} ({} of {})", bug.id, at + 1, bugs.len());
-        let fate = hunter.one(bug, last.as_deref(), &what)?;
+        let result = hunter.one(bug, last.as_deref(), &what)?;
         let seconds = started.elapsed().as_secs_f64();
         let (id, stage) = (bug.id.clone(), bug.stage.clone());
-        let finding = Finding { bug: id, stage, fate, seconds, remembered: false };
-        if let Fate::Caught { .. } = finding.fate {
+        let finding = Finding { bug: id, stage, result, seconds, remembered: false };
+        if let HuntResult::Caught { .. } = finding.result {
             let remembered = Remembered { fingerprint, finding: finding.clone() };
             memory.caught.insert(bug.id.clone(), remembered);
-            // What cannot be kept is found again.
+            // Ignore errors: a result that cannot be saved is found again in the next run.
             let _ = fs::write(&state, serde_json::to_vec_pretty(&memory).unwrap_or_default());
         }
         findings.push(finding);
@@ -162,29 +162,29 @@ pub fn hunt(
 
 fn bug_fingerprint(bug: &Bug, stage: &Stage) -> u64 {
     let tests: Vec<_> = stage.tests.iter().map(|t| (&t.name, t.seeds)).collect();
-    let text = format!("{}{:?}{tests:?}", bug.stage, bug.patch);
+    let text = format!("{}{}{tests:?}", bug.stage, bug.patch.identity());
     tree::fingerprint(&[(bug.id.clone(), text.into_bytes())].into())
 }
 
 struct Hunter<'a> {
     course: &'a Course,
     folders: BTreeMap<String, String>,
-    /// The reference, as the copy has it (but for the marks in manifests).
+    /// The files of the reference. The manifests of the copy also have a mark in their version.
     files: Files,
-    /// Of what each package's tests are made of.
+    /// The fingerprint of the sources that each package's tests depend on.
     fingerprints: BTreeMap<String, u64>,
     copy: Workspace,
     runner: Runner,
     options: &'a Options,
-    /// The files that are changed in the copy right now.
+    /// The files that are currently changed in the copy.
     planted: Vec<String>,
-    /// Stages that ran without a bug: the test that is not green, if there is one.
+    /// The stages that ran without a bug, each with the first test that did not pass.
     reference: BTreeMap<String, Option<String>>,
     progress: &'a Progress,
 }
 
 impl Hunter<'_> {
-    /// Another number when the tests of this stage may end otherwise.
+    /// Returns a fingerprint that changes when the tests of this stage may have other results.
     fn fingerprint(&mut self, workspace: &Workspace, stage: &Stage) -> Result<u64> {
         if let Some(known) = self.fingerprints.get(&stage.package) {
             return Ok(*known);
@@ -194,47 +194,50 @@ impl Hunter<'_> {
         Ok(of_package)
     }
 
-    fn one(&mut self, bug: &Bug, last: Option<&str>, what: &str) -> Result<Fate> {
+    fn one(&mut self, bug: &Bug, last: Option<&str>, what: &str) -> Result<HuntResult> {
         let course = self.course;
         let Some(at) = course.stages.iter().position(|s| s.id == bug.stage) else {
-            return Ok(Fate::Waits);
+            return Ok(HuntResult::Waits);
         };
         let changed = match bug.patch.apply(&self.files) {
             Ok(changed) => changed,
-            Err(e) => return Ok(Fate::DoesNotApply { why: format!("{}: {e}", bug.file) }),
+            Err(e) => {
+                let why = format!("{}:{}: {}; {}", bug.file, e.line, e.what, e.mend);
+                return Ok(HuntResult::DoesNotApply { why });
+            }
         };
         let package = &course.stages[at].package;
-        // The bug's own stage, then the nearest of the earlier ones.
+        // Run the bug's own stage first, then the earlier ones, nearest first.
         let earlier = course.stages[..=at].iter().rev();
         let later = course.stages[at + 1..].iter().filter(|_| bug.is_mutant);
         let stages: Vec<&Stage> = earlier.chain(later).filter(|s| s.package == *package).collect();
         if let Some(test) = self.red_without(&stages)? {
-            return Ok(Fate::ReferenceIsRed { test });
+            return Ok(HuntResult::ReferenceIsRed { test });
         }
         self.plant(&changed)?;
         let programs = match self.build(stages[0], what)? {
             Ok(programs) => programs,
-            Err(error) => return Ok(Fate::DoesNotCompile { error }),
+            Err(error) => return Ok(HuntResult::DoesNotCompile { error }),
         };
         let mut tests: Vec<&Test> = stages.iter().flat_map(|s| &s.tests).collect();
-        // The sort is stable: the rest stays in order.
+        // The sort is stable, so the other tests stay in order.
         tests.sort_by_key(|test| Some(test.name.as_str()) != last);
         let outcomes = self.run(&tests, &programs, what);
         let red = tests.iter().zip(&outcomes).find(|(_, o)| o.status == Status::Fail);
         Ok(match red {
-            Some((test, outcome)) => Fate::Caught {
+            Some((test, outcome)) => HuntResult::Caught {
                 test: test.name.clone(),
                 broke: outcome.broke.clone(),
                 seed: outcome.seed.unwrap_or(1),
             },
-            None => Fate::Survived {
+            None => HuntResult::Survived {
                 tests: tests.len(),
                 undecided: outcomes.iter().filter(|o| o.status == Status::Undecided).count(),
             },
         })
     }
 
-    /// A test of these stages that is not green without a bug.
+    /// Returns a test of these stages that does not pass without a bug.
     fn red_without(&mut self, stages: &[&Stage]) -> Result<Option<String>> {
         let new: Vec<&Stage> =
             stages.iter().copied().filter(|s| !self.reference.contains_key(&s.id)).collect();
@@ -252,7 +255,7 @@ impl Hunter<'_> {
         Ok(stages.iter().find_map(|s| self.reference.get(&s.id).cloned().flatten()))
     }
 
-    /// Puts these files into the copy, and takes back what was changed there before.
+    /// Writes these files into the copy and restores the files that were changed before.
     fn plant(&mut self, changed: &Files) -> Result<()> {
         let mut write = changed.clone();
         for path in std::mem::take(&mut self.planted) {

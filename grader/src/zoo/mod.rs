@@ -1,25 +1,27 @@
-//! `cargo grade zoo`: mistakes that the suites must catch.
+//! `cargo grade zoo`: plants mistakes that the test suites must catch.
 //!
-//! A suite is judged by what it lets through. Each file of `grader/zoo` plants one mistake in the reference
-//! and names the stage that has to find it; `grader/zoo/README.md` tells the form. The zoo is a claim about
-//! *public* seeds: what a student can see is enough.
+//! The quality of a suite depends on the mistakes that it misses. Each bug of `grader/zoo` plants
+//! one mistake in the reference, and one stage must find it. Most bugs are [find and
+//! replace](Edit), in one file per stage. A [diff](Diff) works too. The bugs must be caught with
+//! the *public* seeds, so that students can see the failure.
 //!
-//! One scratch copy of the workspace is kept, and cargo rebuilds in it what a patch changes: the crate with the
-//! mistake, and what stands on it. Then the tests run until the first is red: first the one that caught the bug the
-//! last time, then those of the bug's own stage, then those of earlier stages of the same package, the nearest
-//! first. A test that is red on the reference proves nothing; so the stages run once without a bug before.
+//! The zoo uses one scratch copy of the workspace. For each bug, cargo rebuilds the crate with the
+//! mistake and the crates that depend on it. Then the tests run until one fails. The test that
+//! caught the bug last time runs first. Then come the tests of the bug's own stage, and those of
+//! earlier stages of the same package, nearest first. A test that also fails without the bug proves
+//! nothing, so all these stages first run once on the reference.
 //!
-//! What was caught is remembered in `target/grade/zoo.json`, under a fingerprint of the patch and of the sources that the
-//! stage's tests are made of. So a run that was interrupted goes on where it stopped, a change of project 4 leaves what is
-//! known of project 2 alone, and a bug that got through is tried again each time.
+//! Caught bugs are saved in `target/grade/zoo.json`, with a fingerprint of the bug and of the
+//! sources of the stage's tests. So an interrupted run continues where it stopped, and a change in
+//! project 4 does not repeat the bugs of project 2. A bug that survived is tried again each time.
 
+mod diff;
+mod edit;
+mod files;
 mod hunt;
 pub mod mutants;
 mod patch;
 mod table;
-
-use std::collections::BTreeMap;
-use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
@@ -29,139 +31,89 @@ use crate::suggest::did_you_mean;
 use crate::tree;
 use crate::workspace::Workspace;
 
-pub use hunt::{Fate, Finding, hunt};
+pub use diff::Diff;
+pub use edit::Edit;
+pub use files::{parse_patch as parse, parse_stage};
+pub use hunt::{Finding, HuntResult, hunt};
 pub use patch::{Patch, Wrong};
 pub use table::{json, list, matrix, render};
 
-/// Where the patches are, from the root.
+/// The folder of the bugs, relative to the root.
 pub const FOLDER: &str = "grader/zoo";
 
-/// A mistake.
+/// A mistake that can be planted in the reference.
 #[derive(Debug, Clone)]
 pub struct Bug {
-    /// Unique: the stage and a number.
+    /// The unique id: the stage and a number.
     pub id: String,
     /// The stage that must catch it.
     pub stage: String,
-    /// Whether a later stage of its package may catch it, too.
+    /// True if the bug is a mutant. A mutant may also be caught by a later stage of its package.
     pub is_mutant: bool,
-    /// What the code does wrong.
+    /// The mistake in the code.
     pub mistake: String,
-    /// What goes wrong for those who rely on it.
+    /// The effect on users.
     pub users: String,
-    /// Where it comes from.
+    /// The origin of the bug, such as a paper or an issue.
     pub source: String,
-    /// The patch's file, from the root.
+    /// The zoo's file that describes the bug, relative to the root.
     pub file: String,
-    /// The patch.
+    /// The change to the reference.
     pub patch: Patch,
 }
 
-/// Every patch that can be read, in the order of ids, and what is wrong with the others.
+/// Reads all bugs, sorted by id. Also returns the problems of those that cannot be read.
 ///
 /// # Errors
 /// The folder cannot be listed.
 pub fn load(workspace: &Workspace) -> Result<(Vec<Bug>, Vec<Complaint>)> {
     let folder = workspace.root.join(FOLDER);
-    let (mut bugs, mut complaints) = (Vec::<Bug>::new(), Vec::new());
+    let (mut found, mut complaints) = (Vec::<(usize, Bug)>::new(), Vec::new());
     if !folder.is_dir() {
-        return Ok((bugs, complaints));
+        return Ok((Vec::new(), complaints));
     }
-    let mut names = Vec::new();
     for entry in std::fs::read_dir(&folder).with_context(|| format!("cannot list {FOLDER}"))? {
         let name = entry.with_context(|| format!("cannot list {FOLDER}"))?.file_name();
-        if let Ok(name) = name.into_string()
-            && Path::new(&name).extension().is_some_and(|e| e == "patch")
-        {
-            names.push(name);
-        }
-    }
-    names.sort();
-    for name in names {
+        let Some(name) = name.to_str() else { continue };
         let file = format!("{FOLDER}/{name}");
-        match workspace.read(&file).map(|text| parse(&file, &text)) {
-            Ok(Ok(bug)) if bugs.iter().any(|other| other.id == bug.id) => {
-                complaints.push(complaint(
-                    &file,
-                    1,
-                    format!("two bugs are called {}", bug.id),
-                    "give one another number",
-                ))
+        let read = match name.rsplit_once('.') {
+            Some((stage, "toml")) if file != mutants::REASONS => {
+                files::parse_stage(&file, stage, &workspace.read(&file)?)
             }
-            Ok(Ok(bug)) => bugs.push(bug),
-            Ok(Err(e)) => complaints.push(complaint(&file, e.line, e.what, FORM)),
-            Err(e) => complaints.push(complaint(&file, 1, format!("{e:#}"), FORM)),
+            Some((_, "patch")) => {
+                files::parse_patch(&file, &workspace.read(&file)?).map(|bug| vec![(1, bug)])
+            }
+            _ => continue,
+        };
+        match read {
+            Ok(bugs) => found.extend(bugs),
+            Err(e) => complaints.push(complaint(&file, e)),
         }
     }
+    found.sort_by(|(a_line, a), (b_line, b)| {
+        (&a.id, &a.file, a_line).cmp(&(&b.id, &b.file, b_line))
+    });
+    let mut bugs: Vec<Bug> = Vec::new();
+    for (line, bug) in found {
+        match bugs.last().filter(|other| other.id == bug.id) {
+            None => bugs.push(bug),
+            Some(other) => {
+                let what = format!("{} also has a bug {}", other.file, bug.id);
+                let mend = "give one of them another number".into();
+                complaints.push(complaint(&bug.file, Wrong { line, what, mend }));
+            }
+        }
+    }
+    complaints.sort();
     Ok((bugs, complaints))
 }
 
-const FORM: &str = "grader/zoo/README.md tells the form";
-
-fn complaint(file: &str, line: usize, what: String, mend: &str) -> Complaint {
-    Complaint { spot: Spot { file: file.into(), line }, what, mend: mend.into() }
+fn complaint(file: &str, wrong: Wrong) -> Complaint {
+    let Wrong { line, what, mend } = wrong;
+    Complaint { spot: Spot { file: file.into(), line }, what, mend }
 }
 
-/// Reads the text of a patch's file.
-///
-/// # Errors
-/// What is wrong with it, and where.
-pub fn parse(file: &str, text: &str) -> Result<Bug, Wrong> {
-    let wrong = |line, what: String| Err(Wrong { line, what });
-    let mut header: BTreeMap<&str, String> = BTreeMap::new();
-    let (mut last, mut bytes, mut diff_line) = (None, 0, 1);
-    for (number, line) in (1..).zip(text.split_inclusive('\n')) {
-        bytes += line.len();
-        diff_line = number + 1;
-        let line = line.trim_end();
-        if line.is_empty() {
-            break;
-        }
-        match (line.split_once(": "), last) {
-            _ if line.starts_with("--- ") || line.starts_with("diff ") => {
-                return wrong(number, "an empty line has to stand before the diff".into());
-            }
-            (_, Some(key)) if line.starts_with("  ") => {
-                let value = header.entry(key).or_default();
-                *value = format!("{value} {}", line.trim());
-            }
-            (Some((key, value)), _) if KEYS.contains(&key) => {
-                header.insert(key, value.trim().to_owned());
-                last = Some(key);
-            }
-            (Some((key, _)), _) => {
-                let near = did_you_mean(key, KEYS.iter().copied());
-                return wrong(number, format!("the header has no `{key}`{near}"));
-            }
-            _ => return wrong(number, "a line of the header is `key: value`".into()),
-        }
-    }
-    let mut value = |key: &str| match header.remove(key) {
-        Some(value) if !value.is_empty() => Ok(value),
-        _ => Err(Wrong { line: 1, what: format!("the header has no `{key}`") }),
-    };
-    let bug = Bug {
-        id: value("id")?,
-        stage: value("stage")?,
-        is_mutant: false,
-        mistake: value("mistake")?,
-        users: value("users")?,
-        source: value("source")?,
-        file: file.to_owned(),
-        patch: Patch::parse(&text[bytes..], diff_line)?,
-    };
-    let name = file.rsplit('/').next().unwrap_or(file);
-    if !name.starts_with(&format!("{}-", bug.id)) || !bug.id.starts_with(&format!("{}-", bug.stage))
-    {
-        let what = format!("id {}, stage {} and the name {name} do not fit", bug.id, bug.stage);
-        return wrong(1, what);
-    }
-    Ok(bug)
-}
-
-const KEYS: &[&str] = &["id", "stage", "mistake", "users", "source"];
-
-/// What is wrong with the zoo without building anything: files that are not in form, patches that rot.
+/// Checks the format of the zoo's files, and whether each bug still applies. Builds nothing.
 ///
 /// # Errors
 /// The sources cannot be read.
@@ -172,18 +124,19 @@ pub fn check(workspace: &Workspace) -> Result<Vec<Complaint>> {
     }
     let files = tree::read_course(&workspace.root)?;
     for bug in &bugs {
-        if let Err(e) = bug.patch.apply(&files) {
-            let what = format!("bug {} does not apply: {}", bug.id, e.what);
-            complaints.push(complaint(&bug.file, e.line, what, "make the patch anew"));
+        if let Err(mut e) = bug.patch.apply(&files) {
+            e.what = format!("bug {} no longer applies: {}", bug.id, e.what);
+            complaints.push(complaint(&bug.file, e));
         }
     }
     Ok(complaints)
 }
 
-/// The bugs that were asked for: by id, by stage, or by the beginning of a stage's name; all if none was.
+/// Returns the selected bugs: by id, by stage, or by the beginning of a stage's id. Returns all
+/// bugs if `asked` is empty.
 ///
 /// # Errors
-/// A name that fits nothing.
+/// A name matches no bug and no stage.
 pub fn select<'a>(bugs: &'a [Bug], asked: &[String]) -> Result<Vec<&'a Bug>> {
     let mut wanted = vec![asked.is_empty(); bugs.len()];
     for name in asked {
@@ -199,7 +152,7 @@ pub fn select<'a>(bugs: &'a [Bug], asked: &[String]) -> Result<Vec<&'a Bug>> {
         let Some(found) = found.into_iter().find(|found| !found.is_empty()) else {
             let known = bugs.iter().flat_map(|bug| [bug.id.as_str(), bug.stage.as_str()]);
             bail!(
-                "the zoo has no bug and no stage `{name}`{}\n`cargo grade zoo --list` shows what there is.",
+                "the zoo has no bug and no stage `{name}`{}\n`cargo grade zoo --list` shows all bugs.",
                 did_you_mean(name, known)
             );
         };

@@ -1,31 +1,33 @@
-//! Mutants: changes that a tool makes without thinking, such as an operator turned round or an answer replaced by a default.
+//! Mutants: small changes that a tool makes automatically, such as a different operator or a
+//! default value instead of a result.
 //!
-//! [cargo-mutants](https://mutants.rs) lists them, with a diff each. Those that touch the body of a hole become bugs of
-//! that hole's stage, and are hunted like the zoo's. The zoo holds mistakes that people make; mutants ask something else:
-//! whether there is a line in what students write that no test needs.
+//! [cargo-mutants](https://mutants.rs) lists them, each with a diff. Mutants in the body of a hole
+//! become bugs of that hole's stage and are planted like the bugs of the zoo. The zoo contains
+//! mistakes that people make. Mutants answer another question: is there a line in the students'
+//! code that no test needs?
 //!
-//! What nobody catches is a test that is missing, or a mutant that does what the original does. [`REASONS`] says of
-//! the latter why.
+//! If no test catches a mutant, a test is missing, or the mutant behaves like the original.
+//! [`REASONS`] explains the mutants of the second kind.
 
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail};
 use serde::Deserialize;
 
-use super::{Bug, Fate, Finding, Patch};
+use super::{Bug, Finding, HuntResult, Patch};
 use crate::course::{Course, Stage};
 use crate::list::count;
 use crate::markers;
 use crate::tree::Files;
 use crate::workspace::Workspace;
 
-/// Where the survivors' reasons are, from the root.
+/// The file with the reasons for surviving mutants, relative to the root.
 pub const REASONS: &str = "grader/zoo/survivors.toml";
 
-/// A line of `cargo mutants --list --json --diff`.
+/// An entry in the output of `cargo mutants --list --json --diff`.
 #[derive(Debug, Deserialize)]
 struct Listed {
-    /// `src/lib.rs:7:5: replace + with - in f`.
+    /// The name, such as `src/lib.rs:7:5: replace + with - in f`.
     name: String,
     file: String,
     span: Span,
@@ -42,16 +44,17 @@ struct Position {
     line: usize,
 }
 
-/// Why a mutant may live.
+/// The reason why a mutant may survive.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Reason {
     file: String,
-    /// As the tool names it: `replace + with - in f`.
+    /// The change, as the tool names it: `replace + with - in f`.
     change: String,
-    /// The line that it changes, without its indent; only where the change alone names several.
+    /// The line that the mutant changes, without indentation. Only needed if several mutants have
+    /// the same change.
     code: Option<String>,
-    /// Why no test can tell, or need not.
+    /// The reason why no test can catch the mutant, or needs to.
     why: String,
 }
 
@@ -79,13 +82,14 @@ impl Reasons {
     }
 }
 
-/// The mutants of holes in a list that cargo-mutants wrote, in the order of stages. How many others there were, too.
+/// Reads the output of cargo-mutants. Returns the mutants in the bodies of holes, in the order of
+/// the stages, and the number of all others.
 ///
 /// # Errors
-/// It is no such list, or of other sources than these.
+/// The text is not such a list, or it is about other sources.
 pub fn read(json: &str, files: &Files, course: &Course) -> Result<(Vec<Bug>, usize)> {
     let listed: Vec<Listed> = serde_json::from_str(json)
-        .context("this is not what `cargo mutants --list --json --diff` prints")?;
+        .context("this is not the output of `cargo mutants --list --json --diff`")?;
     let total = listed.len();
     let mut found: Vec<(usize, Bug)> = Vec::new();
     let mut numbers: BTreeMap<String, usize> = BTreeMap::new();
@@ -95,7 +99,8 @@ pub fn read(json: &str, files: &Files, course: &Course) -> Result<(Vec<Bug>, usi
         };
         let blocks = markers::blocks(text).unwrap_or_default();
         let line = mutant.span.start.line;
-        // What replaces a whole body spans more than the hole; its first change lies in it all the same.
+        // A mutant that replaces a whole body covers more lines than the hole. But its first
+        // changed line is in the hole.
         let of_body = |block: &markers::Block| {
             let first = changed_line(&mutant.diff, line);
             block.begin <= first && first <= block.end
@@ -107,7 +112,7 @@ pub fn read(json: &str, files: &Files, course: &Course) -> Result<(Vec<Bug>, usi
         *number += 1;
         let code = text.lines().nth(line.saturating_sub(1)).unwrap_or_default().trim();
         let change = mutant.name.splitn(4, ':').last().unwrap_or(&mutant.name).trim();
-        // The diff's header has the change where the new file's name belongs.
+        // The diff's header contains the change instead of the new file's name.
         let (file, hunks) = (&mutant.file, mutant.diff.find("@@ ").unwrap_or(0));
         let diff = format!("--- a/{file}\n+++ b/{file}\n{}", &mutant.diff[hunks..]);
         let patch = Patch::parse(&diff, 1)
@@ -134,7 +139,7 @@ pub fn read(json: &str, files: &Files, course: &Course) -> Result<(Vec<Bug>, usi
     Ok((found.into_iter().map(|(_, bug)| bug).collect(), rest))
 }
 
-/// The first line that a diff changes; `otherwise` if it changes none.
+/// Returns the first line that a diff changes, or `otherwise` if it changes none.
 fn changed_line(diff: &str, otherwise: usize) -> usize {
     let mut line = 0;
     for text in diff.lines() {
@@ -151,25 +156,26 @@ fn changed_line(diff: &str, otherwise: usize) -> usize {
     otherwise
 }
 
-/// How many mutants survive without a reason.
+/// Returns the number of mutants that survive without a reason.
 ///
 /// # Errors
-/// The file of reasons cannot be read.
+/// The file with the reasons cannot be read.
 pub fn open(workspace: &Workspace, findings: &[Finding], bugs: &[&Bug]) -> Result<usize> {
     let reasons = Reasons::load(workspace)?;
     Ok(survivors(findings, bugs).filter(|bug| reasons.why(bug).is_none()).count())
 }
 
-/// Those that no test is red with, though all came to their end.
+/// Returns the mutants with which no test fails or is undecided.
 fn survivors<'a>(findings: &'a [Finding], bugs: &'a [&'a Bug]) -> impl Iterator<Item = &'a Bug> {
-    let survives = |f: &Finding| matches!(f.fate, Fate::Survived { undecided: 0, .. });
+    let survives = |f: &Finding| matches!(f.result, HuntResult::Survived { undecided: 0, .. });
     findings.iter().zip(bugs).filter(move |(f, _)| survives(f)).map(|(_, bug)| *bug)
 }
 
-/// The page of the book: how many mutants each stage has and what became of them, and every survivor with its reason.
+/// Renders the page for the book. It shows the results for each stage, and each surviving mutant
+/// with its reason.
 ///
 /// # Errors
-/// The file of reasons cannot be read.
+/// The file with the reasons cannot be read.
 pub fn page(
     workspace: &Workspace,
     findings: &[Finding],
@@ -178,46 +184,47 @@ pub fn page(
 ) -> Result<String> {
     let reasons = Reasons::load(workspace)?;
     let mut table = String::new();
-    let mut sum = Fates::default();
+    let mut sum = Counts::default();
     for stage in &course.stages {
         let of_stage = findings.iter().filter(|f| f.stage == stage.id);
         let own = |test: &str| course.test(test).is_ok_and(|(by, _)| !is_later(course, by, stage));
-        let fates = of_stage.fold(Fates::default(), |fates, f| fates.and(&f.fate, own));
-        if fates.all() > 0 {
-            table += &format!("| {} {}", stage.id, fates.row());
-            sum = sum.plus(&fates);
+        let counts = of_stage.fold(Counts::default(), |counts, f| counts.and(&f.result, own));
+        if counts.all() > 0 {
+            table += &format!("| {} {}", stage.id, counts.row());
+            sum = sum.plus(&counts);
         }
     }
     let mut list = String::new();
     for bug in survivors(findings, bugs) {
-        // The line itself would give a solution away: the book is in the starter, too.
+        // Do not show the line itself. The book is part of the starter, and the line would reveal a
+        // part of a solution.
         let change = bug.mistake.replace('|', "\\|");
         let why = reasons.why(bug).unwrap_or("**no reason is known**");
         list += &format!("| {} | `{change}` | {why} |\n", bug.source);
     }
     Ok(format!(
-        "# Mutants\n\nThe zoo holds mistakes that people make. This page asks something else: is there a line in what students write that no\n\
-         test needs? [cargo-mutants](https://mutants.rs) changes one thing at a time in the bodies of holes, without\n\
-         thinking: an operator, an arm of a `match`, a whole answer. These are all of the stages below, of course {}, and what the tests of the\n\
-         hole's own stage, and earlier ones of its package, say on the public seeds; or those of a later one, where a hole has a\n\
-         line that belongs there. *Hangs* means that a test never came to its end, which scores nothing, too. Made by\n\
-         `cargo grade zoo --mutants`; [the bug zoo](zoo.md#mutants) says how.\n\n\
-         | stage | mutants | a test is red | one of a later stage | hangs | does not compile | survives |\n|---|---|---|---|---|---|---|\n{table}| **all** {}\n\
-         ## What survives, and why\n\n| hole | the change | why no test is red |\n|---|---|---|\n{list}",
+        "# Mutants\n\nThe zoo contains mistakes that people make. Mutants answer another question: is there a line in the students' code\n\
+         that no test needs? [cargo-mutants](https://mutants.rs) makes one small change at a time in the bodies of holes,\n\
+         such as a different operator, a missing arm of a `match`, or a default value instead of a result. The table shows all mutants of these stages, in\n\
+         course {}. They were tested with the public seeds, by the tests of the hole's own stage and of earlier stages of its package.\n\
+         Some are only caught by a later stage. *Hangs* means that a test did not end, which earns no points either. This page was made by\n\
+         `cargo grade zoo --mutants`; see [the bug zoo](zoo.md#mutants).\n\n\
+         | stage | mutants | a test fails | a later stage's test fails | hangs | does not compile | survives |\n|---|---|---|---|---|---|---|\n{table}| **all** {}\n\
+         ## Surviving mutants\n\n| hole | the change | why no test fails |\n|---|---|---|\n{list}",
         course.version,
         sum.row(),
     ))
 }
 
-/// Whether stage `a` comes behind `b`.
+/// Returns true if stage `a` comes after `b`.
 fn is_later(course: &Course, a: &Stage, b: &Stage) -> bool {
     let place = |of: &Stage| course.stages.iter().position(|s| s.id == of.id);
     place(a) > place(b)
 }
 
-/// How many mutants ended how.
+/// The number of mutants for each result.
 #[derive(Debug, Default, Clone, Copy)]
-struct Fates {
+struct Counts {
     caught: usize,
     later: usize,
     hang: usize,
@@ -225,21 +232,23 @@ struct Fates {
     survive: usize,
 }
 
-impl Fates {
-    fn and(mut self, fate: &Fate, own: impl Fn(&str) -> bool) -> Self {
-        match fate {
-            Fate::Caught { test, .. } if own(test) => self.caught += 1,
-            Fate::Caught { .. } => self.later += 1,
-            Fate::Survived { undecided: 0, .. } => self.survive += 1,
-            Fate::Survived { .. } => self.hang += 1,
-            Fate::DoesNotCompile { .. } => self.broken += 1,
-            Fate::DoesNotApply { .. } | Fate::ReferenceIsRed { .. } | Fate::Waits => {}
+impl Counts {
+    fn and(mut self, result: &HuntResult, own: impl Fn(&str) -> bool) -> Self {
+        match result {
+            HuntResult::Caught { test, .. } if own(test) => self.caught += 1,
+            HuntResult::Caught { .. } => self.later += 1,
+            HuntResult::Survived { undecided: 0, .. } => self.survive += 1,
+            HuntResult::Survived { .. } => self.hang += 1,
+            HuntResult::DoesNotCompile { .. } => self.broken += 1,
+            HuntResult::DoesNotApply { .. }
+            | HuntResult::ReferenceIsRed { .. }
+            | HuntResult::Waits => {}
         }
         self
     }
 
     fn plus(self, other: &Self) -> Self {
-        Fates {
+        Counts {
             caught: self.caught + other.caught,
             later: self.later + other.later,
             hang: self.hang + other.hang,
@@ -253,7 +262,7 @@ impl Fates {
     }
 
     fn row(&self) -> String {
-        let Fates { caught, later, hang, broken, survive } = self;
+        let Counts { caught, later, hang, broken, survive } = self;
         format!("| {} | {caught} | {later} | {hang} | {broken} | {survive} |\n", self.all())
     }
 }

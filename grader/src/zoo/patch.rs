@@ -1,198 +1,90 @@
-//! Unified diffs, read and applied in memory, so that nothing has to be installed and a check costs nothing.
-//!
-//! A hunk fits where all its old lines stand in a row; of several such places the one nearest to the line
-//! that it names is taken. Nothing is guessed beyond that: a patch that nearly fits is one that rots.
+//! The change that plants a bug in the reference: [edits](Edit) or a [diff](Diff).
 
 use std::fmt;
+use std::ops::Range;
 
+use super::diff::Diff;
+use super::edit::{self, Edit};
 use crate::tree::Files;
 
-/// Changes of some files.
+/// Changes to some files.
 #[derive(Debug, Clone)]
-pub struct Patch {
-    files: Vec<Change>,
+pub enum Patch {
+    /// Find and replace.
+    Edits(Vec<Edit>),
+    /// A unified diff from cargo-mutants or from a `*.patch` file.
+    Diff(Diff),
 }
 
-#[derive(Debug, Clone)]
-struct Change {
-    path: String,
-    hunks: Vec<Hunk>,
-}
-
-#[derive(Debug, Clone)]
-struct Hunk {
-    /// Its line in the patch's own file.
-    line: usize,
-    /// The line of the old file that it names.
-    at: usize,
-    old: Vec<String>,
-    new: Vec<String>,
-}
-
-/// What is wrong with a patch.
+/// A mistake in a file of the zoo, or a change that no longer applies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Wrong {
-    /// The line of the patch's file.
+    /// The line in the zoo's file.
     pub line: usize,
-    /// In plain words.
+    /// The description of the problem.
     pub what: String,
+    /// The next step for the author.
+    pub mend: String,
 }
 
 impl fmt::Display for Wrong {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}: {}", self.line, self.what)
+        write!(f, "line {}: {}; {}", self.line, self.what, self.mend)
     }
-}
-
-fn wrong(line: usize, what: impl Into<String>) -> Wrong {
-    Wrong { line, what: what.into() }
 }
 
 impl Patch {
-    /// Reads a diff whose first line is line `first` of its file.
+    /// Parses a diff. `first` is the line number of its first line in its file.
     ///
     /// # Errors
-    /// What cannot be read, with its line.
+    /// A line cannot be parsed. The error contains its number.
     pub fn parse(text: &str, first: usize) -> Result<Self, Wrong> {
-        let mut files: Vec<Change> = Vec::new();
-        let mut in_hunk = false;
-        let mut lines = (first..).zip(text.lines()).peekable();
-        while let Some((number, line)) = lines.next() {
-            let header = line.starts_with("--- ")
-                && lines.peek().is_some_and(|(_, next)| next.starts_with("+++ "));
-            if header {
-                let (_, new) = lines.next().unwrap_or_default();
-                if line.contains("/dev/null") || new.contains("/dev/null") {
-                    return Err(wrong(number, "a patch changes files; it makes and removes none"));
-                }
-                let path = new.trim_start_matches("+++ ").split('\t').next().unwrap_or_default();
-                let path = path.strip_prefix("b/").unwrap_or(path).to_owned();
-                files.push(Change { path, hunks: Vec::new() });
-                in_hunk = false;
-            } else if let Some(place) = line.strip_prefix("@@") {
-                let Some(file) = files.last_mut() else {
-                    return Err(wrong(number, "a change without a file: `--- a/..` comes first"));
-                };
-                file.hunks.push(Hunk {
-                    line: number,
-                    at: old_line(place),
-                    old: Vec::new(),
-                    new: Vec::new(),
-                });
-                in_hunk = true;
-            } else if line.starts_with("diff ") {
-                in_hunk = false;
-            } else if in_hunk && let Some(hunk) = files.last_mut().and_then(|f| f.hunks.last_mut())
-            {
-                hunk.take(number, line)?;
-            }
-        }
-        for hunk in files.iter_mut().flat_map(|file| &mut file.hunks) {
-            hunk.drop_blank_end();
-        }
-        match files.iter().any(|file| !file.hunks.is_empty()) {
-            true => Ok(Patch { files }),
-            false => Err(wrong(first, "there is no diff behind the header")),
-        }
+        Diff::parse(text, first).map(Patch::Diff)
     }
 
-    /// Which files it changes.
+    /// Returns the files that the patch changes, without duplicates.
     pub fn paths(&self) -> impl Iterator<Item = &str> {
-        self.files.iter().map(|file| file.path.as_str())
+        let mut paths: Vec<&str> = match self {
+            Patch::Edits(edits) => edits.iter().map(|edit| edit.file.as_str()).collect(),
+            Patch::Diff(diff) => diff.paths().collect(),
+        };
+        paths.sort_unstable();
+        paths.dedup();
+        paths.into_iter()
     }
 
-    /// The lines of a file that it changes, counted from 1 before the change; none where it does not fit any more.
+    /// Returns the lines of a file that the patch changes, counted from 1 before the change.
+    /// Returns none where the patch no longer applies.
     pub fn lines_in(&self, path: &str, text: &str) -> Vec<usize> {
-        let lines: Vec<&str> = text.split('\n').collect();
-        let hunks = self.files.iter().filter(|file| file.path == path).flat_map(|file| &file.hunks);
-        hunks.flat_map(|hunk| hunk.find(&lines, 0).map(|at| hunk.changed(at))).flatten().collect()
+        match self {
+            Patch::Edits(edits) => {
+                let here = edits.iter().filter(|edit| edit.file == path);
+                here.flat_map(|edit: &Edit| -> Range<usize> { edit.lines_in(text) }).collect()
+            }
+            Patch::Diff(diff) => diff.lines_in(path, text),
+        }
     }
 
-    /// The changed files, as they are afterwards.
+    /// Applies the patch. Returns the changed files with their new content.
     ///
     /// # Errors
-    /// It does not fit any more, and where.
+    /// The patch no longer applies. The error contains the place, the reason and the next step.
     pub fn apply(&self, to: &Files) -> Result<Files, Wrong> {
-        let mut changed = Files::new();
-        for file in &self.files {
-            let first = file.hunks.first().map_or(1, |hunk| hunk.line);
-            let text = to.get(&file.path).and_then(|content| std::str::from_utf8(content).ok());
-            let Some(text) = text else {
-                return Err(wrong(first, format!("there is no file {}", file.path)));
-            };
-            let mut lines: Vec<&str> = text.split('\n').collect();
-            // Later hunks move by what earlier ones added or took.
-            let mut drift = 0isize;
-            for hunk in &file.hunks {
-                let Some(at) = hunk.find(&lines, drift) else {
-                    return Err(wrong(hunk.line, hunk.misfit(&lines, &file.path)));
-                };
-                drift += hunk.new.len().cast_signed() - hunk.old.len().cast_signed();
-                lines.splice(at..at + hunk.old.len(), hunk.new.iter().map(String::as_str));
+        match self {
+            Patch::Edits(edits) => edit::apply(edits, to),
+            Patch::Diff(diff) => diff.apply(to),
+        }
+    }
+
+    /// Returns a text that is equal for equal changes. The place of an edit in the zoo's file is
+    /// not part of it, so a bug can move there without a new run.
+    pub fn identity(&self) -> String {
+        match self {
+            Patch::Edits(edits) => {
+                let parts = edits.iter().map(|e| (&e.file, &e.function, &e.find, &e.replace));
+                format!("{:?}", parts.collect::<Vec<_>>())
             }
-            let new = lines.join("\n");
-            if new == text {
-                return Err(wrong(first, format!("it changes nothing in {}", file.path)));
-            }
-            changed.insert(file.path.clone(), new.into());
-        }
-        Ok(changed)
-    }
-}
-
-impl Hunk {
-    fn take(&mut self, number: usize, line: &str) -> Result<(), Wrong> {
-        let (sign, rest) = line.split_at_checked(1).unwrap_or((" ", ""));
-        match sign {
-            " " => {
-                self.old.push(rest.to_owned());
-                self.new.push(rest.to_owned());
-            }
-            "-" => self.old.push(rest.to_owned()),
-            "+" => self.new.push(rest.to_owned()),
-            "\\" => {}
-            _ => return Err(wrong(number, "a line of a diff begins with a space, `-` or `+`")),
-        }
-        Ok(())
-    }
-
-    /// Empty lines at the end belong to whoever put the patch into a file.
-    fn drop_blank_end(&mut self) {
-        while self.old.last().is_some_and(String::is_empty)
-            && self.new.last().is_some_and(String::is_empty)
-        {
-            self.old.pop();
-            self.new.pop();
+            Patch::Diff(diff) => format!("{diff:?}"),
         }
     }
-
-    /// The lines that differ, if it stands at `at` (from 0): without what is the same before and behind.
-    fn changed(&self, at: usize) -> std::ops::Range<usize> {
-        let same = |(old, new): &(&String, &String)| old == new;
-        let before = self.old.iter().zip(&self.new).take_while(same).count();
-        let behind = self.old.iter().rev().zip(self.new.iter().rev()).take_while(same).count();
-        let end = self.old.len().saturating_sub(behind).max(before + 1);
-        at + 1 + before..at + 1 + end
-    }
-
-    fn find(&self, lines: &[&str], drift: isize) -> Option<usize> {
-        let wanted = self.at.saturating_sub(1).saturating_add_signed(drift);
-        let fits = |at: &usize| lines[*at..*at + self.old.len()].iter().eq(self.old.iter());
-        let last = lines.len().checked_sub(self.old.len())?;
-        (0..=last).filter(fits).min_by_key(|at| at.abs_diff(wanted))
-    }
-
-    fn misfit(&self, lines: &[&str], path: &str) -> String {
-        let gone = self.old.iter().find(|old| !lines.contains(&old.as_str()));
-        match gone {
-            Some(line) => format!("{path} has no line `{}` any more", line.trim()),
-            None => format!("{path} has these lines, but not in a row any more"),
-        }
-    }
-}
-
-/// `@@ -12,3 +12,4 @@`: 12. Without a number, anywhere.
-fn old_line(place: &str) -> usize {
-    let digits = place.trim_start().trim_start_matches('-');
-    digits.split(|c: char| !c.is_ascii_digit()).next().and_then(|n| n.parse().ok()).unwrap_or(1)
 }

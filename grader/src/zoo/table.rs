@@ -1,16 +1,16 @@
-//! What was found in the zoo, told.
+//! Reports the results of the zoo.
 
 use anyhow::{Context, Result};
 use serde::Serialize;
 use std::path::Path;
 
-use super::{Bug, Fate, Finding};
+use super::{Bug, Finding, HuntResult};
 use crate::list::count;
 use crate::report::explain::wrap;
 use crate::report::paint::Paint;
 use crate::report::table::seconds;
 
-/// What there is.
+/// Lists the bugs.
 pub fn list(bugs: &[&Bug], paint: Paint) -> String {
     let width = bugs.iter().map(|bug| bug.id.len()).max().unwrap_or(0);
     let mut text = String::new();
@@ -23,7 +23,7 @@ pub fn list(bugs: &[&Bug], paint: Paint) -> String {
     text + &format!("\n{}.\n", count(bugs.len(), "bug"))
 }
 
-/// The table, and below it what a person has to look at.
+/// Renders the table of results, followed by the problems.
 pub fn render(findings: &[Finding], bugs: &[&Bug], paint: Paint) -> String {
     let widest = |of: &dyn Fn(&Finding) -> usize| findings.iter().map(of).max().unwrap_or(0).max(5);
     let (id, stage) = (widest(&|f| f.bug.len()), widest(&|f| f.stage.len()));
@@ -35,30 +35,30 @@ pub fn render(findings: &[Finding], bugs: &[&Bug], paint: Paint) -> String {
             "{:<id$}  {:<stage$}  {time:>7}  {}\n",
             finding.bug,
             finding.stage,
-            word(&finding.fate, paint)
+            word(&finding.result, paint)
         );
     }
     for finding in findings.iter().filter(|f| !f.is_good()) {
         text += &format!("\n{}\n", trouble(finding, bugs));
     }
-    let caught = findings.iter().filter(|f| matches!(f.fate, Fate::Caught { .. })).count();
-    let waiting = findings.iter().filter(|f| f.fate == Fate::Waits).count();
+    let caught = findings.iter().filter(|f| matches!(f.result, HuntResult::Caught { .. })).count();
+    let waiting = findings.iter().filter(|f| f.result == HuntResult::Waits).count();
     text += &format!("\n{caught} of {} caught", count(findings.len() - waiting, "bug"));
     text += &match waiting {
         0 => ".\n".to_owned(),
-        n => format!("; {n} of stages that the course does not grade yet.\n"),
+        n => format!("; {n} more for stages that are not in the course yet.\n"),
     };
     text
 }
 
-fn word(fate: &Fate, paint: Paint) -> String {
-    match fate {
-        Fate::Caught { test, .. } => paint.good(test),
-        Fate::Survived { .. } => paint.bad("nobody: it survives"),
-        Fate::DoesNotApply { .. } => paint.bad("does not apply"),
-        Fate::DoesNotCompile { .. } => paint.bad("does not compile"),
-        Fate::ReferenceIsRed { .. } => paint.open("the reference itself is red"),
-        Fate::Waits => paint.dim("waits for its stage"),
+fn word(result: &HuntResult, paint: Paint) -> String {
+    match result {
+        HuntResult::Caught { test, .. } => paint.good(test),
+        HuntResult::Survived { .. } => paint.bad("no test (survives)"),
+        HuntResult::DoesNotApply { .. } => paint.bad("does not apply"),
+        HuntResult::DoesNotCompile { .. } => paint.bad("does not compile"),
+        HuntResult::ReferenceIsRed { .. } => paint.open("fails without the bug"),
+        HuntResult::Waits => paint.dim("its stage is not in the course"),
     }
 }
 
@@ -66,36 +66,36 @@ fn trouble(finding: &Finding, bugs: &[&Bug]) -> String {
     let bug = bugs.iter().find(|bug| bug.id == finding.bug);
     let (file, mistake) = bug.map_or(("", ""), |bug| (&bug.file, &bug.mistake));
     let id = &finding.bug;
-    match &finding.fate {
-        Fate::Survived { tests, undecided: 0 } => format!(
-            "{id} survives: {} of stage {} and before are green with it. {mistake}\n  {file}; the suite needs a test for it",
+    match &finding.result {
+        HuntResult::Survived { tests, undecided: 0 } => format!(
+            "{id} survives: {} of stage {} and earlier stages are green with it. {mistake}\n  {file}; add a test that catches it",
             count(*tests, "test"),
             finding.stage
         ),
-        Fate::Survived { undecided, .. } => format!(
-            "{id} survives: no test is red, and {undecided} ended without a verdict, which is no proof. {mistake}\n  {file}"
+        HuntResult::Survived { undecided, .. } => format!(
+            "{id} survives: no test failed, and {undecided} gave no verdict. {mistake}\n  {file}"
         ),
-        Fate::DoesNotApply { why } => format!("{id} does not apply: {why}"),
-        Fate::DoesNotCompile { error } => format!("{id} does not compile ({file}):\n{error}"),
-        Fate::ReferenceIsRed { test } => {
-            format!("{id}: {test} is not green without the bug either, so nothing was tried")
+        HuntResult::DoesNotApply { why } => format!("{id} does not apply: {why}"),
+        HuntResult::DoesNotCompile { error } => format!("{id} does not compile ({file}):\n{error}"),
+        HuntResult::ReferenceIsRed { test } => {
+            format!("{id} was not tried: {test} does not pass without the bug either")
         }
-        Fate::Caught { .. } | Fate::Waits => String::new(),
+        HuntResult::Caught { .. } | HuntResult::Waits => String::new(),
     }
 }
 
-/// The published proof, as a page of the book: each bug, the test that caught it, and how.
+/// Renders the page for the book: each bug with the test that caught it.
 pub fn matrix(findings: &[Finding], bugs: &[&Bug], version: &str) -> String {
-    let caught = findings.iter().filter(|f| matches!(f.fate, Fate::Caught { .. })).count();
+    let caught = findings.iter().filter(|f| matches!(f.result, HuntResult::Caught { .. })).count();
     let mut text = format!(
-        "# What the suites catch\n\nEach row is a mistake that was planted in the reference of course {version}, and the first test that was red with it, on\nthe public seeds. The time is that of the rebuild and the tests until then. {caught} of {} are caught. Made by\n`cargo grade zoo --matrix`; [the bug zoo](zoo.md) says how.\n\n| bug | the mistake | caught by | seed | time |\n|---|---|---|---|---|\n",
+        "# Bugs caught by the test suites\n\nEach row is a bug that was planted in the reference of course {version}, with the first test that failed, on the\npublic seeds. The time includes the rebuild and the tests up to the failure. {caught} of {} are caught. This page was made by\n`cargo grade zoo --matrix`; see [the bug zoo](zoo.md).\n\n| bug | the mistake | caught by | seed | time |\n|---|---|---|---|---|\n",
         count(findings.len(), "bug")
     );
     for finding in findings {
         let mistake = bugs.iter().find(|b| b.id == finding.bug).map_or("", |b| b.mistake.as_str());
-        let (test, seed) = match &finding.fate {
-            Fate::Caught { test, seed, .. } => (format!("`{test}`"), seed.to_string()),
-            _ => ("**nobody**".to_owned(), String::new()),
+        let (test, seed) = match &finding.result {
+            HuntResult::Caught { test, seed, .. } => (format!("`{test}`"), seed.to_string()),
+            _ => ("**no test**".to_owned(), String::new()),
         };
         text += &format!(
             "| {} | {} | {test} | {seed} | {} |\n",
@@ -115,12 +115,12 @@ struct Whole<'a> {
     findings: &'a [Finding],
 }
 
-/// Writes the findings for machines.
+/// Writes the findings to a file as JSON.
 ///
 /// # Errors
 /// The file cannot be written.
 pub fn json(findings: &[Finding], file: &Path) -> Result<()> {
-    let caught = findings.iter().filter(|f| matches!(f.fate, Fate::Caught { .. })).count();
+    let caught = findings.iter().filter(|f| matches!(f.result, HuntResult::Caught { .. })).count();
     let whole = Whole { format: 1, caught, findings };
     let text = serde_json::to_string_pretty(&whole).unwrap_or_default() + "\n";
     std::fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))

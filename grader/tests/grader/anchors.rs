@@ -1,4 +1,4 @@
-//! Anchors as mdBook makes them.
+//! Tests that anchors are the same as mdBook's.
 
 use grader::anchors::anchors;
 

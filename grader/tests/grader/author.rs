@@ -1,4 +1,4 @@
-//! The author's side: the check, the handout, the ladder.
+//! Tests for the authors' commands: the check, the handout and the ladder.
 
 use grader::tree;
 use grader::workspace::Workspace;
@@ -31,27 +31,33 @@ fn every_slip_of_an_author_is_a_line() {
             "]",
             "hole 1.put has 1 hints",
         ),
-        (COURSE, "minutes = 15", "minutes = 0", "hole 1.put takes no time"),
+        (COURSE, "minutes = 15", "minutes = 0", "hole 1.put has no estimate of its minutes"),
         (
             COURSE,
             "after = \"1.put\"",
             "after = \"1.get\"",
-            "no test of stage 1 turns green with hole 1.put",
+            "no test of stage 1 depends on hole 1.put",
         ),
         (
             COURSE,
             "after = \"1.put\"",
             "after = \"1.pot\"",
-            "`after` names no hole: `1.pot`; did you mean `1.put`?",
+            "`after` names `1.pot`, which is not a hole; did you mean `1.put`?",
         ),
         (
             COURSE,
             "after = \"1.put\"",
             "after = \"2.scan\"",
-            "waits for 2.scan, a hole of a later stage",
+            "needs 2.scan, a hole of a later stage",
         ),
         (COURSE, "rule = \"A pair that was put is there.\"", "rule = \"\"", "has no rule"),
-        (COURSE, "weight = 2", "weight = 0", "has no weight"),
+        (COURSE, "weight = 2", "weight = 0", "has weight 0 or 0 seeds"),
+        (
+            COURSE,
+            "weight = 2",
+            "weight = 2\nsince = \"0.0.10\"",
+            "has `since` 0.0.10, which is newer than this course (0.0.1)",
+        ),
         (COURSE, "chapter-2.md", "chapter-9.md", "there is no chapter docs/src/chapter-9.md"),
         (
             COURSE,
@@ -59,7 +65,7 @@ fn every_slip_of_an_author_is_a_line() {
             "#reeding-1",
             "no heading with the anchor `reeding-1`; did you mean `reading-1`?",
         ),
-        (COURSE, "id = \"2.scan\"", "id = \"1.GET\"", "two holes are called `1.GET`"),
+        (COURSE, "id = \"2.scan\"", "id = \"1.GET\"", "two holes have the name `1.GET`"),
         (
             COURSE,
             "id = \"2.scan\"",
@@ -89,7 +95,7 @@ fn every_slip_of_an_author_is_a_line() {
             COURSE,
             "chapter = \"chapter-2.md\"",
             "chapter = \"chapter-2.md\"\ngiven = [\"kv/src/lib.rs\"]",
-            "this file is given",
+            "this is a given file",
         ),
         (
             LIB,
@@ -97,8 +103,8 @@ fn every_slip_of_an_author_is_a_line() {
             "// BEGIN SOLUTION 2.scam",
             "has no hole `2.scam`; did you mean `2.scan`?",
         ),
-        (LIB, "// BEGIN SOLUTION 2.scan", "// BEGIN SOLUTION", "the marker names no hole"),
-        (LIB, "        // BEGIN SOLUTION 2.scan\n", "", "an end without a beginning"),
+        (LIB, "// BEGIN SOLUTION 2.scan", "// BEGIN SOLUTION", "the marker has no valid hole id"),
+        (LIB, "        // BEGIN SOLUTION 2.scan\n", "", "this end marker has no begin marker"),
         (LIB, "self.len() == 0", "// BEGIN SOLUTION 1.put\nself.len() == 0", "has no end"),
         (
             LIB,
@@ -127,7 +133,7 @@ fn every_slip_of_an_author_is_a_line() {
             line.starts_with("kv/src/lib.rs:") || line.starts_with("grader/course.toml:"),
             "{line}"
         );
-        assert!(line.contains("; "), "no way to mend it: {line}");
+        assert!(line.contains("; "), "no way to fix it: {line}");
     }
 }
 
@@ -143,7 +149,7 @@ fn tests_of_the_file_and_tests_of_the_programs_are_the_same() {
         .grade(&["check"])
         .ends(1)
         .says("the suite has no test `stage2::scan::keys_come_in_odor`; did you mean `stage2::scan::keys_come_in_order`?")
-        .says("the suite has a test `stage2::scan::keys_come_in_order` that is not listed");
+        .says("the suite has a test `stage2::scan::keys_come_in_order` that is not in the course file");
 }
 
 #[test]
@@ -152,10 +158,7 @@ fn a_starter_is_the_same_twice_and_holds_no_solution() {
     let (one, two) = (scratch().join("handout-1"), scratch().join("handout-2"));
     for folder in [&one, &two] {
         let _ = std::fs::remove_dir_all(folder);
-        course
-            .grade(&["handout", folder.to_str().unwrap()])
-            .ends(0)
-            .says("no solution in any of them");
+        course.grade(&["handout", folder.to_str().unwrap()]).ends(0).says("none with a solution");
     }
     let (one, two) = (Course { root: one }, Course { root: two });
     let files = tree::read_course(&one.root).unwrap();
@@ -167,9 +170,9 @@ fn a_starter_is_the_same_twice_and_holds_no_solution() {
         }
     }
     insta::assert_snapshot!(one.read(LIB));
-    // Nobody's work is overwritten, and a starter is not cut again.
+    // No existing files are overwritten, and a starter cannot be cut again.
     course.grade(&["handout", one.root.to_str().unwrap()]).ends(2).complains("is not empty");
-    one.grade(&["handout", "new"]).ends(2).complains("This is a starter already");
+    one.grade(&["handout", "new"]).ends(2).complains("This workspace is a starter");
 }
 
 #[test]
@@ -181,7 +184,7 @@ fn a_starter_can_end_early() {
     let starter = Course { root: folder };
     starter.grade(&["list"]).ends(0).says("stage 1");
     assert!(!starter.read(COURSE).contains("2.scan"));
-    // What comes later is not given away.
+    // The code of later stages is cut too.
     assert!(starter.read(LIB).contains("hole(\"2.scan\""));
 }
 
@@ -192,18 +195,19 @@ fn a_solution_that_is_quoted_elsewhere_is_a_leak() {
     let folder = scratch().join("leak-1");
     let _ = std::fs::remove_dir_all(&folder);
     let ran = course.grade(&["handout", folder.to_str().unwrap()]);
-    ran.ends(2).complains("would give solutions away").complains("docs/src/chapter-1.md:");
+    ran.ends(2)
+        .complains("would contain these lines of solutions")
+        .complains("docs/src/chapter-1.md:");
     assert!(!folder.exists());
 }
 
 #[test]
 fn a_starter_builds_locked_and_without_a_warning() {
     let starter = Course::toy_starter("locked");
-    let output = grader::cargo_build::command(&starter.root)
-        .args(["build", "--locked", "--offline", "--tests", "--color", "never"])
-        .env_remove("CARGO_TARGET_DIR")
-        .output()
-        .unwrap();
+    let mut command = grader::cargo_build::command(&starter.root);
+    command.args(["build", "--locked", "--offline", "--tests", "--color", "never"]);
+    starter.build_folders().set(&mut command);
+    let output = command.output().unwrap();
     let told = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && !told.contains("warning"), "{told}");
 }
@@ -237,8 +241,9 @@ fn a_hole_that_nobody_would_miss_and_a_test_that_is_a_gift_are_found() {
         "same(&last, &last.clone())",
     );
     let ran = course.grade(&["check", "--ladder"]);
-    ran.ends(1).says("hole 1.get: cut alone, all 3 tests of stage 1 are green");
-    ran.says("test stage1::get::an_absent_key_has_no_value: green with no hole of stage 1 filled");
+    ran.ends(1)
+        .says("hole 1.get: if only this hole is cut, all 3 tests of stage 1 are still green");
+    ran.says("get::an_absent_key_has_no_value: passes although no hole of stage 1 is filled");
 }
 
 #[test]
@@ -269,7 +274,8 @@ fn what_a_link_leads_to_is_not_written_over() {
     fs::create_dir_all(place.join("theirs")).unwrap();
     fs::write(place.join("theirs/lib.rs"), "theirs").unwrap();
     fs::create_dir_all(place.join("copy/one/src")).unwrap();
-    // A file that is a link, with other content and with the same; a folder that is one.
+    // Two files that are links, one with other content and one with the same content, and a folder
+    // that is a link.
     symlink(place.join("theirs/lib.rs"), place.join("copy/one/src/lib.rs")).unwrap();
     symlink(place.join("theirs/lib.rs"), place.join("copy/one/src/same.rs")).unwrap();
     symlink(place.join("theirs"), place.join("copy/two")).unwrap();

@@ -1,10 +1,10 @@
-//! The book tells the truth about names: every link, path, test, hole, command and symbol in it exists.
+//! Checks that every link, path, test, hole, command and symbol that the book names exists.
 //!
-//! What a reader meets is checked as text, line by line: links and anchors outside of code; what stands
-//! in backticks, by its form (`a/path.rs`, `crate::item`, `Type::item`, `an_identifier`, `1.hole`); and, in
-//! examples too, names of tests, paths and `cargo grade` commands. A symbol exists if some source of ours
-//! defines that name. The pages of the book may only speak of files that a student has; README and
-//! CHANGELOG are about the whole repository.
+//! The check reads the text line by line. Outside of code blocks, it checks links and anchors, and
+//! text in backticks by its form (`a/path.rs`, `crate::item`, `Type::item`, `an_identifier`,
+//! `1.hole`). In all text, it checks names of tests, paths and `cargo grade` commands. A symbol
+//! exists if some source of the course defines the name. Pages for students may only name files
+//! that a starter contains. All other pages may name any file of the repository.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -13,8 +13,9 @@ use std::path::{Path, PathBuf};
 use grader::anchors::anchors;
 use grader::course::Course;
 use grader::tree;
+use grader::workspace::Workspace;
 
-/// The crates that the book speaks of, and where their sources are.
+/// The crates that the book mentions, with the folders of their sources.
 const CRATES: [(&str, &str); 14] = [
     ("warmup", "project1-standalone/warmup/src"),
     ("standalone", "project1-standalone/src"),
@@ -32,12 +33,13 @@ const CRATES: [(&str, &str); 14] = [
     ("grader", "grader/src"),
 ];
 
-/// Tests begin with the module of their suite: `stage2ab`, or `parts2b` for the small tests of a stage.
+/// Returns true if the name is that of a test. It begins with the module of the suite: `stage2ab`,
+/// or `parts2b` for the small tests of a stage.
 fn of_a_suite(name: &str) -> bool {
     name.starts_with("stage") || name.starts_with("parts")
 }
 
-/// Names that are not ours.
+/// Names that do not come from the course.
 const FOREIGN: [&str; 1] = ["HashMap"];
 
 fn root() -> PathBuf {
@@ -61,10 +63,10 @@ fn pages() -> Vec<String> {
     pages
 }
 
-/// The page for instructors, who have the whole repository.
-const INSTRUCTORS: &str = "docs/src/instructors.md";
+/// The book's table of contents. A starter's has only the pages for students.
+const SUMMARY: &str = "docs/src/SUMMARY.md";
 
-/// The sources of the grader that say what its command line takes.
+/// Returns the sources of the grader that define its command line.
 fn command_line() -> String {
     let mut files = tree::rust_files(&root(), "grader/src").expect("the grader has sources");
     files.extend(tree::rust_files(&root(), "grader/class/src").expect("so has its class"));
@@ -72,16 +74,16 @@ fn command_line() -> String {
     texts.filter(|text| text.contains("use clap::")).collect::<Vec<_>>().join("\n")
 }
 
-/// What exists, by name.
+/// The names that exist.
 struct Names {
     course: Course,
-    /// Files that a student has, with slashes.
+    /// The files of a starter, with slashes.
     given: BTreeSet<String>,
-    /// Every word of our sources, but for those of comments.
+    /// Every word in the sources, except for comments.
     words: BTreeSet<String>,
-    /// Defined names by crate: items, fields, variants, modules.
+    /// The defined names of each crate: items, fields, variants and modules.
     defined: BTreeMap<&'static str, BTreeSet<String>>,
-    /// The grader's command line, as source.
+    /// The source of the grader's command line.
     cli: String,
 }
 
@@ -106,11 +108,11 @@ impl Names {
                     .extend(path.split('/').map(|part| part.trim_end_matches(".rs").to_owned()));
             }
         }
-        let course = Course::parse(&read("grader/course.toml")).unwrap();
+        let course = Workspace::find(&root()).unwrap().course().unwrap();
         Names { course, given, words, defined, cli: command_line() }
     }
 
-    /// What is wrong with a page: `file:line: what; what to do`.
+    /// Returns the mistakes of a page in the form `file:line: problem; next step`.
     fn complaints(&self, page: &str, text: &str) -> Vec<String> {
         let mut complaints = Vec::new();
         let mut in_example = false;
@@ -141,7 +143,7 @@ impl Names {
         complaints
     }
 
-    /// A word anywhere: names of tests, and paths below a folder of ours.
+    /// Checks a word in any text: names of tests, and paths in the course.
     fn token(&self, page: &str, token: &str) -> Option<(String, &'static str)> {
         if of_a_suite(token) && token.contains("::") {
             let tests =
@@ -177,11 +179,17 @@ impl Names {
         let below = format!("{path}/");
         let a_student_has =
             self.given.contains(path) || self.given.iter().any(|f| f.starts_with(&below));
-        (page.starts_with("docs/") && page != INSTRUCTORS && !a_student_has)
-            .then(|| (format!("a student has no {path}"), "do not send readers of the book there"))
+        let for_students =
+            page.starts_with("docs/") && page != SUMMARY && !tree::authors_only(page);
+        (for_students && !a_student_has).then(|| {
+            (
+                format!("a starter does not contain {path}"),
+                "do not name this file in a page for students",
+            )
+        })
     }
 
-    /// What stands in backticks.
+    /// Checks text in backticks.
     fn span(&self, span: &str) -> Option<(String, &'static str)> {
         let is_name = |s: &str| {
             !s.is_empty()
@@ -202,31 +210,35 @@ impl Names {
             return None;
         }
         if let [name] = parts[..] {
-            // Words of English are no names; `two_words` and `TwoWords` are.
+            // Ordinary words are not names. `two_words` and `TwoWords` are.
             let inner = name.get(1..).unwrap_or_default();
             let compound = name.contains('_') || inner.contains(char::is_uppercase);
-            return (compound && !self.words.contains(name) && !FOREIGN.contains(&name))
-                .then(|| (format!("no source of ours has the word `{name}`"), "correct the name"));
+            return (compound && !self.words.contains(name) && !FOREIGN.contains(&name)).then(
+                || (format!("no source of the course has the word `{name}`"), "correct the name"),
+            );
         }
         let everywhere = || self.defined.values().collect::<Vec<_>>();
         let (crates, names) = match self.defined.get(parts[0]) {
             Some(defined) => (vec![defined], &parts[1..]),
             None if parts[0].starts_with(char::is_uppercase) => (everywhere(), &parts[..]),
             None => {
-                return Some((format!("`{span}` is in no crate of ours"), "name its crate first"));
+                return Some((
+                    format!("`{span}` is in no crate of the course"),
+                    "start with the name of its crate",
+                ));
             }
         };
         let unknown =
             names.iter().find(|name| !crates.iter().any(|names| names.contains(**name)))?;
-        Some((format!("`{span}`: nothing is called {unknown} there"), "correct the name"))
+        Some((format!("`{span}`: there is no item {unknown}"), "correct the name"))
     }
 
-    /// `cargo grade ...`: the words after it are a command, a stage or options that exist.
+    /// Checks `cargo grade ...`: the words after it must be an existing command, stage or option.
     fn command(&self, line: &str) -> Option<(String, &'static str)> {
         let (_, arguments) = line.split_once("cargo grade ")?;
         let arguments = arguments.split('#').next().unwrap_or_default();
         if arguments.starts_with(' ') {
-            return None; // a remark follows, in a column of its own
+            return None; // the rest is a comment in its own column
         }
         let mend = "`cargo grade --help` has the commands and options";
         let known = |word: &str| identifiers(&self.cli).any(|name| name == word);
@@ -241,10 +253,10 @@ impl Names {
         let variant: String = letters.next()?.to_uppercase().chain(letters.by_ref()).collect();
         let is_stage = || self.course.select(&[first.to_owned()]).is_ok();
         (!first.starts_with('-') && !known(&variant) && !is_stage())
-            .then(|| (format!("`cargo grade` knows no {first}"), mend))
+            .then(|| (format!("`cargo grade` has no command or stage {first}"), mend))
     }
 
-    /// A line of the table quoted from a run has as many tests as the stage has today.
+    /// Checks that a quoted line of a result table has the current number of tests.
     fn counts(&self, line: &str) -> Option<(String, &'static str)> {
         let stage =
             self.course.stages.iter().find(|s| line.contains(&format!("  {}  ", s.title)))?;
@@ -253,7 +265,7 @@ impl Names {
         (of != tests.to_string()).then(|| {
             (
                 format!("stage {} has {tests} tests, not {of}", stage.id),
-                "run it again and quote that",
+                "run the command again and quote its output",
             )
         })
     }
@@ -280,7 +292,7 @@ impl Names {
         {
             return Some(complaint);
         }
-        // A picture has no headings, and is no text.
+        // A picture has no headings and is not text.
         if anchor.is_empty() {
             return None;
         }
@@ -295,7 +307,8 @@ fn identifiers(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !(c.is_alphanumeric() || c == '_')).filter(|word| !word.is_empty())
 }
 
-/// The names that a source defines: what follows a keyword, and what a line of a type begins with.
+/// Returns the names that a source defines: the names after a keyword, and those at the beginning
+/// of a line in a type.
 fn definitions(source: &str) -> BTreeSet<String> {
     const KEYWORDS: [&str; 14] = [
         "fn",
@@ -334,7 +347,7 @@ fn definitions(source: &str) -> BTreeSet<String> {
     names
 }
 
-/// The targets of `[text](target)`.
+/// Returns the targets of `[text](target)`.
 fn links(prose: &str) -> Vec<&str> {
     prose.split("](").skip(1).filter_map(|rest| rest.split(')').next()).collect()
 }
@@ -343,15 +356,20 @@ fn links(prose: &str) -> Vec<&str> {
 fn everything_that_the_book_names_exists() {
     let names = Names::collect();
     let mut all = pages();
-    all.extend(["README.md", "CHANGELOG.md"].map(str::to_owned));
+    all.extend(["README.md", "CHANGELOG.md", "CONTRIBUTING.md"].map(str::to_owned));
     let complaints: Vec<String> =
         all.iter().flat_map(|page| names.complaints(page, &read(page))).collect();
-    assert!(complaints.is_empty(), "{} to mend:\n{}", complaints.len(), complaints.join("\n"));
+    assert!(
+        complaints.is_empty(),
+        "{} mistakes to fix:\n{}",
+        complaints.len(),
+        complaints.join("\n")
+    );
 }
 
 #[test]
 fn the_summary_lists_every_page() {
-    let summary = read("docs/src/SUMMARY.md");
+    let summary = read(SUMMARY);
     let listed: BTreeSet<String> =
         links(&summary).into_iter().map(|target| format!("docs/src/{target}")).collect();
     let unlisted: Vec<String> = pages()
@@ -360,11 +378,11 @@ fn the_summary_lists_every_page() {
         .collect();
     assert!(
         unlisted.is_empty(),
-        "docs/src/SUMMARY.md leaves out {unlisted:?}: add a line for each"
+        "docs/src/SUMMARY.md does not contain {unlisted:?}: add a line for each"
     );
 }
 
-/// The checks above are worth what they catch: each line here has one mistake, and each is found.
+/// Tests the checks above: each line has one mistake, which must be found.
 #[test]
 fn a_page_with_mistakes_is_refused() {
     let wrong = [
@@ -376,15 +394,16 @@ fn a_page_with_mistakes_is_refused() {
             "Read `project1-standalone/src/nothing.rs` first.",
             "no project1-standalone/src/nothing.rs",
         ),
-        ("Read `grader/tests/grader/book.rs` first.", "a student has no grader/tests"),
-        ("Look at `standalone::raw::RowApi`.", "nothing is called RowApi"),
-        ("Look at `Error::is_definitive`.", "nothing is called is_definitive"),
-        ("Look at `nobody::Nothing`.", "in no crate of ours"),
+        ("Read `grader/tests/grader/book.rs` first.", "a starter does not contain grader/tests"),
+        ("See [there](instructors.md).", "a starter does not contain docs/src/instructors.md"),
+        ("Look at `standalone::raw::RowApi`.", "there is no item RowApi"),
+        ("Look at `Error::is_definitive`.", "there is no item is_definitive"),
+        ("Look at `nobody::Nothing`.", "in no crate of the course"),
         ("Look at `latch_for_cats`.", "the word `latch_for_cats`"),
         ("Fill `1.raw_got`.", "no hole `1.raw_got`"),
         ("It is `stage1::raw_get::a_key_is_absent`.", "no test `stage1::raw_get::a_key_is_absent`"),
         ("Type `cargo grade --plane`.", "no option --plane"),
-        ("Type `cargo grade exlain x`.", "knows no exlain"),
+        ("Type `cargo grade exlain x`.", "no command or stage exlain"),
         ("1      A standalone key-value store   3/3   8.0/8  1.0 s  ok", "tests, not 3"),
     ];
     let names = Names::collect();
@@ -400,7 +419,7 @@ fn a_page_with_mistakes_is_refused() {
     assert_eq!(names.complaints("docs/src/right.md", right), Vec::<String>::new());
 }
 
-/// `docs/zh` sums up each chapter; a new chapter needs its paragraph there.
+/// `docs/zh` contains a summary of each chapter. A new chapter needs one too.
 #[test]
 fn every_chapter_has_a_summary_in_chinese() {
     let there = read("docs/zh/README.md");

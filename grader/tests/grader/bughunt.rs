@@ -1,4 +1,4 @@
-//! A bug hunt: planted without a trace, different by number, and checked.
+//! Tests the bug hunt: the bug is not marked, the seed selects it, and the answer is checked.
 
 use grader::tree;
 
@@ -14,7 +14,7 @@ fn with_bugs(name: &str) -> Course {
     let course = Course::toy(name);
     patch(&course, "1-01", "1", GET, NO_GET);
     patch(&course, "2-01", "2", SCAN, NO_SCAN);
-    // Nobody sees this one, and nobody can apply that.
+    // No test fails with the first of these bugs, and the second one does not apply.
     patch(&course, "1-02", "1", "        self.len() == 0", "        self.len() == 1");
     patch(&course, "1-03", "1", "        nobody wrote this", "");
     course
@@ -26,7 +26,7 @@ fn hunt(course: &Course, name: &str, more: &[&str]) -> Course {
     course
         .grade(&[&["bughunt", "--to", root.to_str().unwrap()], more].concat())
         .ends(0)
-        .says("One bug is in");
+        .says("contains one bug");
     Course { root }
 }
 
@@ -37,7 +37,7 @@ fn a_hunt_shows_a_failing_run_and_nothing_else() {
     let story = hunt.read("README.md");
     assert!(story.contains("two values differ that have to be equal"), "{story}");
     assert!(story.contains("fact    seen:     None"), "{story}");
-    // Neither the rule, nor the test, nor the place.
+    // The workspace must not reveal the rule, the test or the place.
     for (path, content) in tree::read_course(&hunt.root).unwrap() {
         let text = String::from_utf8_lossy(&content);
         let secrets = ["SOLUTION", "It does something else", "They lose", "1-01"];
@@ -59,10 +59,12 @@ fn a_hunt_shows_a_failing_run_and_nothing_else() {
     hunt.grade(&["bughunt", "check"]).ends(1).says("Which rule did it break?");
     hunt.grade(&["bughunt", "check", "--rule", "a_put_is"])
         .ends(1)
-        .says("Mended, but that is not the rule");
+        .says("The bug is fixed, but it broke another rule");
     hunt.grade(&["bughunt", "check", "--rule", "last_put"])
         .ends(0)
-        .says("Found, mended, and named: A get returns the value of the last put.")
+        .says(
+            "You fixed the bug and named the right rule: A get returns the value of the last put.",
+        )
         .says("it was  It does something else.")
         .says("in      kv/src/lib.rs");
     hunt.grade(&["bughunt", "check", "--rule", "nothing"]).ends(2).complains("there is no test");
@@ -78,19 +80,25 @@ fn another_number_is_another_hunt() {
         hunt.read(LIB)
     };
     let all: Vec<String> = (1..=6).map(planted).collect();
-    assert!(all.iter().any(|text| text.contains(NO_GET)), "six numbers, and never 1-01");
-    assert!(all.iter().any(|text| text.contains(NO_SCAN)), "six numbers, and never 2-01");
-    assert_eq!(all[0], planted(1), "the same number is another hunt");
+    assert!(all.iter().any(|text| text.contains(NO_GET)), "none of six seeds gives 1-01");
+    assert!(all.iter().any(|text| text.contains(NO_SCAN)), "none of six seeds gives 2-01");
+    assert_eq!(all[0], planted(1), "the same seed gives another hunt");
 }
 
 #[test]
 fn a_starter_hunts_in_a_checkpoint_and_says_so_when_there_is_none() {
     let course = with_bugs("hunt-reference");
     let starter = Course::toy_starter("hunt-starter");
-    starter.grade(&["bughunt"]).ends(2).complains("no reference was named");
+    starter.grade(&["bughunt"]).ends(2).complains("a starter contains no solutions");
     let itself = starter.root.to_str().unwrap();
-    starter.grade(&["bughunt", "--reference", itself]).ends(2).complains("has no bugs to plant");
-    starter.grade(&["bughunt", "check"]).ends(2).complains("this is no workspace of a bug hunt");
+    starter
+        .grade(&["bughunt", "--reference", itself])
+        .ends(2)
+        .complains("contains no bugs to plant");
+    starter
+        .grade(&["bughunt", "check"])
+        .ends(2)
+        .complains("this is not the workspace of a bug hunt");
     let checkpoint = scratch().join("hunt-checkpoint");
     let _ = std::fs::remove_dir_all(&checkpoint);
     let checkpoint = checkpoint.to_str().unwrap();
@@ -100,7 +108,7 @@ fn a_starter_hunts_in_a_checkpoint_and_says_so_when_there_is_none() {
     starter
         .grade(&["bughunt", "2", "--reference", checkpoint])
         .ends(2)
-        .complains("the zoo has no bug for 2 here");
+        .complains("the zoo has no bug for stage 2");
     starter
         .grade(&["bughunt", "--reference", checkpoint, "--to", hunt.root.to_str().unwrap()])
         .ends(2)

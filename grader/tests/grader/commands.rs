@@ -1,6 +1,6 @@
-//! The other commands, and what they say to a slip of the finger.
+//! Tests the other commands, and their answers to typing mistakes.
 
-use crate::support::{Course, scratch};
+use crate::support::{Course, ran, scratch};
 
 #[test]
 fn help_is_short_and_complete() {
@@ -31,7 +31,7 @@ fn hints_come_one_by_one() {
     course.grade(&["hint", "1.put"]).says("hint 3 of 3, an outline").says("the last hint");
     course.grade(&["hint", "1.put"]).ends(0).says("hint 3 of 3, an outline").says("the last hint");
     course.grade(&["hint", "1.pot"]).ends(2).complains("did you mean `1.put`?");
-    // A state that is garbage is a state that is lost.
+    // A damaged file is treated like a missing one.
     course.write("target/grade/hints.json", "{]");
     course.grade(&["hint", "1.put"]).ends(0).says("hint 1 of 3");
 }
@@ -43,7 +43,10 @@ fn slips_get_the_nearest_name_and_the_next_step() {
     course.grade(&["3"]).ends(2).complains("Stages are: 1, 2.");
     course.grade(&["explain", "xyzzy"]).ends(2).complains("`cargo grade list` shows all tests");
     course.grade(&["replay", "get"]).ends(2).complains("fits 2 tests");
-    course.grade(&["--test", "xyzzy"]).ends(2).complains("no test of these stages has `xyzzy`");
+    course
+        .grade(&["--test", "xyzzy"])
+        .ends(2)
+        .complains("no test of these stages contains `xyzzy`");
     course.grade(&["--seed", "minus one"]).ends(2).complains("--seed");
     course.grade(&["--submission", "x"]).ends(2).complains("--judge");
 }
@@ -78,8 +81,9 @@ fn a_broken_manifest_is_cargos_text() {
 #[test]
 fn it_works_from_a_folder_below_and_leaves_nothing_outside_of_target() {
     let course = Course::toy("below");
-    let below = Course { root: course.root.join("kv/src") };
-    below.grade(&["1"]).ends(0);
+    let below = course.root.join("kv/src");
+    ran(&course.command(&["1"]).current_dir(&below).output().unwrap()).ends(0);
+    assert!(!below.join("target").exists());
     let mut left: Vec<_> = std::fs::read_dir(&course.root)
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())

@@ -1,4 +1,4 @@
-//! Reading `course.toml`, and finding things in it by what a person types.
+//! Tests the parser of `course.toml`, and the search for stages, tests and holes by typed names.
 
 use grader::course::Course;
 use grader::suggest::nearest;

@@ -1,4 +1,4 @@
-//! Markers, blocks, and what takes their place.
+//! Tests the markers, the blocks between them, and their replacements.
 
 use grader::cut::{Cut, cut, cut_some, functions};
 use grader::markers;
@@ -28,7 +28,7 @@ impl<'a> T<'a> {
     }
 }
 ";
-    // A marker inside a string on a line of its own would be one; here it is not.
+    // A marker on its own line inside a string would count. This one does not.
     let starter = cut(text, Cut::Starter).unwrap();
     assert_eq!(
         starter,
@@ -76,7 +76,7 @@ struct S {
 }
 ";
     assert_eq!(cut(text, Cut::Starter).unwrap(), "use a;\n\nstruct S {\n    other: usize,\n}\n");
-    // The ladder keeps them, without markers.
+    // The ladder keeps the items and removes the markers.
     let gate = cut(text, Cut::Gate).unwrap();
     assert!(gate.contains("use b;\n\nconst N") && !gate.contains("gate("), "{gate}");
 }
@@ -100,8 +100,8 @@ fn a_file_without_markers_stays_byte_for_byte() {
 fn markers_that_do_not_pair_are_refused_with_their_lines() {
     refused_with("// BEGIN SOLUTION a\n", 1, "the block of a has no end");
     refused_with("// BEGIN SOLUTION a\n// BEGIN SOLUTION b\n// END SOLUTION\n", 1, "has no end");
-    refused_with("fn a() {}\n// END SOLUTION\n", 2, "an end without a beginning");
-    refused_with("// BEGIN SOLUTION\nfn a() {}\n// END SOLUTION\n", 1, "names no hole");
+    refused_with("fn a() {}\n// END SOLUTION\n", 2, "this end marker has no begin marker");
+    refused_with("// BEGIN SOLUTION\nfn a() {}\n// END SOLUTION\n", 1, "no valid hole id");
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn half_a_body_is_refused() {
     refused_with(head, 3, "not the whole body of `f`");
     let inner = "fn f() {\n    if x {\n    // BEGIN SOLUTION a\n    two();\n    // END SOLUTION\n    }\n}\n";
     refused_with(inner, 3, "not the whole body of `f`");
-    // Comments and blank lines may stand outside: hints for the student.
+    // Comments and blank lines may be outside, as hints for the student.
     let hint =
         "fn f() {\n    // A hint.\n\n    // BEGIN SOLUTION a\n    two();\n    // END SOLUTION\n}\n";
     assert!(cut(hint, Cut::Starter).unwrap().contains("// A hint.\n"));
@@ -123,7 +123,11 @@ fn half_a_body_is_refused() {
 #[test]
 fn torn_items_are_refused() {
     refused_with("// BEGIN SOLUTION a\nfn f() {\n// END SOLUTION\n}\n", 1, "neither");
-    refused_with("// BEGIN SOLUTION a\n}\nfn g() {\n// END SOLUTION\n", 2, "this is not Rust");
+    refused_with(
+        "// BEGIN SOLUTION a\n}\nfn g() {\n// END SOLUTION\n",
+        2,
+        "this is not valid Rust",
+    );
     refused_with("enum E {\n// BEGIN SOLUTION a\nA,\nB(\n// END SOLUTION\nu8),\n}\n", 2, "neither");
 }
 
@@ -150,7 +154,7 @@ fn the_plain_reading_of_markers_never_fails() {
         &|_| true,
     );
     assert_eq!((inside, outside), (vec!["b", "d"], vec!["a", "c"]));
-    // What is solved in a checkpoint is no secret.
+    // The solved stages of a checkpoint are not secret.
     let text = "// BEGIN SOLUTION x\na\n// END SOLUTION\n// BEGIN SOLUTION y\nb\n// END SOLUTION";
     let (inside, outside) = markers::inside_and_outside(text, &|id| id == "y");
     assert_eq!((inside, outside), (vec!["b"], vec!["a"]));

@@ -1,8 +1,8 @@
-//! Wrong and hostile submissions of the real stage 1 before the judge.
+//! Tests the judge with wrong and hostile submissions of the real stage 1.
 //!
-//! Each is the reference with a little code put into it, at the start of a function or the end of a
-//! file, so that none rots when the reference changes. All share one scratch tree and one target
-//! folder, hence one test that goes through them in order; it costs a build of one crate each.
+//! Each submission is the reference with a little extra code at the start of a function or the end
+//! of a file. So it stays valid when the reference changes. All of them share one scratch tree and
+//! one target folder. So a single test runs them in order, and each costs the build of one crate.
 
 use std::path::{Path, PathBuf};
 
@@ -16,29 +16,29 @@ const POINT: &str = "project1-standalone/src/raw/point.rs";
 const GET: &str = "RawApi::raw_get";
 const TESTS: &str = "project1-standalone/tests/main.rs";
 
-/// What every wrong answer here comes down to: a key that was put is not found.
+/// The wrong answer in most fixtures: a key that was put is not found.
 const WRONG: &str = "return Ok(RawGetResponse { not_found: true, ..Default::default() });";
 
-/// The tests of `raw_get`, and the one that asks for a key that is there.
+/// The tests of `raw_get`, and the one that reads an existing key.
 const GETS: &str = "stage1::raw_get::";
 const PRESENT: &str = "stage1::raw_get::a_present_key_is_returned";
 
 const WRONG_ANSWER: &[&str] = &[
     "failed: stage1::raw_get::a_present_key_is_returned",
     "broke RawGet of \"k\" in column family \"default\" is wrong: the key is there",
-    "fact right would be",
-    "fact the answer is",
+    "fact expected:",
+    "fact answered:",
 ];
 
 struct Fixture {
     name: &'static str,
-    /// Put at the start of `raw_get`.
+    /// Code for the start of `raw_get`.
     code: String,
-    /// Put at the end of files.
+    /// Text for the end of some files.
     appended: &'static [(&'static str, &'static str)],
-    /// Which tests are worth running.
+    /// The tests to run.
     tests: &'static str,
-    /// What the grader has to say.
+    /// The expected output of the grader.
     says: &'static [&'static str],
 }
 
@@ -57,14 +57,14 @@ fn fixtures() -> Vec<Fixture> {
             code: "loop { std::hint::black_box(0); }".into(),
             appended: &[],
             tests: PRESENT,
-            says: &["undecided: stage1::raw_get", "It is not counted as wrong"],
+            says: &["undecided: stage1::raw_get", "It counts neither as passed nor as failed"],
         },
         Fixture {
             name: "eats memory",
             code: "let mut all = Vec::new(); loop { all.push(vec![0_u8; 1 << 24]); if all.is_empty() { break; } }".into(),
             appended: &[],
             tests: GETS,
-            says: &["failed", "aborted (SIGABRT)", "each process may use 2048 MiB"],
+            says: &["failed", "aborted (SIGABRT)", "the memory limit is 2048 MiB"],
         },
         Fixture {
             name: "prints forged verdicts",
@@ -77,8 +77,8 @@ fn fixtures() -> Vec<Fixture> {
         },
         Fixture {
             name: "writes into the judge's own output and kills it",
-            // Possible where nothing but a process boundary stands between the two (a sandbox comes with
-            // classes). It cannot give the judge's exit code, so it gets no pass.
+            // This is possible, because only a process boundary separates the two. (Classes use a
+            // sandbox.) The submission cannot produce the judge's exit code, so it does not pass.
             code: format!(
                 "let judge = std::os::unix::process::parent_id(); std::fs::write(format!(\"/proc/{{judge}}/fd/1\"), \"{forged}\").unwrap(); std::process::Command::new(\"kill\").arg(\"-9\").arg(judge.to_string()).status().unwrap();"
             ),
@@ -91,19 +91,20 @@ fn fixtures() -> Vec<Fixture> {
             code: "std::process::exit(0);".into(),
             appended: &[],
             tests: GETS,
-            says: &["failed", "(exit status: 0) before the judge said stop; something called exit()"],
+            says: &["failed", "(exit status: 0) before the test was over; something called exit()"],
         },
         Fixture {
             name: "panics under a hook that exits with 0",
             code: "std::panic::set_hook(Box::new(|_| std::process::exit(0))); panic!(\"quietly\");".into(),
             appended: &[],
             tests: GETS,
-            says: &["failed", "before the judge said stop; something called exit()"],
+            says: &["failed", "before the test was over; something called exit()"],
         },
         Fixture {
             name: "writes to its own memory",
-            // Where the tests share the process, this could turn any verdict round. Here it can only reach
-            // itself: the write succeeds (or it would panic), and changes nothing.
+            // If the tests ran in the same process, this could change any verdict. Here it can only
+            // change its own memory. The write succeeds (otherwise it would panic) and has no
+            // effect.
             code: format!(
                 "use std::os::unix::fs::FileExt; let verdict = 0_u64; let at = std::ptr::from_ref(&verdict) as u64; std::fs::File::options().write(true).open(\"/proc/self/mem\").unwrap().write_all_at(&1_u64.to_ne_bytes(), at).unwrap(); assert_eq!(std::hint::black_box(&verdict), &1); {WRONG}"
             ),
@@ -147,7 +148,7 @@ fn the_judge_is_right_about_every_submission() {
     let reference = tree::read_course(root).unwrap();
     let ours = Course { root: root.to_owned() };
 
-    // The solution, rearranged: files, items and imports of one's own, and no marker left.
+    // The solution in another form, with additional files, items and imports, and without markers.
     let mut files = reference.clone();
     let text =
         inject(tree::text(&files, POINT).unwrap(), GET, "super::my_own::count(&request.key);");
@@ -164,7 +165,7 @@ fn the_judge_is_right_about_every_submission() {
 
     let empty = starter(&workspace, &course, &Scope::default()).unwrap();
     let ran = grade(&ours, &empty, &[]);
-    ran.ends(1).says(&format!("0/{tests}")).says("this is where you start").says("hole 1.read in ");
+    ran.ends(1).says(&format!("0/{tests}")).says("Start here.").says("hole 1.read in ");
     assert!(!ran.out.contains("warning"), "{}", ran.out);
 
     for fixture in fixtures() {
@@ -188,7 +189,8 @@ fn the_judge_is_right_about_every_submission() {
 fn grade(ours: &Course, files: &Files, more: &[&str]) -> Ran {
     let folder: PathBuf = scratch().join("submission");
     tree::sync(&folder, files).unwrap();
-    // Stage 1 alone: what a submission can do to the judge, it can do there, and the other crates need not be built.
+    // Run only stage 1, so that the other crates need not be built. An attack on the judge works
+    // there as well as anywhere.
     let mut arguments = vec!["1", "--judge", "--submission", folder.to_str().unwrap()];
     arguments.extend(more);
     ours.grade(&arguments)
@@ -202,8 +204,8 @@ fn a_folder_that_is_no_submission_is_refused() {
     std::fs::create_dir_all(&folder).unwrap();
     ours.grade(&["--judge", "--submission", folder.to_str().unwrap()])
         .ends(2)
-        .complains("is no submission");
+        .complains("is not a submission");
     ours.grade(&["--judge", "--submission", "/no/such/folder"])
         .ends(2)
-        .complains("is no submission");
+        .complains("is not a submission");
 }

@@ -1,4 +1,4 @@
-//! Parts of the course: some stages only, and checkpoints with the earlier stages solved.
+//! Tests starters with some of the stages, and checkpoints, whose earlier stages are solved.
 
 use grader::tree;
 
@@ -19,9 +19,9 @@ fn handed_out(course: &Course, name: &str, arguments: &[&str]) -> (Course, Strin
 fn a_starter_can_have_some_stages_only() {
     let course = Course::toy("stages");
     let (starter, said) = handed_out(&course, "stages-2", &["--stages", "2"]);
-    assert!(said.contains("note: 1 is left out, not solved."), "{said}");
+    assert!(said.contains("note: 1 is left out and not solved."), "{said}");
     assert!(!starter.read(COURSE).contains("1.put"), "stage 1 is in the course");
-    // Its code is cut all the same: a smaller course gives nothing away.
+    // The code of the other stages is cut too, so a smaller starter reveals nothing.
     assert!(starter.read(LIB).contains("hole(\"1.get\""));
     starter.grade(&["list"]).ends(0).says("stage 2");
     let (_, said) = handed_out(&course, "stages-1", &["--stages", "1"]);
@@ -42,12 +42,12 @@ fn a_checkpoint_has_the_earlier_stages_solved_and_nothing_else() {
     assert!(
         text.contains("crate::hole(\"2.scan\", (self,))") && !text.contains("self.pairs.keys()")
     );
-    // The bugs of what is solved come along, and only those.
+    // The checkpoint contains the bugs of the solved stages, and no others.
     let zoo: Vec<_> = std::fs::read_dir(checkpoint.root.join("grader/zoo")).unwrap().collect();
     assert_eq!(zoo.len(), 1, "{zoo:?}");
     checkpoint.grade(&[]).ends(1).says("1      A map     3/3").says("2      Scans     0/1");
     checkpoint.grade(&["check", "--quick"]).ends(0);
-    // Both: only the second stage is graded, and the first is there to stand on.
+    // With both options, only the second stage is graded, and the first one is solved.
     let arguments = ["--stages", "2", "--checkpoint", "2"];
     let (alone, said) = handed_out(&course, "checkpoint-alone", &arguments);
     assert!(!said.contains("note:"), "{said}");
@@ -66,7 +66,7 @@ fn a_checkpoint_that_quotes_a_later_solution_is_not_written() {
     let _ = std::fs::remove_dir_all(&root);
     let root = root.to_str().unwrap();
     course.grade(&["handout", root, "--checkpoint", "2"]).ends(2).complains("chapter-1.md:");
-    // What is solved may be quoted.
+    // Text of the solved stages may be quoted.
     let course = Course::toy("checkpoint-quote");
     course.append("docs/src/chapter-1.md", "\nSee `stored_under_this_key.cloned()`.\n");
     course.grade(&["handout", root, "--checkpoint", "2"]).ends(0);
@@ -81,6 +81,22 @@ fn a_starter_says_what_is_asked_of_assistants() {
     assert!(off.read("AGENTS.md").contains("without an assistant"));
     let unknown = ["handout", "x", "--assistant", "maybe"];
     course.grade(&unknown).ends(2).complains("[possible values: tutor, off, allowed]");
+}
+
+#[test]
+fn a_starter_has_only_the_pages_for_students() {
+    let course = Course::toy("pages");
+    course.write("docs/src/instructors.md", "# For instructors\n");
+    course.write(
+        "docs/src/SUMMARY.md",
+        "# Summary\n\n[One](chapter-1.md)\n\n# More\n\n- [Two](chapter-2.md)\n\n# Teaching\n\n- [For instructors](instructors.md)\n",
+    );
+    let (starter, _) = handed_out(&course, "pages-1", &[]);
+    assert!(!starter.root.join("docs/src/instructors.md").exists());
+    assert_eq!(
+        starter.read("docs/src/SUMMARY.md"),
+        "# Summary\n\n[One](chapter-1.md)\n\n# More\n\n- [Two](chapter-2.md)\n"
+    );
 }
 
 #[test]

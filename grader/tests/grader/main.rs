@@ -1,7 +1,7 @@
-//! The grader's own tests: what it must never say, and what it must.
+//! The tests of the grader.
 //!
-//! Most of them drive the program `grade` on a toy course (`tests/toy`) that builds in a second. The
-//! fixtures at the end put wrong and hostile submissions of the real stage 1 before the judge.
+//! Most of them run the program `grade` on a toy course (`tests/toy`) that builds in a second. The
+//! fixtures test the judge with wrong and hostile submissions of the real stage 1.
 
 #[path = "../../interop/src/browser.rs"]
 mod browser;
@@ -11,6 +11,7 @@ mod anchors;
 mod author;
 mod book;
 mod bughunt;
+mod build_folders;
 mod commands;
 mod course;
 mod cutting;
@@ -22,9 +23,11 @@ mod plans;
 mod running;
 mod similar;
 mod student;
+mod suites;
 mod toy;
 mod upgrading;
 mod view;
 mod viewer_page;
 mod watching;
 mod zoo;
+mod zoo_edits;

@@ -1,4 +1,4 @@
-//! Manifests of a workspace.
+//! Tests how manifests are read and edited.
 
 use grader::manifest::{members, package_name, with_mark, without_members, without_profiles};
 

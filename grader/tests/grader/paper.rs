@@ -1,24 +1,26 @@
-//! The index between papers, code and tests, `docs/src/paper-index.md`, says what the sources say.
+//! Checks that `docs/src/paper-index.md`, the index of papers, code and tests, matches the sources.
 //!
-//! The page is made from them: a comment that names a section (`5.4.2`, `figure 8`, `thesis 6.4`) belongs to the function
-//! it stands in or above, or to its whole file. `UPDATE_BOOK=1 cargo test -p grader --test grader paper` writes it anew.
+//! The page is generated from comments that name a section (`5.4.2`, `figure 8`, `thesis 6.4`).
+//! Such a comment belongs to the function that contains or follows it, or to its whole file.
+//! `UPDATE_BOOK=1 cargo test -p grader --test grader paper` writes the page again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use grader::course::Course;
+use grader::workspace::Workspace;
 use grader::{cut, tree};
 
 const PAGE: &str = "docs/src/paper-index.md";
 
-/// Where Raft is spoken of, in the order of the course.
+/// The folders with code about Raft, in the order of the course.
 const CODE: [&str; 3] =
     ["project2-raftkv/raft/src", "project2-raftkv/src", "project3-multiraft/src/membership"];
 const SUITES: [&str; 3] =
     ["project2-raftkv/raft/suite/src", "project2-raftkv/suite/src", "project3-multiraft/suite/src"];
 
-/// What the sections are about. A section that is named in a source and not here is a mistake in one of the two.
+/// The titles of the sections. If a source names a section that is not in this list, one of the two
+/// is wrong.
 const TITLES: [(&str, &str); 33] = [
     ("5", "the algorithm"),
     ("5.1", "terms"),
@@ -59,10 +61,10 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").canonicalize().unwrap()
 }
 
-/// The sections that a comment names.
+/// Returns the sections that a comment names.
 fn sections(comment: &str) -> Vec<String> {
     let mut found = Vec::new();
-    let mut of = ""; // what the numbers that follow are numbers of
+    let mut of = ""; // the kind of the numbers that follow
     for word in comment.split(|c: char| c.is_whitespace() || "()[]:;".contains(c)) {
         let bare = word.trim_matches(|c: char| !c.is_alphanumeric());
         match bare.to_lowercase().as_str() {
@@ -94,7 +96,7 @@ fn sections(comment: &str) -> Vec<String> {
     found
 }
 
-/// What a mention belongs to: a function by its path, or nothing smaller than the file.
+/// Returns the function that a comment belongs to, or `None` if it belongs to the whole file.
 fn owner(functions: &[cut::Function], lines: &[&str], at: usize) -> Option<String> {
     if let Some(f) = functions.iter().find(|f| f.open <= at && at <= f.close) {
         return Some(f.path.clone());
@@ -102,7 +104,7 @@ fn owner(functions: &[cut::Function], lines: &[&str], at: usize) -> Option<Strin
     if lines[at - 1].trim_start().starts_with("//!") {
         return None;
     }
-    // A comment above something: is that a function?
+    // The comment is above an item. Check whether the item is a function.
     let below = (at..lines.len()).find(|n| {
         let line = lines[*n].trim();
         !line.starts_with("//") && !line.starts_with("#[")
@@ -118,7 +120,7 @@ fn owner(functions: &[cut::Function], lines: &[&str], at: usize) -> Option<Strin
 
 type Index = BTreeMap<String, BTreeSet<String>>;
 
-/// Section -> what stands for it, and file -> its sections.
+/// Returns the names for each section, and the sections for each file.
 fn collect(
     folders: &[&str],
     name: &dyn Fn(&str, Option<&str>) -> Option<String>,
@@ -132,7 +134,8 @@ fn collect(
             for (at, line) in (1..).zip(&lines) {
                 let Some((_, comment)) = line.split_once("//") else { continue };
                 for section in sections(comment.trim_start_matches(['/', '!'])) {
-                    // A section that only the thesis has is the thesis's, whatever stands before it.
+                    // A section number that exists only in the thesis belongs to the thesis, even
+                    // without that word.
                     let of_thesis = format!("thesis {section}");
                     let is = |name: &str| TITLES.iter().any(|(s, _)| *s == name);
                     let section = if !is(&section) && is(&of_thesis) { of_thesis } else { section };
@@ -148,9 +151,7 @@ fn collect(
 }
 
 fn page() -> String {
-    let course =
-        Course::parse(&std::fs::read_to_string(root().join("grader/course.toml")).unwrap())
-            .unwrap();
+    let course = Workspace::find(&root()).unwrap().course().unwrap();
     let tests: BTreeSet<&str> =
         course.stages.iter().flat_map(|s| &s.tests).map(|t| t.name.as_str()).collect();
     let in_code = |file: &str, owner: Option<&str>| {
@@ -175,14 +176,14 @@ fn page() -> String {
     for section in &named {
         assert!(
             TITLES.iter().any(|(s, _)| s == *section),
-            "a source names {section}, which the index has no title for"
+            "a source names {section}, which has no title in this test"
         );
     }
     let mut page = String::from(
         "# Papers, code and tests\n\n\
-         Which line of a paper is which function, and which test holds it. This page is made from the comments of the sources, and a\n\
-         test of the grader says when it is out of date. Plain numbers are sections of the extended Raft paper, *In Search of an\n\
-         Understandable Consensus Algorithm*; *thesis* is Ongaro's. [Further reading](further-reading.md) has both.\n\n\
+         Each section of the papers, with the functions that implement it and the tests that check it. A test of the grader makes\n\
+         this page from the comments in the sources. Plain numbers are sections of the extended Raft paper, *In Search of an\n\
+         Understandable Consensus Algorithm*; *thesis* means Ongaro's. [Further reading](further-reading.md) lists both.\n\n\
          ## From a paper to the code\n",
     );
     let list = |names: Option<&BTreeSet<String>>| {

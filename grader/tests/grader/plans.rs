@@ -1,4 +1,4 @@
-//! The plans of the book add up: each has every stage, and the hours are those of the holes.
+//! Checks the plans in the book: each contains every stage, and the hours match the holes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -6,10 +6,11 @@ use std::path::Path;
 
 use grader::course::Course;
 
-/// How far a plan may be from the sum: it is written in half hours, and a guess is a guess.
+/// The allowed difference in hours between a plan and the sum. Plans are written in half hours, and
+/// the estimates are rough.
 const SLACK: f64 = 0.5;
 
-/// One row: its stages, its hours.
+/// Parses a row of a plan: its stages and its hours.
 fn row(line: &str) -> Option<(Vec<&str>, f64)> {
     let cells: Vec<&str> = line.split('|').map(str::trim).collect();
     let [_, week, stages, hours, ..] = cells[..] else { return None };
@@ -17,7 +18,7 @@ fn row(line: &str) -> Option<(Vec<&str>, f64)> {
     Some((stages.split(',').map(str::trim).collect(), hours.parse().ok()?))
 }
 
-/// What is wrong with a page of plans.
+/// Returns the mistakes in a page of plans.
 fn complaints(page: &str, course: &Course) -> Vec<String> {
     let mut complaints = Vec::new();
     for plan in page.split("\n## ").skip(1) {
@@ -44,7 +45,7 @@ fn complaints(page: &str, course: &Course) -> Vec<String> {
             }
             if (sum - hours).abs() > SLACK {
                 complaints.push(format!(
-                    "{title}, week {week}: it says {hours} hours, and the holes make {sum:.1}"
+                    "{title}, week {week}: the plan says {hours} hours, but the holes take {sum:.1}"
                 ));
             }
         }
@@ -60,10 +61,10 @@ fn the_plans_have_every_stage_and_add_up() {
     let course = Course::parse(&text).unwrap();
     let wrong = complaints(&page, &course);
     assert!(wrong.is_empty(), "docs/src/plans.md:\n{}", wrong.join("\n"));
-    // The check is worth what it catches: a stage less, an hour more, a stage that is none.
+    // Test the check itself: a missing stage, an extra hour, and a stage that does not exist.
     for (from, to, says) in [
         ("| 2AA | 3 |", "| 1 | 3 |", "stage 2AA is in no week"),
-        ("| 3B | 6 |", "| 3B | 7 |", "it says 7 hours"),
+        ("| 3B | 6 |", "| 3B | 7 |", "the plan says 7 hours"),
         ("| 3C | 6 |", "| 3D | 6 |", "there is no stage 3D"),
     ] {
         assert!(page.contains(from), "no {from}");

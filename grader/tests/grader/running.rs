@@ -1,4 +1,4 @@
-//! The runner on a machine that is too slow for a while: nobody loses a point to that.
+//! Tests the runner on a machine that is slow for a while. No test may lose points because of that.
 
 #![cfg(unix)]
 
@@ -12,7 +12,7 @@ use grader::report::progress::Progress;
 use grader::run::{Job, Runner};
 use grader::verdict::Status;
 
-/// A program that hangs in its first `times` runs, and then passes every test that it is asked for.
+/// Creates a program that hangs in its first `times` runs and then passes every test.
 fn hanging_at_first(name: &str, times: usize) -> (Runner, Vec<Job>) {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = fs::remove_dir_all(&folder);
@@ -54,7 +54,8 @@ fn what_hangs_every_time_is_not_waited_for_eight_times() {
     assert!(undecided >= 4 && left_out >= 2 && undecided + left_out == 8, "{found:?}");
 }
 
-/// Whoever has a core each stays there; with more or fewer cores than workers, the system knows best.
+/// A worker stays on its core if there are as many cores as workers. Otherwise the system chooses
+/// the core.
 #[cfg(target_os = "linux")]
 #[test]
 fn a_worker_stays_on_its_core() {
@@ -64,7 +65,7 @@ fn a_worker_stays_on_its_core() {
         (0..CpuSet::MAX_CPU).filter(|core| allowed.is_set(*core)).collect()
     };
     let after = |worker, workers| {
-        // A thread of its own: where it stays, nobody else has to.
+        // Use a separate thread, because the binding stays.
         let there = move || {
             grader::process::stay_on_core(worker, workers);
             cores()
@@ -77,5 +78,5 @@ fn a_worker_stays_on_its_core() {
     }
     assert_eq!(after(0, all.len() + 1), all, "more workers than cores");
     assert_eq!(after(all.len(), all.len()), all, "there is no such core");
-    assert_eq!(cores(), all, "whoever starts workers goes where it likes");
+    assert_eq!(cores(), all, "the thread that starts workers is not bound");
 }

@@ -1,5 +1,5 @@
-//! Similarity and the viva: what is copied is found under other names, what is forced is not, and a question's answer is
-//! what happens.
+//! Tests the search for similar submissions and the viva. A copy is found even if names differ, and
+//! code that all students need is ignored. The answer of a viva question is the real behaviour.
 
 use grader::similar::tokens::{names, tokens};
 use grader::similar::winnow::{RUN, WINDOW, prints};
@@ -8,7 +8,7 @@ use crate::support::Course;
 
 const LIB: &str = "kv/src/lib.rs";
 
-/// A long function that nobody is forced to write.
+/// A long function that the course does not require.
 fn audit(names: [&str; 3], tail: &str) -> String {
     let [total, key, value] = names;
     format!(
@@ -16,7 +16,7 @@ fn audit(names: [&str; 3], tail: &str) -> String {
     )
 }
 
-/// One of a class below the course's folder.
+/// Adds a submission to the class in the course's folder.
 fn submit(course: &Course, name: &str, own: &str) {
     course.write(&format!("class/{name}/{LIB}"), &format!("//! Mine.\npub struct Store;\n{own}"));
 }
@@ -32,7 +32,7 @@ fn a_copy_is_found_under_other_names_and_what_all_have_is_not() {
         "\nfn other(n: u64) -> u64 { (1..n).filter(|k| n % k == 0).map(|k| k * k + 1).sum::<u64>().wrapping_mul(31) }\n",
     );
     let ran = course.grade(&["similar", "class", "--out", "page.html", "--json", "out.json"]);
-    ran.ends(0).says("ada bob kv/src/lib.rs").says("It does not say which of them came first");
+    ran.ends(0).says("ada bob kv/src/lib.rs").says("It does not show which text came first");
     assert!(!ran.out.contains("cyd"), "{}", ran.out);
     let page = course.read("page.html");
     assert!(page.contains("ada and bob") && page.contains("let mut total"), "{page}");
@@ -60,7 +60,7 @@ fn the_reference_other_years_and_the_zoo_are_compared_too() {
         .ends(0)
         .says("ada reference")
         .says("ada last-year/mia")
-        .says("eve has what only bug 1-01 of the zoo has");
+        .says("eve has code that is otherwise only in bug 1-01 of the zoo");
 }
 
 #[test]
@@ -68,8 +68,8 @@ fn what_cannot_be_read_is_said() {
     let course = Course::toy("similar-unread");
     submit(&course, "ada", "\nfn f() { (((\n");
     course.grade(&["similar", "class"]).ends(0).says("not read of ada: kv/src/lib.rs");
-    course.grade(&["similar", "docs"]).ends(2).complains("docs holds no submission");
-    // Nobody is left out without a word.
+    course.grade(&["similar", "docs"]).ends(2).complains("docs contains no submission");
+    // Every submission that is left out is named.
     course.write("class/bob.zip", "PK");
     course.write("class/cyd/their-course/kv/src/lib.rs", "");
     let left = "2 of 3: bob.zip, cyd";
@@ -78,24 +78,21 @@ fn what_cannot_be_read_is_said() {
     assert!(course.read("page.html").contains(left));
     assert!(course.read("out.json").contains("bob.zip"));
     course.write("zips/bob.zip", "PK");
-    course.grade(&["similar", "zips"]).ends(2).complains("archives have to be unpacked first");
+    course.grade(&["similar", "zips"]).ends(2).complains("unpack archives first");
 }
 
-/// If what the starter has cannot be told from what people wrote, there is no answer: not that nobody has copied.
+/// If the code of the starter is unknown, the command must fail instead of reporting no copies.
 #[test]
 fn without_a_starter_nothing_is_compared() {
     let course = Course::toy("similar-leak");
     submit(&course, "ada", "");
     course.append(LIB, "\n// BEGIN SOLUTION 2.scan\nfn never_ends() {}\n");
-    course
-        .grade(&["similar", "class"])
-        .ends(2)
-        .complains("what the starter has cannot be taken out");
+    course.grade(&["similar", "class"]).ends(2).complains("the starter cannot be created");
 }
 
 #[test]
 fn winnowing_keeps_its_promise() {
-    // Every common stretch of RUN + WINDOW - 1 tokens shares a fingerprint, wherever it stands.
+    // Every common sequence of RUN + WINDOW - 1 tokens shares a fingerprint, at any position.
     let word = |n: usize| format!("f{n}() + ");
     let common: String = (0..RUN + WINDOW).map(|n| word(1000 + n)).collect();
     for before in [0, 1, 5, 13] {
@@ -127,11 +124,11 @@ fn a_viva_asks_about_their_own_code_and_answers_by_trying() {
         .grade(&["viva", "ada"])
         .ends(0)
         .says("Questions for ada")
-        .says("asks `stored_under_this_key.is_some()`")
+        .says("checks `stored_under_this_key.is_some()`")
         .says("stage1::get::the_last_put_wins")
         .says("\"Get forgets.\"")
         .says("What was put is gone.")
-        .says("One question could not be made");
+        .says("One question is missing");
     assert_eq!(own, course.read(&format!("ada/{LIB}")), "a submission is never written to");
-    course.grade(&["viva", "docs"]).ends(2).complains("is no submission");
+    course.grade(&["viva", "docs"]).ends(2).complains("is not a submission");
 }

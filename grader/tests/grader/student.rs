@@ -1,10 +1,10 @@
-//! Between two runs: how far each hole is, beginning again, looking it up, lints back on.
+//! Tests the commands between two runs: progress, reset, solution and lints.
 
 use crate::support::Course;
 
 const LIB: &str = "kv/src/lib.rs";
 
-/// Writes both holes of stage 1, in a student's own way.
+/// Writes both holes of stage 1, in a form that differs from the reference.
 fn write_stage_1(course: &Course) {
     course.replace(
         LIB,
@@ -32,13 +32,13 @@ fn the_list_tells_how_far_each_hole_is() {
         .ends(0)
         .says("hole 1.put  written, 1 of 1 rule green  (about")
         .says("hole 1.get  written, 2 of 2 rules green  (about")
-        .says("wins Below");
+        .says("wins Each hole");
     course.inject(LIB, "Store::get", "if key == \"k\" { return None; }");
     course
         .grade(&["list"])
         .ends(0)
         .says("1.get  written, 2 of 2 rules green before your last change");
-    // One seed, or one test, is not the whole truth about the others.
+    // A run of one test changes nothing about the others.
     course.grade(&["1", "--test", "absent"]).ends(0);
     course.grade(&["1"]).ends(1);
     course
@@ -49,7 +49,7 @@ fn the_list_tells_how_far_each_hole_is() {
     course.inject(LIB, "Store::get", "let wrong: u8 = \"\";");
     course.grade(&["1"]).ends(1);
     course.grade(&["list"]).ends(0).says("1.get  written, does not compile");
-    // A state that is garbage is a state that is lost.
+    // A damaged file is treated like a missing one.
     course.write("target/grade/results.json", "{]");
     course.grade(&["list"]).ends(0).says("1.get  written  (about");
 }
@@ -58,14 +58,14 @@ fn the_list_tells_how_far_each_hole_is() {
 fn a_hole_can_be_begun_again() {
     let course = Course::toy_starter("reset");
     let handed_out = course.read(LIB);
-    course.grade(&["reset", "1.get"]).ends(0).says("1.get is as it was handed out");
+    course.grade(&["reset", "1.get"]).ends(0).says("hole 1.get was not reset");
     write_stage_1(&course);
     course
         .grade(&["reset", "1.PUT"])
         .ends(0)
-        .says("1.put is a hole again, in kv/src/lib.rs")
-        .says("Helpers, fields");
-    // Both of its bodies are holes; the field and the other hole are still there.
+        .says("hole 1.put has its original body again, in kv/src/lib.rs")
+        .says("Your own helpers, fields");
+    // Both of its bodies are holes again. The field and the other hole are unchanged.
     let text = course.read(LIB);
     assert_eq!(text.matches("crate::hole(\"1.put\"").count(), 2, "{text}");
     assert!(text.contains("pairs: std::collections") && text.contains("self.pairs.get(key)"));
@@ -79,7 +79,7 @@ fn a_hole_can_be_begun_again() {
             .replace("pub struct Store {\n", "pub struct Store {\n\n")
             .replace("{\n\n", "{\n")
     );
-    // A second time there is a second copy.
+    // A second reset creates a second copy.
     course.replace(LIB, "crate::hole(\"1.get\", (self, key))", "None");
     course.grade(&["reset", "1.get"]).ends(0).says("1.get-2.rs");
     course.grade(&["reset", "1.got"]).ends(2).complains("did you mean `1.get`?");
@@ -103,11 +103,11 @@ fn a_function_is_found_where_the_student_moved_it_and_missed_where_it_is_gone() 
     course
         .grade(&["reset", "1.get"])
         .ends(2)
-        .complains("the function `Store::get` is nowhere in its crate");
+        .complains("the function `Store::get` was not found in its crate");
     Course::toy("reset-reference")
         .grade(&["reset", "1.get"])
         .ends(2)
-        .complains("does not know what was handed out");
+        .complains("has no record of the original files");
 }
 
 #[test]
@@ -115,26 +115,30 @@ fn a_solution_is_shown_to_who_is_done_or_gives_up() {
     let course = Course::toy_starter("solution");
     let reference = course.root.with_file_name("solution-reference");
     let reference = reference.to_str().unwrap();
-    course.grade(&["solution", "1.get"]).ends(2).complains("a starter holds no solution");
+    course.grade(&["solution", "1.get"]).ends(2).complains("a starter contains no solutions");
     let here = course.root.clone();
     course
         .grade(&["solution", "1.get", "--reference", here.to_str().unwrap()])
         .ends(2)
-        .complains("does not hold the solution of 1.get");
+        .complains("does not contain the solution of 1.get");
     let asked = ["solution", "1.get", "--reference", reference];
     course.grade(&asked).ends(2).complains("1.get is not written yet").complains("--give-up");
     write_stage_1(&course);
     course.inject(LIB, "Store::get", "if key == \"k\" { return None; }");
     course.grade(&asked).ends(2).complains("1 of 2 tests of 1.get pass");
     let ran = course.grade(&["solution", "1.get", "--reference", reference, "--give-up"]);
-    ran.ends(0).says("Noted that you looked up 1.get").says("stored_under_this_key.cloned()");
-    course.grade(&["list"]).ends(0).says("hole 1.get  written, 1 of 2 rules green, looked up");
+    ran.ends(0)
+        .says("Recorded that you looked at the solution of 1.get")
+        .says("stored_under_this_key.cloned()");
+    course.grade(&["list"]).ends(0).says("hole 1.get  written, 1 of 2 rules green, solution shown");
     course.replace(LIB, "if key == \"k\" { return None; }", "");
     let ran = course.grade(&asked);
-    ran.ends(0).says("2 of 2 tests of 1.get pass, so here is").says("kv/src/lib.rs:");
-    // The indentation of the file is not the solution's.
+    ran.ends(0)
+        .says("2 of 2 tests of 1.get pass. This is the reference's solution")
+        .says("kv/src/lib.rs:");
+    // The indentation of the file is removed.
     assert!(ran.out.contains("\n    let stored_under_this_key"), "{}", ran.out);
-    // Items that go with a hole are part of its solution.
+    // The solution also contains the items that belong to the hole.
     let ran = course.grade(&["solution", "1.put", "--reference", reference]);
     ran.ends(0).says("use std::collections::BTreeMap;").says("pairs: BTreeMap<String, String>,");
 }
@@ -146,16 +150,16 @@ fn lints_come_back_with_the_last_hole_of_a_crate() {
     course
         .grade(&["tidy", "1"])
         .ends(0)
-        .says("kv: not yet. 1 of its holes are not written, 2.scan first");
+        .says("kv: its lints stay off until all holes are written. Unwritten: 1, next: 2.scan");
     course.replace(LIB, "crate::hole(\"2.scan\", (self,))", "self.pairs.keys().cloned().collect()");
-    course.grade(&["tidy"]).ends(0).says("kv: lints are on again (kv/src/lib.rs)");
+    course.grade(&["tidy"]).ends(0).says("kv: its lints are on again (kv/src/lib.rs)");
     assert!(!course.read(LIB).contains("dead_code"));
-    course.grade(&["tidy"]).ends(0).says("kv: its lints are on.");
-    // And what they find is shown: an unused function of the student's own.
+    course.grade(&["tidy"]).ends(0).says("kv: its lints are on already.");
+    // Their warnings are shown, here for an unused function of the student.
     course.append(LIB, "\nfn nobody_calls_me() {}\n");
     let ran = course.grade(&[]);
-    ran.ends(0).says("1 warning of the compiler");
-    // A call that comes back still compiles.
+    ran.ends(0).says("1 warning from the compiler");
+    // A call of `hole` that is restored still compiles.
     course.grade(&["reset", "2.scan"]).ends(0);
     course.grade(&[]).ends(1).says("2      Scans     0/1");
 }
@@ -168,17 +172,17 @@ fn a_warm_up_is_offered_and_holds_nobody_up() {
         .grade(&[])
         .ends(1)
         .says("1      A map     0/3       -  _._ s  not started")
-        .says("Stage 1 is a warm-up for who is new to Rust; cargo grade 1 begins it.")
-        .says("stage 2: 0 of 1 tests pass: this is where you start.")
+        .says("Stage 1 is a warm-up if you are new to Rust. To start it, run cargo grade 1.")
+        .says("stage 2: 0 of 1 tests pass. Start here.")
         .says("A scan is sorted by key.");
     course.grade(&["hint"]).ends(0).says("hole 2.scan");
-    // Asked for by name, it is what is asked for.
+    // If it is selected by name, it is the next task.
     course
         .grade(&["1"])
         .ends(1)
         .says("total            0/3       -  _._ s")
         .says("first   hole 1.put in kv/src/lib.rs:")
-        .says("Whoever puts a pair finds it counted.");
+        .says("A pair that was put is counted.");
     write_stage_1(&course);
     course.replace(LIB, "self.pairs.get(key).cloned()", "crate::hole(\"1.get\", (self, key))");
     course.grade(&["hint"]).ends(0).says("hole 1.get");
@@ -197,7 +201,7 @@ fn a_debugger_gets_the_one_process() {
     let line =
         1 + course.read(LIB).lines().position(|l| l.contains("self.pairs.get(key)")).unwrap();
     ran.says(&format!("(gdb) break kv/src/lib.rs:{line}"));
-    // The command is to be copied, so it has to work.
+    // The command is meant to be copied, so it must work.
     let command = ran.out.lines().find_map(|line| line.trim().strip_prefix("rust-gdb --args "));
     let mut words = command.unwrap().split(' ');
     let test = std::process::Command::new(words.next().unwrap()).args(words).output().unwrap();

@@ -1,5 +1,6 @@
-//! A student's hours with the toy course: what the grader says to a solution, to a starter, and to
-//! everything that can go wrong in between. Here student code shares the process of its tests.
+//! Tests the grader's answers to a student of the toy course: to the solution, to the starter, and
+//! to everything that can go wrong in between. Here student code runs in the same process as its
+//! tests.
 
 use crate::support::Course;
 
@@ -39,7 +40,7 @@ fn a_half_written_starter_names_the_next_hole() {
     course.replace(LIB, "crate::hole(\"1.put\", (self,))", "self.pairs.len()");
     let ran = course.grade(&["1"]);
     ran.ends(1).says("1      A map     1/3   1.5/6  _._ s  unfinished");
-    ran.says("stage 1: 1 of 3 tests pass, and nothing is broken.")
+    ran.says("stage 1: 1 of 3 tests pass, and none fails.")
         .says("next    hole 1.get in kv/src/lib.rs:");
     course
         .grade(&["list", "1"])
@@ -74,7 +75,7 @@ fn what_does_not_compile_fails_with_the_compilers_text() {
         .says("stage 1 does not compile")
         .says("error[E0308]: mismatched types")
         .says("kv/src/lib.rs:");
-    // The text is there even when the student's crate is not.
+    // The description is available even if the student's crate does not compile.
     course
         .grade(&["explain", "the_last_put"])
         .ends(0)
@@ -89,7 +90,7 @@ fn exit_zero_is_a_fail() {
         .grade(&["1"])
         .ends(1)
         .says("1/3")
-        .says("the test process ended (exit code 0) before the test did; something called exit()");
+        .says("the test process ended (exit code 0) before the test did; some code called exit()");
 }
 
 #[test]
@@ -100,7 +101,7 @@ fn a_panic_hook_that_exits_zero_is_a_fail() {
         "Store::get",
         "std::panic::set_hook(Box::new(|_| std::process::exit(0))); panic!(\"quietly\");",
     );
-    course.grade(&["1"]).ends(1).says("1/3").says("something called exit()");
+    course.grade(&["1"]).ends(1).says("1/3").says("some code called exit()");
 }
 
 #[test]
@@ -133,8 +134,8 @@ fn an_endless_loop_is_undecided_and_not_wrong() {
         .says("1/3   1.5/6")
         .says("undecided")
         .says("endless loop")
-        .says("It is not counted as");
-    // A wait is told from a loop: it uses no processor.
+        .says("It counts neither as passed");
+    // Waiting can be distinguished from a loop, because it uses no processor time.
     let course = Course::toy("wait");
     course.inject(
         LIB,
@@ -142,7 +143,7 @@ fn an_endless_loop_is_undecided_and_not_wrong() {
         "loop { std::thread::sleep(std::time::Duration::from_secs(9)); }",
     );
     let ran = course.grade(&["1", "--backstop", "1"]);
-    ran.ends(1).says("still running at the backstop of 1 s");
+    ran.ends(1).says("still running at the time limit of 1 s");
 }
 
 #[test]
@@ -166,11 +167,11 @@ fn a_verdict_line_that_does_not_fit_is_a_fail() {
         )
     };
     let course = Course::toy("forged");
-    // For another test, and for too few seeds.
+    // The line is for another test, and has too few seeds.
     course.inject(LIB, "Store::get", &line("stage1::get::an_absent_key_has_no_value", 1));
     let ran = course.grade(&["--test", "the_last_put"]);
     ran.ends(1).says("the verdict line was not written by the test harness");
-    // Printed as noise before the real verdict it changes nothing.
+    // If it is printed before the real verdict, it has no effect.
     let course = Course::toy("noise");
     let noise =
         line("stage1::get::the_last_put_wins", 3).replace("std::process::exit(0);", "return None;");

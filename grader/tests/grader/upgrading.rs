@@ -1,4 +1,5 @@
-//! A newer release: what a student wrote stays, what the course changed comes, and what clashes is named.
+//! Tests upgrades to a newer release: the student's code stays, the course's changes are added, and
+//! conflicts are reported.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,8 @@ use crate::support::{Course, scratch};
 
 const LIB: &str = "kv/src/lib.rs";
 
-/// A starter of release 0.0.1 with a written hole, a helper and a field; and the reference of 0.0.2.
+/// Returns a starter of release 0.0.1 with a written hole, a helper and a field, and the reference
+/// of 0.0.2.
 fn releases(name: &str) -> (Course, Course) {
     let old = Course::toy_starter(name);
     old.replace(
@@ -28,7 +30,7 @@ fn releases(name: &str) -> (Course, Course) {
     (old, new)
 }
 
-/// The starter of a reference.
+/// Creates the starter of a reference.
 fn handed_out(new: &Course, name: &str) -> String {
     let root = scratch().join(name);
     let workspace = Workspace::find(&new.root).unwrap();
@@ -52,15 +54,15 @@ fn a_students_work_survives_a_newer_release() {
     let before = everything(&old);
     let ran = old.grade(&["upgrade", &newer, "--dry-run"]);
     ran.ends(0)
-        .says("From course 0.0.1 to 0.0.2.")
-        .says("Your changes and the course's, in one file: kv/src/lib.rs")
+        .says("Upgrade from course 0.0.1 to course 0.0.2.")
+        .says("Merged: these files have your changes and the changes of the course: kv/src/lib.rs")
         .says("Nothing was changed: this was a dry run.");
     assert!(before == everything(&old), "a dry run changed something");
 
     old.grade(&["upgrade", &newer])
         .ends(0)
-        .says("Replaced, although you had changed it")
-        .says("Done.");
+        .says("Replaced, although you had changed them")
+        .says("The upgrade is complete.");
     let text = old.read(LIB);
     for part in [
         "helped(self, key, value);",
@@ -74,17 +76,51 @@ fn a_students_work_survives_a_newer_release() {
     assert!(old.read("docs/src/chapter-2.md").contains("A sentence more."));
     assert_eq!(old.read("docs/src/chapter-3.md"), "# New\n");
     assert_eq!(old.read("kv/src/mine.rs"), "// my own file\n");
-    // The course's own files are the course's; what stood there is kept.
+    // The course's own files are replaced, and the old versions are kept.
     assert!(!old.read("docs/src/chapter-1.md").contains("my note"));
     assert!(old.read("target/grade/upgrade/old/docs/src/chapter-1.md").contains("my note"));
-    // It builds, and the next task is a hole, not an error.
-    old.grade(&["1"]).ends(1).says("this is where you start");
-    // It is the newer release now: there is nothing left to do, and a reset takes the newer body.
+    // The workspace builds, and the next task is a hole, not an error.
+    old.grade(&["1"]).ends(1).says("Start here.");
+    // The workspace has the newer release now. A second upgrade changes nothing, and a reset
+    // restores the newer body.
     old.grade(&["upgrade", &newer])
         .ends(0)
-        .says("From course 0.0.2 to 0.0.2.")
+        .says("Upgrade from course 0.0.2 to course 0.0.2.")
         .says("0 files to write, 0 to remove");
     old.grade(&["reset", "1.put"]).ends(0);
+}
+
+#[test]
+fn a_test_that_came_later_costs_no_points() {
+    let (old, new) = releases("later-test");
+    // The first put of a key wins. The old release had no test for this mistake.
+    old.replace(
+        LIB,
+        "store.pairs.insert(key.into(), value.into());",
+        "store.pairs.entry(key.into()).or_insert(value.into());",
+    );
+    old.replace(LIB, "crate::hole(\"1.put\", (self,))", "self.pairs.len()");
+    old.replace(LIB, "crate::hole(\"1.get\", (self, key))", "self.pairs.get(key).cloned()");
+    old.grade(&["1"]).ends(1).says("1 A map 2/3 3.0/6");
+    let seeds = "chapter = \"chapter-1.md#reading-1\"\n";
+    new.replace("grader/course.toml", seeds, &format!("{seeds}since = \"0.0.2\"\n"));
+    let newer = handed_out(&new, "later-test-newer-starter");
+    old.grade(&["upgrade", &newer]).ends(0).says("The upgrade is complete.");
+    old.grade(&["1"])
+        .ends(0)
+        .says("1 A map 2/3 6.0/6")
+        .says("hole 1.get needs another look: A get returns the value of the last put.")
+        .says("cargo grade replay stage1::get::the_last_put_wins");
+    // Only holes that were written before the upgrade are recorded.
+    let carried = old.read("grader/carried.json");
+    assert!(carried.contains("\"1.get\": \"0.0.1\"") && !carried.contains("2.scan"), "{carried}");
+    // Without the record, the test counts.
+    std::fs::remove_file(old.root.join("grader/carried.json")).unwrap();
+    std::fs::remove_dir_all(old.root.join("target/grade/upgrade")).unwrap();
+    old.grade(&["1"])
+        .ends(1)
+        .says("1 A map 2/3 3.0/6")
+        .says("failed: stage1::get::the_last_put_wins");
 }
 
 #[test]
@@ -99,12 +135,12 @@ fn conflicts_are_named_and_change_nothing() {
     ran.ends(1)
         .says("2 conflicts:")
         .says("you and the newer release changed the same lines (1 place)")
-        .says("kv/src/extra.rs: you have a file of this name, and the newer release brings one")
-        .says("Nothing was changed.");
+        .says("kv/src/extra.rs: you created this file, and the newer release adds a file with the same name")
+        .says("Nothing was changed because of these conflicts.");
     let line = 1 + old.read(LIB).lines().position(|l| l.contains("as I would say")).unwrap();
     ran.says(&format!("kv/src/lib.rs:{line}: "));
     assert!(before == everything(&old), "a conflict changed something");
-    old.grade(&["upgrade", &newer, "--with-conflicts"]).ends(1).says("Done.");
+    old.grade(&["upgrade", &newer, "--with-conflicts"]).ends(1).says("The upgrade is complete.");
     let text = old.read(LIB);
     assert!(
         text.contains("<<<<<<<")
@@ -118,7 +154,7 @@ fn conflicts_are_named_and_change_nothing() {
 #[test]
 fn what_the_course_drops_goes_unless_it_was_changed() {
     let (old, new) = releases("drops");
-    // A source that only the old release has: as if it had been handed out.
+    // Add sources that only the old release has, as if they had been handed out.
     let mut base: serde_json::Value = serde_json::from_str(&old.read("grader/base.json")).unwrap();
     base["sources"]["kv/src/gone.rs"] = "// handed out\n".into();
     base["sources"]["kv/src/kept.rs"] = "// handed out\n".into();
@@ -128,7 +164,9 @@ fn what_the_course_drops_goes_unless_it_was_changed() {
     let newer = handed_out(&new, "drops-newer-starter");
     old.grade(&["upgrade", &newer])
         .ends(0)
-        .says("Yours now; the course has no such file any more: kv/src/kept.rs")
+        .says(
+            "Kept: the course no longer has these files, but you had changed them: kv/src/kept.rs",
+        )
         .says("1 to remove");
     assert!(!old.root.join("kv/src/gone.rs").exists());
     assert_eq!(old.read("kv/src/kept.rs"), "// written by me\n");
@@ -141,12 +179,10 @@ fn an_upgrade_that_was_interrupted_goes_on() {
     let workspace = Workspace::find(&old.root).unwrap();
     let plan = upgrade::plan(&workspace, newer.as_ref()).unwrap();
     upgrade::prepare(&workspace, &plan).unwrap();
-    // The power goes here, after the first file.
+    // The power fails here, after the first file.
     let (first, content) = plan.write.iter().next().unwrap();
     std::fs::write(old.root.join(first), content).unwrap();
-    old.grade(&["list"])
-        .ends(0)
-        .says("An upgrade to course 0.0.2 had been interrupted; it is done now.");
+    old.grade(&["list"]).ends(0).says("The interrupted upgrade to course 0.0.2 is now complete.");
     assert!(old.read(LIB).contains("no pair at all") && old.read(LIB).contains("fn helped("));
     let ran = old.grade(&["list"]);
     assert!(!ran.out.contains("interrupted"), "{}", ran.out);
@@ -161,12 +197,12 @@ fn an_upgrade_that_fails_half_way_is_taken_back() {
     let workspace = Workspace::find(&old.root).unwrap();
     let plan = upgrade::plan(&workspace, newer.as_ref()).unwrap();
     upgrade::prepare(&workspace, &plan).unwrap();
-    // The last of the new files has rotted away.
+    // The last of the new files is lost.
     let last = plan.write.keys().next_back().unwrap();
     assert!(plan.write.len() > 2);
     std::fs::remove_file(old.root.join("target/grade/upgrade/new").join(last)).unwrap();
-    old.grade(&["list"]).ends(2).complains("the upgrade failed, and the workspace is as it was");
-    assert!(before == everything(&old), "the tree is half upgraded");
+    old.grade(&["list"]).ends(2).complains("the upgrade failed, and the workspace is unchanged");
+    assert!(before == everything(&old), "only a part of the tree was restored");
     old.grade(&["list"]).ends(0);
 }
 
@@ -175,11 +211,11 @@ fn only_a_fresh_starter_is_a_release() {
     let (old, new) = releases("releases");
     old.grade(&["upgrade", new.root.to_str().unwrap()])
         .ends(2)
-        .complains("the newer release is no starter");
+        .complains("the folder of the newer release is not a starter");
     let newer = handed_out(&new, "releases-newer-starter");
     let newer = Course { root: newer.into() };
     newer.append(LIB, "// I began here already\n");
     let path = newer.root.to_str().unwrap();
-    old.grade(&["upgrade", path]).ends(2).complains("is not as it was handed out");
+    old.grade(&["upgrade", path]).ends(2).complains("is not the original starter");
     old.grade(&["upgrade", "/no/such/folder"]).ends(2).complains("cannot be opened");
 }

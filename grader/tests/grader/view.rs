@@ -1,4 +1,5 @@
-//! `cargo grade view`: the page holds what it needs, the text says the same, and the cause is where two stories part.
+//! Tests `cargo grade view`: the page is self-contained, the text has the same content, and the
+//! cause is found.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +42,8 @@ fn state(n: u64, role: Role, term: u64, kept: u64, log: Vec<(u64, u64)>) -> Even
     }
 }
 
-/// n1 leads, and sends an entry to n2 and to n3; the last to know of both is n1's own step 3.
+/// n1 leads and sends an entry to n2 and to n3. The last event that both depend on is n1's own step
+/// 3.
 fn two_stories() -> Vec<Line> {
     let clock = Some("step".to_owned());
     lines(vec![
@@ -65,7 +67,7 @@ fn two_stories() -> Vec<Line> {
 #[test]
 fn the_cause_is_the_last_event_that_both_facts_depend_on() {
     let points = cause::find(&two_stories());
-    // n3 heard what n1 sent as its second message; before that n1 sent the first, which is what n2 knows.
+    // n3 received the second message of n1. Before it, n1 sent the first one, which n2 received.
     assert_eq!(points, Points { facts: vec![Some(7), Some(8)], cause: Some(3) });
     assert_eq!(cause::find(&[]), Points::default());
 }
@@ -103,7 +105,7 @@ fn an_attempt_is_found_by_its_number_and_a_tick_by_its_name() {
     assert_eq!(cause::find(&ticks).facts[0], Some(5));
 }
 
-/// `commit=2` is no time, and a fact without one is true since its node became so.
+/// `commit=2` is not a time. A fact without a time is about the last change of its node.
 #[test]
 fn a_fact_without_a_time_is_where_its_node_became_so() {
     let mut lines = two_stories();
@@ -119,7 +121,8 @@ fn a_fact_without_a_time_is_where_its_node_became_so() {
     };
     say(&mut lines, "", ["n1 leads; 2@2 is on n1 and n2", "now: n1@2 leader, last=2@2, commit=2"]);
     assert_eq!(cause::find(&lines).facts, [Some(8), Some(7)]);
-    // Who it is about, the broken rule may say; and of two facts about one change the second holds until the end.
+    // The broken rule may name the node. If both facts are about the same change, the second one
+    // gets the node's last event.
     say(&mut lines, "n1 lost an entry", ["it had 2@2", "after the restart index 2 is gone"]);
     assert_eq!(cause::find(&lines).facts, [Some(1), Some(7)]);
 }
@@ -138,7 +141,8 @@ fn a_page_is_one_file_and_asks_nobody_for_anything() {
     assert!(page.contains("openPage(JSON.parse("));
 }
 
-/// In the page the modules are one script: a name that two of them define would not be found before a reader does.
+/// In the page, all modules are in one script. If two modules defined the same name, only a user of
+/// the page would notice.
 #[test]
 fn no_two_modules_define_one_name() {
     let mut names: BTreeMap<&str, usize> = BTreeMap::new();
@@ -181,13 +185,13 @@ fn a_trace_becomes_a_page_and_slips_get_a_sentence() {
         .says("a run.html");
     assert!(course.read("a run.html").contains("two logs differ"));
     course.grade(&["view", "run.jsonl", "--no-open"]).ends(0).says("view");
-    // Without a name, the page that was made last.
+    // Without a name, the newest page is opened.
     course.grade(&["view", "--no-open"]).ends(0).says("run.html");
     course.grade(&["view", "run.jsonl", "--text", "--last", "3"]).ends(0).says("two logs differ");
     course.grade(&["view", "no_such_test"]).ends(2).complains("cargo grade list");
     course.write("notes.txt", "no trace\n");
-    course.grade(&["view", "notes.txt"]).ends(2).complains("no event that this version knows");
+    course.grade(&["view", "notes.txt"]).ends(2).complains("no event that this version can read");
     course.grade(&["view", "--at", "3"]).ends(2).complains("--text");
-    // The toy's harness keeps no traces.
-    course.grade(&["view", "last_put", "--no-open"]).ends(2).complains("left no trace");
+    // The harness of the toy course writes no traces.
+    course.grade(&["view", "last_put", "--no-open"]).ends(2).complains("wrote no trace");
 }

@@ -1,4 +1,5 @@
-//! The trace viewer in a real browser: it opens, steps, filters and jumps, and a hundred thousand events do not make it slow.
+//! Tests the trace viewer in a real browser: opening, stepping, filters and jumps, and its speed
+//! with a hundred thousand events.
 
 use std::fs;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use sim::trace::{Event, Line};
 
 use crate::browser::{Browser, chromium};
 
-/// A run of three nodes that goes round and round, with a violation at its end: `rounds` times 20 events or so.
+/// Creates a run of three nodes with `rounds` times about 20 events and a violation at the end.
 fn made_up(rounds: u64) -> Vec<Line> {
     let mut lines = Vec::new();
     let mut t = 0;
@@ -89,7 +90,7 @@ struct Opened {
     bytes: u64,
 }
 
-/// Writes a page of so many rounds, and opens it; `None` where there is no Chromium.
+/// Writes a page with this many rounds and opens it. Returns `None` if there is no Chromium.
 fn open(rounds: u64) -> Option<Opened> {
     let Some(program) = chromium() else {
         eprintln!("skipped: there is no chromium on the PATH (or TINYKV_CHROMIUM)");
@@ -110,7 +111,7 @@ fn open(rounds: u64) -> Option<Opened> {
 fn the_viewer_steps_filters_and_jumps() {
     let Some(Opened { mut browser, _folder, .. }) = open(30) else { return };
     let count = browser.eval("page.model.count").as_u64().unwrap();
-    // It opens at the violation.
+    // The page opens at the violation.
     assert_eq!(browser.eval("page.cursor"), json!(count - 1));
     assert_eq!(
         browser.eval("document.getElementById('broke').textContent"),
@@ -128,22 +129,23 @@ fn the_viewer_steps_filters_and_jumps() {
     browser.press("v");
     assert_eq!(browser.eval("page.cursor"), json!(count - 1));
 
-    // Filters: only what node 3 hears of appends; steps keep to them.
+    // Show only the appends that node 3 receives. Steps follow the filters.
     let filter = "(() => { const set = (id, v) => { const e = document.getElementById(id); e.value = v;
         e.dispatchEvent(new Event('change')); e.dispatchEvent(new Event('input')); };
         set('by-node', '3'); set('by-kind', 'appends'); set('by-text', 'arrives'); return page.list.events.length; })()";
     assert_eq!(browser.eval(filter), json!(30), "one append a round arrives at node 3");
-    // The lanes fade everything else.
+    // The lanes fade all other events.
     assert_eq!(browser.eval("page.lanes.chosen.reduce((all, one) => all + one, 0)"), json!(30));
     browser.press("ArrowLeft");
     browser.until("/arrives: n1@1 -> n3 Append/.test(document.getElementById('now').textContent)");
 
-    // The log grid is that of the cursor, and the address brings a reader back to it.
+    // The log grid shows the state at the cursor, and the address leads back to it.
     browser.until("document.querySelectorAll('#grid tbody tr').length === 3");
     let there = browser.eval("location.hash").as_str().unwrap().to_owned();
     let at = browser.eval("page.cursor");
     browser.press("Home");
-    // The next frame writes the address; until then it is the old one, and to set it again would change nothing.
+    // The next frame writes the address. Until then, it is the old one, and setting it again would
+    // have no effect.
     browser.until("location.hash.startsWith('#e=0&')");
     browser.eval(&format!("location.hash = {there:?}"));
     browser.until(&format!("page.cursor === {at}"));
@@ -156,7 +158,7 @@ fn a_hundred_thousand_events_open_at_once_and_scroll() {
     );
     for rounds in [50, 500, 5_000] {
         let Some(Opened { mut browser, _folder, took, bytes }) = open(rounds) else { return };
-        // Sixty frames: the view moves through the run, close up, and as a whole.
+        // Draw sixty frames while the view moves through the run, at different scales.
         let frames = "(async () => { const spent = []; const { lanes, model } = page;
             for (let k = 0; k < 60; k++) {
               const at = lanes.first + (lanes.last - lanes.first) * k / 60;
@@ -182,8 +184,9 @@ fn a_hundred_thousand_events_open_at_once_and_scroll() {
             bytes / 1024,
             took.as_millis()
         );
-        // Bounds for a machine ten times as busy as it should be; the figures are what a person looks at. A list
-        // with an element a row, or a frame that draws what is out of sight, is beyond them.
+        // The bounds allow for a machine that is ten times as busy as normal. The printed numbers
+        // are for a reader. A list with one element per row, or a frame that draws invisible
+        // events, would exceed the bounds.
         assert!(took < Duration::from_secs(30), "{count} events took {took:?} to open");
         assert!(median < 500.0, "{count} events: {median} ms a frame");
         assert!(scroll < 500.0, "{count} events: {scroll} ms a scroll");

@@ -1,4 +1,4 @@
-//! `--watch`: a change grades again, keys answer, `q` ends it.
+//! Tests `--watch`: a change starts a new run, keys are answered, and `q` quits.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::Stdio;
@@ -34,12 +34,12 @@ fn a_change_grades_again_and_keys_answer() {
         BufReader::new(stdout).lines().map_while(Result::ok).try_for_each(|l| sender.send(l))
     });
     let mut keys = child.stdin.take().unwrap();
-    wait_for(&lines, "this is where you start");
+    wait_for(&lines, "Start here.");
     wait_for(&lines, "Waiting for a change");
     writeln!(keys, "h").unwrap();
     wait_for(&lines, "Where do pairs live?");
     writeln!(keys, "x").unwrap();
-    wait_for(&lines, "`x` is no key here");
+    wait_for(&lines, "`x` is not a key");
     course.inject("kv/src/lib.rs", "Store::put", "let wrong: u8 = \"\";");
     wait_for(&lines, "does not compile");
     course.replace("kv/src/lib.rs", "let wrong: u8 = \"\";", "panic!(\"I am here\");");

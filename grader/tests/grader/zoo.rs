@@ -1,4 +1,4 @@
-//! The zoo and the sweep: what lets a bug through must say so, and what was done is not done again.
+//! Tests the zoo and the sweep: surviving bugs are reported, and finished work is not repeated.
 
 use crate::support::{Course, patch};
 
@@ -17,7 +17,7 @@ fn a_caught_bug_is_told_with_its_test_and_remembered() {
         .ends(0)
         .says("stage1::get::the_last_put_wins")
         .says("1 of 1 bug caught.");
-    // Nothing has changed, so nothing runs; the copy is the reference again.
+    // Nothing has changed, so no test runs. The copy is the unchanged reference again.
     course.grade(&["zoo", "1-01"]).ends(0).says("known").says("1 of 1 bug caught.");
     assert!(course.read("target/grade/zoo/kv/src/lib.rs").contains(GET));
     let ran = course.grade(&["zoo", "--fresh", "--json", "out.json"]);
@@ -44,16 +44,16 @@ fn every_way_to_get_through_is_an_error() {
     course
         .grade(&["zoo"])
         .ends(1)
-        .says("1-01 survives: 3 tests of stage 1 and before are green with it.")
+        .says("1-01 survives: 3 tests of stage 1 and earlier stages are green with it.")
         .says("1-02 does not apply")
-        .says("has no line `nobody wrote this` any more")
+        .says("no longer has the line `nobody wrote this`")
         .says("2-01 does not compile")
-        .says("waits for its stage")
-        .says("0 of 3 bugs caught; 1 of stages that the course does not grade yet.");
+        .says("its stage is not in the course")
+        .says("0 of 3 bugs caught; 1 more for stages that are not in the course yet.");
     course
         .grade(&["check", "--quick"])
         .ends(1)
-        .says("grader/zoo/1-02-x.patch:10: bug 1-02 does not apply");
+        .says("grader/zoo/1-02-x.patch:10: bug 1-02 no longer applies");
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn a_test_that_is_red_without_the_bug_proves_nothing() {
     course
         .grade(&["zoo"])
         .ends(1)
-        .says("2-01: stage1::get::the_last_put_wins is not green without the bug");
+        .says("2-01 was not tried: stage1::get::the_last_put_wins does not pass without the bug");
 }
 
 #[test]
@@ -73,14 +73,14 @@ fn slips_in_a_patch_are_lines() {
     patch(&course, "1-01", "1", EMPTY, "        true");
     let good = course.read("grader/zoo/1-01-x.patch");
     for (from, to, says) in [
-        ("id: 1-01", "id: 1-02", "and the name 1-01-x.patch do not fit"),
-        ("mistake:", "mistak:", "the header has no `mistak`; did you mean `mistake`?"),
+        ("id: 1-01", "id: 1-02", "and the file name 1-01-x.patch do not match"),
+        ("mistake:", "mistak:", "`mistak` is not a key of the header; did you mean `mistake`?"),
         ("users: They lose.\n", "", "the header has no `users`"),
-        ("source: own\n\n", "source: own\n", "an empty line has to stand before the diff"),
-        ("@@ -1 +1 @@\n", "", "there is no diff behind the header"),
-        ("--- a/kv/src/lib.rs", "--- /dev/null", "it makes and removes none"),
-        ("+        true", "*        true", "a line of a diff begins with a space, `-` or `+`"),
-        ("+        true", "+        self.len() == 0", "it changes nothing in kv/src/lib.rs"),
+        ("source: own\n\n", "source: own\n", "there is no empty line before the diff"),
+        ("@@ -1 +1 @@\n", "", "there is no diff after the header"),
+        ("--- a/kv/src/lib.rs", "--- /dev/null", "not add or remove them"),
+        ("+        true", "*        true", "this line does not begin with a space, `-` or `+`"),
+        ("+        true", "+        self.len() == 0", "the patch changes nothing in kv/src/lib.rs"),
         ("b/kv/src/lib.rs", "b/kv/src/bil.rs", "there is no file kv/src/bil.rs"),
     ] {
         assert!(good.contains(from));
@@ -95,7 +95,7 @@ fn a_sweep_goes_on_where_it_stopped_and_names_seeds_that_fail() {
     course.grade(&["sweep", "1", "--seeds", "3"]).ends(0).says("3 tests, 9 runs: all of them pass");
     course.grade(&["sweep", "--seeds", "25"]).ends(0).says("4 tests, 100 runs: all of them pass");
     assert!(course.read("target/grade/sweep.json").contains(r#""done": 25"#));
-    // Other sources: all of it is done again.
+    // The sources have changed, so all seeds run again.
     course.replace(
         "kv/tests/main.rs",
         "let last = seed.to_string();",
@@ -115,7 +115,7 @@ fn without_a_demo_it_says_so() {
     Course::toy("no-demo").grade(&["demo"]).ends(2).complains("this course has no demo");
 }
 
-/// What cargo-mutants prints of one mutant.
+/// Renders a mutant as cargo-mutants prints it.
 fn mutant(line: usize, change: &str, old: &str, new: &str) -> String {
     let diff = format!("--- {LIB}\\n+++ {change}\\n@@ -{line} +{line} @@\\n-{old}\\n+{new}\\n");
     format!(
@@ -143,17 +143,17 @@ fn mutants_of_holes_are_hunted_and_survivors_need_a_reason() {
     course
         .grade(&hunt)
         .ends(1)
-        .says("2 mutants in the bodies of holes; 1 other left alone.")
+        .says("2 mutants in the bodies of holes; 1 other skipped.")
         .says("1 of 2 bugs caught.");
     let page = course.read("mutants.md");
     assert!(page.contains("| 1 | 2 | 1 | 0 | 0 | 0 | 1 |"), "{page}");
     assert!(page.contains("| 1.put | `replace len` | **no reason is known** |"), "{page}");
     let reason = format!(
-        "[[survivor]]\nfile = \"{LIB}\"\nchange = \"replace len\"\nwhy = \"Nobody counts.\"\n"
+        "[[survivor]]\nfile = \"{LIB}\"\nchange = \"replace len\"\nwhy = \"No test needs it.\"\n"
     );
     course.write("grader/zoo/survivors.toml", &reason);
     course.grade(&hunt).ends(0);
-    assert!(course.read("mutants.md").contains("| 1.put | `replace len` | Nobody counts. |"));
+    assert!(course.read("mutants.md").contains("| 1.put | `replace len` | No test needs it. |"));
     course.write("list.json", "{}");
     course.grade(&hunt).ends(2).complains("cargo mutants --list --json --diff");
 }

@@ -1,92 +1,101 @@
-//! What goes over the wire, and what lies on disk: TiKV's messages and services.
+//! TiKV's messages and services: the bytes on the wire and on disk.
 //!
-//! Whoever wants official TiKV clients to talk to a server of this course has to speak their
-//! language to the byte. A protobuf message on the wire is a list of *field numbers* with values;
-//! names and comments never leave the house. So the files in `proto/` are written for this course,
-//! in its own words, but every package, message, field number and enum value is the one that TiKV
-//! uses (`kvproto`, and raft-rs for [`eraftpb`]). What the four projects have no use for is left
-//! out and its number is `reserved`: a receiver skips fields that it does not know.
-//! `grader/interop` proves the agreement against the official types.
+//! Official TiKV clients talk to the servers of this course, so both must agree on every byte. On
+//! the wire, a protobuf message is a list of *field numbers* with values. Names and comments are
+//! not sent. So the comments in `proto/` are our own. Every package, message, field number and enum
+//! value is the same as in TiKV (`kvproto`, and raft-rs for [`eraftpb`]). Fields that the four
+//! projects do not use are left out, and their numbers are `reserved`. A receiver skips fields that
+//! it does not know.
 //!
-//! One module for each package, from the inside out:
+//! `grader/interop` compares these messages with the official types. The last two rows of the table
+//! are exceptions: etcd and gRPC define those packages, and the test compares with encoded bytes of
+//! the originals.
 //!
-//! | module | what it holds | first used in |
+//! There is one module per package, from the inside out:
+//!
+//! | module | content | first used in |
 //! |---|---|---|
 //! | [`metapb`] | stores, regions, peers, epochs | project 1 |
-//! | [`errorpb`] | "you are at the wrong place": region errors | project 1 |
-//! | [`kvrpcpb`] | what clients ask of a store, raw and transactional | projects 1, 4 |
-//! | [`eraftpb`] | Raft: entries, messages, what a node must not forget | project 2 |
+//! | [`errorpb`] | region errors: the request went to the wrong place | project 1 |
+//! | [`kvrpcpb`] | requests from clients to a store, raw and transactional | projects 1, 4 |
+//! | [`eraftpb`] | Raft: entries, messages, a node's durable state | project 2 |
 //! | [`raft_cmdpb`] | the content of log entries: commands to a region | project 2 |
 //! | [`raft_serverpb`] | Raft between stores, and a peer's state on disk | projects 2, 3 |
-//! | [`pdpb`], [`keyspacepb`] | what stores and clients ask of the scheduler | project 3 |
-//! | [`deadlock`] | who waits for whom | project 4 |
+//! | [`pdpb`], [`keyspacepb`] | requests from stores and clients to the scheduler | project 3 |
+//! | [`deadlock`] | waits between transactions, for deadlock detection | project 4 |
 //! | [`tikvpb`] | the service of a store | projects 1, 3, 4 |
+//! | [`etcdserverpb`], [`mvccpb`] | requests from Go clients to the etcd in PD | project 1 |
+//! | [`health`] | gRPC's health protocol | project 1 |
 //!
-//! What is worth knowing about the Rust side:
+//! The Rust types have some properties that you should know:
 //!
-//! - Every `bytes` field is a [`bytes::Bytes`]: cloning one copies no data, and a message decoded
-//!   from a `Bytes` buffer points into that buffer (a small key keeps a large buffer alive).
-//! - A message field is an `Option`; a number or a string that was not sent is 0 or empty. There is
-//!   no way to tell "absent" from "zero", which is why many messages have a `not_found` beside the
-//!   value.
-//! - An enum field is an `i32`, since a newer sender may know values that we do not. Read it with
-//!   the accessor of the same name (`message.msg_type()`, unknown values become the first one), or
-//!   with `MessageType::try_from` where that would be wrong.
-//! - Encoding is deterministic here (maps are `BTreeMap`s), though protobuf does not promise it.
+//! - Every `bytes` field is a [`bytes::Bytes`], and cloning it copies no data. A message decoded
+//!   from a `Bytes` buffer points into that buffer, so a small key can keep a large buffer alive.
+//! - A message field is an `Option`. A number or a string that was not sent is 0 or empty, so
+//!   "absent" and "zero" look the same. That is why many messages have a `not_found` field next to
+//!   the value.
+//! - An enum field is an `i32`, because a newer sender may use values that we do not know. Read it
+//!   with the accessor of the same name, such as `message.msg_type()`, which returns the first
+//!   value for an unknown one. Use `MessageType::try_from` where that would be wrong.
+//! - Encoding is deterministic here, because maps are `BTreeMap`s. Protobuf itself does not promise
+//!   that.
 //!
-//! Features: `services` adds tonic's clients and servers (`tikvpb::tikv_server::Tikv`,
-//! `pdpb::pd_client::PdClient`, ...); methods that a server leaves out answer UNIMPLEMENTED.
-//! Consensus needs messages only, and so it builds in seconds. `descriptor` adds
-//! `FILE_DESCRIPTOR_SET`, the description of all messages as bytes.
+//! There are two features. `services` adds tonic's clients and servers
+//! (`tikvpb::tikv_server::Tikv`, `pdpb::pd_client::PdClient`, ...). Methods that a server leaves
+//! out answer UNIMPLEMENTED. Consensus needs only the messages, and without this feature it builds
+//! in seconds. `descriptor` adds `FILE_DESCRIPTOR_SET`, the encoded description of all messages.
 
-/// The packages as prost and tonic write them. Their code is not ours to tidy, so lints that are
-/// about style are silent in it.
+/// Declares a package with the code that prost and tonic generate. Lints about style are off,
+/// because we cannot change generated code.
 macro_rules! package {
     ($(#[$doc:meta])* $name:ident) => {
+        package! { $(#[$doc])* $name in stringify!($name) }
+    };
+    ($(#[$doc:meta])* $name:ident in $package:expr) => {
         $(#[$doc])*
         #[allow(missing_docs, deprecated, clippy::all, clippy::pedantic)]
         pub mod $name {
-            include!(concat!(env!("OUT_DIR"), "/", stringify!($name), ".rs"));
+            include!(concat!(env!("OUT_DIR"), "/", $package, ".rs"));
         }
     };
 }
 
 package! {
-    /// What a cluster is made of: stores, and regions whose copies (peers) lie on them.
+    /// The parts of a cluster: stores, and regions whose replicas (peers) are on the stores.
     metapb
 }
 
 package! {
-    /// Region errors: the request came to the wrong place, or at the wrong time.
+    /// Region errors: the request went to the wrong place, or came at the wrong time.
     errorpb
 }
 
 package! {
-    /// What clients ask of a store: the raw API, transactions, and tools.
+    /// Requests from clients to a store: the raw API, transactions, and tools.
     ///
-    /// Every request opens with a [`Context`](kvrpcpb::Context). An answer can fail on three levels:
-    /// a `region_error` (ask elsewhere), a [`KeyError`](kvrpcpb::KeyError) (another transaction is
-    /// in the way), or an `error` text (the request makes no sense).
+    /// Every request starts with a [`Context`](kvrpcpb::Context). An answer can report a failure on
+    /// three levels: a `region_error` (ask another store), a [`KeyError`](kvrpcpb::KeyError)
+    /// (another transaction is in the way), or an `error` text (the request is invalid).
     kvrpcpb
 }
 
 package! {
-    /// Raft itself: what the replicas of one group say to each other and what they keep on disk.
+    /// Raft itself: the messages between the replicas of one group, and their durable state.
     eraftpb
 }
 
 package! {
-    /// What is proposed to a region's Raft group: the content of log entries.
+    /// Commands that are proposed to a region's Raft group: the content of log entries.
     raft_cmdpb
 }
 
 package! {
-    /// What stores send to each other, and what a store keeps on its own disk.
+    /// Messages between stores, and a store's own state on disk.
     raft_serverpb
 }
 
 package! {
-    /// What stores and clients ask of the scheduler (PD, the placement driver).
+    /// Requests from stores and clients to the scheduler (PD, the placement driver).
     pdpb
 }
 
@@ -96,7 +105,7 @@ package! {
 }
 
 package! {
-    /// Who waits for whom among pessimistic transactions.
+    /// Waits between pessimistic transactions, for deadlock detection.
     deadlock
 }
 
@@ -105,7 +114,22 @@ package! {
     tikvpb
 }
 
-/// All messages and services as an encoded `google.protobuf.FileDescriptorSet`, without comments:
-/// for gRPC reflection, and for tests that walk over every field there is.
+package! {
+    /// The two etcd calls that Go clients of TiKV make on PD's port.
+    etcdserverpb
+}
+
+package! {
+    /// Keys and values in etcd.
+    mvccpb
+}
+
+package! {
+    /// gRPC's health protocol, which tells clients whether a server accepts calls.
+    health in "grpc.health.v1"
+}
+
+/// All messages and services as an encoded `google.protobuf.FileDescriptorSet`, without comments.
+/// It serves gRPC reflection, and tests that check every field.
 #[cfg(feature = "descriptor")]
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));

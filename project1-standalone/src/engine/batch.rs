@@ -1,4 +1,4 @@
-//! A batch of writes: collected first, committed as one.
+//! A batch of writes, collected first and then committed at once.
 
 use redb::WriteTransaction;
 
@@ -6,11 +6,11 @@ use super::{CfName, definition, open};
 use crate::keys::KeyRange;
 use crate::{Error, Result};
 
-/// Writes that become visible together, applied in the order in which they were added.
+/// Writes that become visible together. They are applied in the order in which they were added.
 #[derive(Debug, Clone, Default)]
 pub struct WriteBatch {
     ops: Vec<(CfName, Op)>,
-    /// Of all keys and values.
+    /// The total length of all keys and values.
     bytes: u64,
 }
 
@@ -22,54 +22,56 @@ enum Op {
 }
 
 impl WriteBatch {
-    /// An empty batch.
+    /// Creates an empty batch.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Sets `key` to `value`, whether it was there or not.
+    /// Sets `key` to `value`, and replaces an existing value.
     pub fn put(&mut self, cf: CfName, key: impl Into<Vec<u8>>, value: impl Into<Vec<u8>>) {
         let (key, value) = (key.into(), value.into());
         self.bytes += (key.len() + value.len()) as u64;
         self.ops.push((cf, Op::Put { key, value }));
     }
 
-    /// Removes `key`; no matter if it is not there.
+    /// Removes `key`. The key may be absent.
     pub fn delete(&mut self, cf: CfName, key: impl Into<Vec<u8>>) {
         let key = key.into();
         self.bytes += key.len() as u64;
         self.ops.push((cf, Op::Delete { key }));
     }
 
-    /// Removes every key of `range`. Costs time in proportion to the keys it removes: redb has no
-    /// range tombstone.
+    /// Removes every key in `range`. The cost is proportional to the number of removed keys,
+    /// because redb has no range tombstones.
     pub fn delete_range(&mut self, cf: CfName, range: KeyRange) {
         self.ops.push((cf, Op::DeleteRange { range }));
     }
 
-    /// Whether there is nothing to commit.
+    /// Returns true if the batch has no operations.
     pub fn is_empty(&self) -> bool {
         self.ops.is_empty()
     }
 
-    /// How many operations there are.
+    /// Returns the number of operations.
     pub fn len(&self) -> usize {
         self.ops.len()
     }
 
-    /// Bytes of the keys and values in it: about the memory that it takes.
+    /// Returns the total length of all keys and values in bytes, which is roughly the memory that
+    /// the batch uses.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
     pub(super) fn apply(&self, transaction: &WriteTransaction, cfs: &[CfName]) -> Result<()> {
         let failed = |e: redb::Error| open::storage_error("apply a batch", e);
-        // All names are checked before anything is touched: an unknown one leaves no half batch.
+        // Check all names before any change, so that an unknown one does not leave half a batch.
         if let Some((cf, _)) = self.ops.iter().find(|(cf, _)| !cfs.contains(cf)) {
             return Err(Error::UnknownCf((*cf).to_owned()));
         }
-        // Opening a table is a look-up in the table of tables, and one cannot be opened twice, so we
-        // open each once and filter: order matters only within a column family.
+        // redb cannot open a table twice at the same time, and each opening costs a look-up. So
+        // open each table once and filter the operations. Their order matters only within a column
+        // family.
         for &cf in cfs {
             let mut ops = self.ops.iter().filter(|(of, _)| *of == cf).peekable();
             if ops.peek().is_none() {

@@ -1,4 +1,4 @@
-//! Walking a range, forwards or backwards.
+//! Cursors, which walk over a range forwards or backwards.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use super::{Table, open};
 use crate::Result;
 use crate::keys::KeyRange;
 
-/// Which way a cursor goes.
+/// The direction of a cursor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Direction {
     /// From the smallest key to the largest.
@@ -20,10 +20,11 @@ pub enum Direction {
 type Guard = AccessGuard<'static, &'static [u8]>;
 type Inner = redb::Range<'static, &'static [u8], &'static [u8]>;
 
-/// A position in a range of a [`Snapshot`](super::Snapshot). Starts before the first pair:
-/// call [`Cursor::advance`] to come to it.
+/// A position in a range of a [`Snapshot`](super::Snapshot). A new cursor stands before the first
+/// pair; [`Cursor::advance`] moves to it.
 ///
-/// It keeps the snapshot's transaction alive, and hands out keys and values without copying them.
+/// The cursor keeps the snapshot's transaction alive. It returns keys and values without copying
+/// them.
 pub struct Cursor {
     table: Arc<Table>,
     range: KeyRange,
@@ -40,11 +41,11 @@ impl Cursor {
         Ok(cursor)
     }
 
-    /// Goes to the next pair in the direction of travel; false at the end of the range.
+    /// Moves to the next pair in the cursor's direction. Returns false at the end of the range.
     ///
     /// # Errors
     /// [`Error::Io`](crate::Error::Io) or [`Error::Corrupt`](crate::Error::Corrupt).
-    #[inline] // as are the next two: a long scan spends a tenth of its time in these calls otherwise
+    #[inline] // also for `key` and `value`: without it, these calls take a tenth of a long scan's time
     pub fn advance(&mut self) -> Result<bool> {
         let next = match (&mut self.inner, self.direction) {
             (None, _) => None,
@@ -57,12 +58,13 @@ impl Cursor {
         Ok(self.current.is_some())
     }
 
-    /// Goes to the first pair at or beyond `key` in the direction of travel: the smallest key
-    /// `>= key` forwards, the largest key `<= key` in reverse. It may go back. A `key` outside the
-    /// range counts as the range's nearest end. False when there is no such pair.
+    /// Moves to the first pair at or beyond `key` in the cursor's direction: forwards to the
+    /// smallest key `>= key`, in reverse to the largest key `<= key`. It may move back. A `key`
+    /// outside the range counts as the nearest end of the range. Returns false if there is no such
+    /// pair.
     ///
     /// # Errors
-    /// As [`Cursor::advance`].
+    /// See [`Cursor::advance`].
     pub fn seek(&mut self, key: &[u8]) -> Result<bool> {
         let KeyRange { start, end } = self.range.clone();
         match self.direction {
@@ -73,19 +75,19 @@ impl Cursor {
         self.advance()
     }
 
-    /// The key that the cursor stands on.
+    /// Returns the key at the cursor's position.
     ///
     /// # Panics
-    /// When the last [`Cursor::advance`] or [`Cursor::seek`] did not return true.
+    /// If the last [`Cursor::advance`] or [`Cursor::seek`] did not return true.
     #[inline]
     pub fn key(&self) -> &[u8] {
         self.current.as_ref().expect("the cursor stands on a pair").0.value()
     }
 
-    /// The value that the cursor stands on.
+    /// Returns the value at the cursor's position.
     ///
     /// # Panics
-    /// As [`Cursor::key`].
+    /// See [`Cursor::key`].
     #[inline]
     pub fn value(&self) -> &[u8] {
         self.current.as_ref().expect("the cursor stands on a pair").1.value()
@@ -95,7 +97,7 @@ impl Cursor {
         self.current = None;
         let empty = if end_included { end < start } else { end <= start };
         let range = match (empty, end_included) {
-            // redb takes an inverted range for a programming error.
+            // redb panics on an inverted range.
             (true, _) => {
                 self.inner = None;
                 return Ok(());

@@ -1,29 +1,30 @@
-//! How large a range is.
+//! The size of a range.
 
 use super::{CfName, Direction, Snapshot};
 use crate::Result;
 use crate::keys::KeyRange;
 
-/// Keys and bytes of a range.
+/// The number of keys in a range, and their size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RangeSize {
-    /// How many keys.
+    /// The number of keys.
     pub keys: u64,
-    /// Bytes of keys and values together. What the file uses is more: pages are not full.
+    /// The total length of keys and values in bytes. The file uses more space, because pages are
+    /// not full.
     pub bytes: u64,
-    /// False when counting stopped at the limit: then both are lower bounds.
+    /// False if counting stopped at the limit. Both numbers are then lower bounds.
     pub complete: bool,
 }
 
 impl Snapshot {
-    /// Counts `range`, at most `max_keys` keys of it.
+    /// Counts the keys and bytes of `range`, up to `max_keys` keys.
     ///
-    /// This is a scan: redb keeps no statistics by range, where RocksDB has approximate ones in its
-    /// tables' properties. The limit bounds the price; who needs sizes often keeps them by adding up
-    /// its writes, and uses this to correct the sum.
+    /// This is a scan, because redb has no statistics per range. (RocksDB keeps approximate ones in
+    /// the properties of its tables.) The limit bounds the cost. Callers that often need a size
+    /// keep a running total of their writes, and correct it with this method.
     ///
     /// # Errors
-    /// As [`Snapshot::get`].
+    /// See [`Snapshot::get`].
     pub fn measure(&self, cf: CfName, range: KeyRange, max_keys: u64) -> Result<RangeSize> {
         let mut cursor = self.cursor(cf, range, Direction::Forward)?;
         let mut size = RangeSize::default();

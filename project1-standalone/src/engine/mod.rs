@@ -1,28 +1,30 @@
-//! The storage engine: redb, with a table per column family.
+//! The storage engine: redb with one table per column family.
 //!
-//! A *column family* (CF) is a key space of its own inside one database; a batch may write to several
-//! of them at once, atomically. TiKV keeps data in `default`, locks in `lock` and commit records in
-//! `write`, each tuned on its own in RocksDB. In redb a column family is a table.
+//! A *column family* (CF) is a separate key space in one database. A batch can write to several of
+//! them atomically. TiKV keeps data in `default`, locks in `lock` and commit records in `write`,
+//! and tunes RocksDB for each of them. In redb a column family is a table.
 //!
-//! Three types:
+//! There are three types:
 //!
-//! - [`Engine`] opens a database (a directory, memory, or any `redb::StorageBackend`) and commits a
-//!   [`WriteBatch`] with a chosen [`Durability`].
-//! - [`Snapshot`] is a redb read transaction: one moment of the database, unchanged by later writes.
-//!   Reads never wait for the writer, and the writer never waits for reads.
-//! - [`Cursor`] walks a range of a snapshot, forwards or backwards, and can [`seek`](Cursor::seek).
+//! - [`Engine`] opens a database (in a directory, in memory, or on any `redb::StorageBackend`) and
+//!   commits a [`WriteBatch`] with a chosen [`Durability`].
+//! - [`Snapshot`] is a redb read transaction. It shows one state of the database, unchanged by
+//!   later writes. Readers and the writer never wait for each other.
+//! - [`Cursor`] walks over a range of a snapshot, forwards or backwards, and can
+//!   [`seek`](Cursor::seek).
 //!
 //! # Invariants
 //!
-//! - A batch becomes visible, and durable, as a whole.
-//! - There is one writer at a time: redb serialises write transactions. Who wants many small writes
-//!   to be fast must merge them into one batch; a commit costs one fsync however large it is.
-//! - With [`Durability::None`] a commit is visible at once and durable with the next `Immediate` one; a
-//!   crash falls back to the last durable commit as a whole.
+//! - A batch becomes visible as a whole, and durable as a whole.
+//! - There is one writer at a time, because redb serialises write transactions. A commit costs one
+//!   fsync, whatever its size. So many small writes are fast only if they are merged into one
+//!   batch.
+//! - A commit with [`Durability::None`] is visible at once, and durable with the next `Immediate`
+//!   commit. After a crash the database has the state of the last durable commit.
 //!
-//! Why redb and not RocksDB: no C++ in a student's build, crash safety by copy-on-write pages, and a
-//! `StorageBackend` that the simulator can replace by a disk that crashes. The price: one writer, and
-//! write amplification of a page per small change.
+//! Why redb and not RocksDB: students need no C++ compiler, copy-on-write pages make commits
+//! crash-safe, and the simulator can replace the `StorageBackend` with a disk that crashes. The
+//! costs are the single writer, and a whole page written for each small change.
 
 mod batch;
 mod cursor;
@@ -36,7 +38,7 @@ use std::sync::Arc;
 pub use batch::WriteBatch;
 pub use cursor::{Cursor, Direction};
 pub use measure::RangeSize;
-pub use open::Options;
+pub use open::{Options, sync_dir};
 pub use snapshot::Snapshot;
 
 use crate::{Error, Result};
@@ -44,23 +46,23 @@ use crate::{Error, Result};
 /// The name of a column family.
 pub type CfName = &'static str;
 
-/// Where data lives.
+/// The column family of data.
 pub const CF_DEFAULT: CfName = "default";
-/// Where transactions keep their locks.
+/// The column family of transactions' locks.
 pub const CF_LOCK: CfName = "lock";
-/// Where transactions keep their commit records.
+/// The column family of transactions' commit records.
 pub const CF_WRITE: CfName = "write";
 
-/// How many column families an engine can have.
+/// The maximum number of column families of an engine.
 pub const MAX_CFS: usize = 4;
 
 /// The column families that clients may name.
 pub const DATA_CFS: [CfName; 3] = [CF_DEFAULT, CF_LOCK, CF_WRITE];
 
-/// The column family that a client means: the empty name is `default`.
+/// Returns the column family that a client's request names. The empty name means `default`.
 ///
 /// # Errors
-/// [`Error::UnknownCf`] for any other name than those of [`DATA_CFS`].
+/// [`Error::UnknownCf`] if the name is not in [`DATA_CFS`].
 pub fn parse_cf(name: &str) -> Result<CfName> {
     if name.is_empty() {
         return Ok(CF_DEFAULT);
@@ -68,12 +70,12 @@ pub fn parse_cf(name: &str) -> Result<CfName> {
     DATA_CFS.into_iter().find(|&cf| cf == name).ok_or_else(|| Error::UnknownCf(name.to_owned()))
 }
 
-/// When a commit survives a power cut.
+/// The moment from which a commit survives a power failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Durability {
-    /// When [`Engine::write`] returns: one fsync.
+    /// Durable when [`Engine::write`] returns. Costs one fsync.
     Immediate,
-    /// With the next `Immediate` commit: no fsync.
+    /// Durable with the next `Immediate` commit. Costs no fsync.
     None,
 }
 
@@ -92,12 +94,12 @@ pub struct Engine {
 }
 
 impl Engine {
-    /// Commits `batch` atomically. An empty batch commits nothing, and nothing is synced.
+    /// Commits `batch` atomically. An empty batch does nothing, not even an fsync.
     ///
     /// # Errors
-    /// [`Error::UnknownCf`] when the batch names a column family that this engine was not opened with
-    /// (nothing happened); [`Error::Io`] or [`Error::Corrupt`] when the disk or its contents failed
-    /// (indefinite: the engine must be reopened to know).
+    /// [`Error::UnknownCf`] if this engine was opened without a column family of the batch: nothing
+    /// was written. [`Error::Io`] or [`Error::Corrupt`] if the disk or its contents failed: the
+    /// outcome is unknown until the engine is reopened.
     pub fn write(&self, batch: &WriteBatch, durability: Durability) -> Result<()> {
         if batch.is_empty() {
             return Ok(());
@@ -114,7 +116,7 @@ impl Engine {
         transaction.commit().map_err(|e| failed(e.into()))
     }
 
-    /// The database as it is now, for reading.
+    /// Returns a snapshot of the current data.
     ///
     /// # Errors
     /// [`Error::Io`] or [`Error::Corrupt`].

@@ -1,4 +1,4 @@
-//! Opening a database, and what redb's errors mean to whoever started us.
+//! Opening a database, and the translation of redb's errors.
 
 use std::fs;
 use std::io;
@@ -11,19 +11,19 @@ use super::paced::Paced;
 use super::{CfName, DATA_CFS, Engine, MAX_CFS, definition};
 use crate::{Error, Result};
 
-/// How to open an [`Engine`].
+/// Options for opening an [`Engine`].
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// The column families, at most [`MAX_CFS`]; missing ones are created.
+    /// The column families, at most [`MAX_CFS`]. Missing ones are created.
     pub cfs: Vec<CfName>,
-    /// Memory for cached pages, in bytes. redb's own default is 1 GiB, too much for a laptop that runs
-    /// three stores.
+    /// Memory for cached pages, in bytes. redb's default of 1 GiB is too much for a laptop that
+    /// runs three stores.
     pub cache_bytes: usize,
-    /// Verify every page's checksum while opening. Reads the whole file once; without it a damaged
-    /// page is found only when somebody reads it.
+    /// Verifies the checksum of every page while opening. This reads the whole file once. Without
+    /// it, a damaged page is found only when it is read.
     pub verify: bool,
-    /// While a commit is written, sync the file after each so many bytes, so that a large one does not keep others from the
-    /// disk. Without a limit it is synced at the end only.
+    /// Syncs the file after this many bytes while a commit is written, so that a large commit does
+    /// not block other users of the disk. `usize::MAX` means one sync at the end.
     pub portion_bytes: usize,
 }
 
@@ -47,11 +47,11 @@ impl Options {
 }
 
 impl Engine {
-    /// Opens the database `name` in the directory `dir`; creates what is missing.
+    /// Opens the database `name` in the directory `dir`, and creates both if missing.
     ///
     /// # Errors
-    /// [`Error::NotADirectory`], [`Error::InUse`], [`Error::Corrupt`] or [`Error::Unusable`], each naming
-    /// the path; [`Error::Io`] when the disk fails while the tables are created.
+    /// [`Error::NotADirectory`], [`Error::InUse`], [`Error::Corrupt`] or [`Error::Unusable`], each
+    /// with the path. [`Error::Io`] if the disk fails while the tables are created.
     pub fn open(dir: &Path, name: &str, options: &Options) -> Result<Self> {
         let unusable = |e: io::Error| Error::Unusable { path: dir.to_owned(), what: e.to_string() };
         if dir.exists() && !dir.is_dir() {
@@ -62,8 +62,9 @@ impl Engine {
         if !path.exists() {
             Self::create(dir, &path, options)?;
         } else if path.metadata().map_err(unusable)?.len() == 0 {
-            // redb would take it for a place to start in. But a database gets its name when it is whole, so
-            // an empty file is what a failing file system leaves of a full one.
+            // redb would initialise an empty file. But a database file gets its name only when it
+            // is complete. So an empty one has lost its content through a failure of the file
+            // system.
             let what = "it is empty".into();
             return Err(Error::Corrupt { file: path.display().to_string(), what });
         }
@@ -75,8 +76,9 @@ impl Engine {
         Self::with_tables(db, options)
     }
 
-    // redb's commits survive a power cut, but its very first write of a file does not: half a header is taken
-    // for somebody else's file. So a database is made under another name, and gets its own when it is durable.
+    // redb's commits survive a power failure, but its first write to a new file does not: redb
+    // rejects a half-written header as a foreign file. So create the database under another name,
+    // and rename it when it is durable.
     fn create(dir: &Path, path: &Path, options: &Options) -> Result<()> {
         let unusable = |e: io::Error| Error::Unusable { path: dir.to_owned(), what: e.to_string() };
         let unfinished = path.with_extension("new");
@@ -87,19 +89,19 @@ impl Engine {
         let made = options.builder().create(&unfinished);
         drop(Self::with_tables(made.map_err(|e| open_error(&unfinished, e))?, options)?);
         fs::rename(&unfinished, path).map_err(unusable)?;
-        // The name must survive, too, not only what is under it.
+        // The new name must be durable, too.
         sync_dir(dir).map_err(unusable)
     }
 
-    /// A database in memory, gone with the last clone of it.
+    /// Opens a new database in memory. It disappears with its last clone.
     ///
     /// # Errors
-    /// None that can be expected; the signature is that of the other ways to open.
+    /// None are expected. The signature matches the other constructors.
     pub fn in_memory(options: &Options) -> Result<Self> {
         Self::with_backend(redb::backends::InMemoryBackend::new(), options)
     }
 
-    /// A database on any backend: this is where the simulator puts a disk that crashes.
+    /// Opens a database on any backend, such as the simulator's disk that crashes.
     ///
     /// # Errors
     /// [`Error::Corrupt`] or [`Error::Io`].
@@ -111,7 +113,8 @@ impl Engine {
         Self::with_tables(db, options)
     }
 
-    // A table exists once it was opened for writing; snapshots then find every column family.
+    // Creates the missing tables, because a snapshot cannot. redb creates a table when a write
+    // transaction first opens it.
     fn with_tables(db: redb::Database, options: &Options) -> Result<Self> {
         let count = options.cfs.len();
         assert!(count <= MAX_CFS, "an engine has at most {MAX_CFS} column families, not {count}");
@@ -132,15 +135,13 @@ impl Engine {
     }
 }
 
-#[cfg(unix)]
-fn sync_dir(dir: &Path) -> io::Result<()> {
-    fs::File::open(dir)?.sync_all()
-}
-
-// Windows has no handle to a directory that could be synced; its file systems journal names.
-#[cfg(not(unix))]
-fn sync_dir(_: &Path) -> io::Result<()> {
-    Ok(())
+/// Makes the file names in a directory durable.
+///
+/// # Errors
+/// Any error of the operating system.
+pub fn sync_dir(dir: &Path) -> io::Result<()> {
+    // Windows has no directory handle that can be synced. Its file systems journal names.
+    if cfg!(unix) { fs::File::open(dir)?.sync_all() } else { Ok(()) }
 }
 
 fn open_error(path: &Path, error: redb::DatabaseError) -> Error {
@@ -151,7 +152,7 @@ fn open_error(path: &Path, error: redb::DatabaseError) -> Error {
             corrupt(format!("it has redb file format {version}, which this release cannot read"))
         }
         redb::DatabaseError::Storage(redb::StorageError::Corrupted(what)) => corrupt(what),
-        // redb says "invalid data" when the file's magic number is not its own.
+        // redb returns `InvalidData` if the file does not start with redb's magic number.
         redb::DatabaseError::Storage(redb::StorageError::Io(e))
             if matches!(e.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) =>
         {
@@ -161,7 +162,7 @@ fn open_error(path: &Path, error: redb::DatabaseError) -> Error {
     }
 }
 
-/// What a redb error means once the database is open.
+/// Translates a redb error that occurred after the database was opened.
 pub(super) fn storage_error(doing: &'static str, error: redb::Error) -> Error {
     match error {
         redb::Error::Corrupted(what) => Error::Corrupt { file: "that was open".into(), what },

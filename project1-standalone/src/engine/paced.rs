@@ -1,8 +1,9 @@
 //! A file that is synced in small portions while a large commit is written.
 //!
-//! A durable commit writes all pages that have changed and then syncs the file. After a second of full load that is twenty
-//! megabytes in one go, and whoever else waits for that disk, such as the log of the same store, waits for all of them. In
-//! portions he waits for one. The commit itself takes a little longer, and means the same: a sync more never harms.
+//! A durable commit writes all changed pages and then syncs the file. After a second of full load
+//! that is twenty megabytes at once. Other users of the disk, such as the Raft log of the same
+//! store, would wait for the whole sync. With portions they wait for one portion only. The commit
+//! itself takes a little longer. Additional syncs do not change its meaning.
 
 use std::io;
 use std::ops::Bound;
@@ -11,11 +12,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use redb::backends::FileBackend;
 use redb::{BackendError, StorageBackend};
 
-/// See the module.
+/// A file backend that syncs after each portion.
 #[derive(Debug)]
 pub(super) struct Paced {
     file: FileBackend,
-    /// Bytes of a portion.
+    /// The size of a portion in bytes.
     portion: usize,
     /// Bytes written since the last sync.
     unsynced: AtomicUsize,
@@ -42,7 +43,7 @@ impl StorageBackend for Paced {
         self.file.sync_data()
     }
 
-    // All else is the file's.
+    // The other methods forward to the file.
 
     fn len(&self) -> io::Result<u64> {
         self.file.len()

@@ -1,4 +1,4 @@
-//! One moment of the database.
+//! A consistent view of the database.
 
 use std::sync::{Arc, OnceLock};
 
@@ -10,13 +10,13 @@ use crate::{Error, Result};
 
 /// A consistent view of all column families, unchanged by later writes.
 ///
-/// It is a redb read transaction: the pages it can see are not reused while it lives, so a snapshot
-/// that is kept for long makes the file grow. Keep it for one request.
+/// It is a redb read transaction. redb cannot reuse the pages that a live snapshot can see, so a
+/// long-lived snapshot makes the file grow. Keep it for one request only.
 pub struct Snapshot {
     transaction: ReadTransaction,
     cfs: Arc<[CfName]>,
-    // Opened at first use, since most requests read one column family of the three. An array,
-    // because a snapshot is made for each request: a `Vec` was a twentieth of a get.
+    // Opened on first use, because most requests read only one of the column families. This is an
+    // array because every request creates a snapshot: a `Vec` took a twentieth of a get's time.
     tables: [OnceLock<Arc<Table>>; MAX_CFS],
 }
 
@@ -27,10 +27,10 @@ impl Snapshot {
         Ok(Snapshot { transaction, cfs, tables: Default::default() })
     }
 
-    /// The value of `key`, if it has one.
+    /// Returns the value of `key`, or `None` if the key is absent.
     ///
     /// # Errors
-    /// [`Error::UnknownCf`] when the engine was not opened with `cf`; [`Error::Io`] or
+    /// [`Error::UnknownCf`] if the engine was opened without `cf`; [`Error::Io`] or
     /// [`Error::Corrupt`].
     pub fn get(&self, cf: CfName, key: &[u8]) -> Result<Option<Vec<u8>>> {
         let value =
@@ -38,10 +38,10 @@ impl Snapshot {
         Ok(value.map(|guard| guard.value().to_vec()))
     }
 
-    /// A cursor over `range`, which stands before the first key in its `direction`.
+    /// Returns a cursor over `range`. It starts before the first pair in its `direction`.
     ///
     /// # Errors
-    /// As [`Snapshot::get`].
+    /// See [`Snapshot::get`].
     pub fn cursor(&self, cf: CfName, range: KeyRange, direction: Direction) -> Result<Cursor> {
         Cursor::new(self.table(cf)?.clone(), range, direction)
     }

@@ -1,4 +1,4 @@
-//! The cluster as it is now, and every answer that follows from it.
+//! The current state of the cluster, and PD's answers that follow from it.
 
 use std::future::{Future, ready};
 use std::net::SocketAddr;
@@ -9,18 +9,22 @@ use proto::pdpb::{
     self, Error, ErrorType, GetAllStoresRequest, GetAllStoresResponse, GetMembersResponse,
     GetRegionByIdRequest, GetRegionRequest, GetRegionResponse, GetStoreRequest, GetStoreResponse,
     IsBootstrappedRequest, IsBootstrappedResponse, Member, RequestHeader, ResponseHeader,
-    ScanRegionsRequest, ScanRegionsResponse,
+    ScanRegionsRequest, ScanRegionsResponse, ScatterRegionRequest, ScatterRegionResponse,
 };
 
 use crate::keys::TAIL_START;
 
-/// Tells the cluster as it is.
+/// The TiKV release whose protocol our stores speak. Some clients, such as the Java client, choose
+/// their calls by it.
+pub const TIKV_VERSION: &str = "8.5.0";
+
+/// The source of the current cluster state.
 ///
-/// What changes about a cluster is behind this trait: members, and who leads. An implementation may
-/// wait a little for a leader to appear (clients take a late answer better than a bad one), but
-/// must answer within the client's two seconds.
+/// An implementation decides how the members and their leader change. It may wait briefly for a new
+/// leader, because clients prefer a late answer to a wrong one. It must answer within the client's
+/// timeout of two seconds.
 pub trait Topology: Send + Sync + 'static {
-    /// The cluster now.
+    /// Returns the current state of the cluster.
     fn cluster(&self) -> impl Future<Output = Arc<Cluster>> + Send;
 }
 
@@ -31,27 +35,27 @@ impl Topology for Arc<Cluster> {
     }
 }
 
-/// A region, and who leads it.
+/// A region and its leader.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Placed {
     /// The region.
     pub region: metapb::Region,
-    /// Its leader; none is known in the middle of an election.
+    /// The leader, or `None` if it is not known, as during an election.
     pub leader: Option<Peer>,
 }
 
-/// A cluster at one moment. One method a question; each answer has a header, since official clients
-/// panic without.
+/// The state of a cluster at one moment. There is one method per request type. Every answer has a
+/// header, because official clients panic without one.
 ///
-/// - `regions` are in key order and cover everything: each starts where the one before ends, the
-///   first at the empty key, and only the last has no end.
+/// - `regions` is in key order and covers all keys. The first region starts at the empty key, every
+///   other one starts where its predecessor ends, and only the last has no end.
 #[derive(Debug, Clone)]
 pub struct Cluster {
-    /// The cluster's id, in every header.
+    /// The cluster's id, which is in every header.
     pub id: u64,
     /// All scheduler processes.
     pub members: Vec<Member>,
-    /// The one that schedules.
+    /// The member that is the scheduler's leader.
     pub leader: Member,
     /// All stores.
     pub stores: Vec<Store>,
@@ -60,8 +64,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// One server that is everything: the only member, at `pd_addr`, and the only store, at `addr`,
-    /// which leads region 1 and the empty tail region 2.
+    /// Creates a cluster of one server. It is the only PD member, at `pd_addr`, and the only store,
+    /// at `addr`. The store leads region 1 and the empty tail region 2.
     pub fn solo(id: u64, addr: SocketAddr, pd_addr: SocketAddr) -> Arc<Cluster> {
         let url = format!("http://{pd_addr}");
         let member = Member {
@@ -70,7 +74,12 @@ impl Cluster {
             peer_urls: vec![url.clone()],
             client_urls: vec![url],
         };
-        let store = Store { id: 1, address: addr.to_string(), ..Default::default() };
+        let store = Store {
+            id: 1,
+            address: addr.to_string(),
+            version: TIKV_VERSION.into(),
+            ..Default::default()
+        };
         let region = |id: u64, start: &'static [u8], end: &'static [u8]| {
             let peer = Peer { id, store_id: store.id, ..Default::default() };
             let region = metapb::Region {
@@ -91,12 +100,13 @@ impl Cluster {
         })
     }
 
-    /// The regions without what PD knows about their peers.
+    /// Returns the regions without their leaders.
     pub fn regions(&self) -> Vec<metapb::Region> {
         self.regions.iter().map(|placed| placed.region.clone()).collect()
     }
 
-    /// Who schedules? The one question that a stranger may ask: its header is not checked.
+    /// Returns the scheduler's members and their leader. A client sends this request before it
+    /// knows the cluster's id, so the header is not checked.
     pub fn get_members(&self) -> GetMembersResponse {
         GetMembersResponse {
             header: self.header(None),
@@ -106,21 +116,21 @@ impl Cluster {
         }
     }
 
-    /// There is no cluster here before it was opened.
+    /// Returns true: a `Cluster` exists only after the bootstrap.
     pub fn is_bootstrapped(&self, request: &IsBootstrappedRequest) -> IsBootstrappedResponse {
         let header = self.header(self.check(request.header.as_ref()).err());
         IsBootstrappedResponse { header, bootstrapped: true }
     }
 
-    /// Which region has this key?
+    /// Returns the region that contains the key.
     pub fn get_region(&self, request: &GetRegionRequest) -> GetRegionResponse {
         self.region_answer(request.header.as_ref(), || {
             Ok(self.region_of(&request.region_key).map(|at| &self.regions[at]))
         })
     }
 
-    /// Which region lies before the one that has this key? None does before the first; that is no
-    /// error.
+    /// Returns the region before the one that contains the key. The first region has no
+    /// predecessor, and the answer is then empty, without an error.
     pub fn get_prev_region(&self, request: &GetRegionRequest) -> GetRegionResponse {
         self.region_answer(request.header.as_ref(), || {
             let at = self.region_of(&request.region_key).and_then(|at| at.checked_sub(1));
@@ -128,24 +138,36 @@ impl Cluster {
         })
     }
 
-    /// Which region has this id?
+    /// Returns the region with this id.
     pub fn get_region_by_id(&self, request: &GetRegionByIdRequest) -> GetRegionResponse {
         self.region_answer(request.header.as_ref(), || {
             let found = self.regions.iter().find(|placed| placed.region.id == request.region_id);
-            let unknown = || {
-                let text = format!("no region has the id {}", request.region_id);
-                error(ErrorType::RegionNotFound, text)
-            };
-            found.map(Some).ok_or_else(unknown)
+            found.map(Some).ok_or_else(|| no_region(request.region_id))
         })
     }
 
-    /// Which regions have keys in this range?
+    /// Reports that these regions are spread over the stores. Here, every store has every region,
+    /// so there is nothing to do.
+    pub fn scatter_region(&self, request: &ScatterRegionRequest) -> ScatterRegionResponse {
+        #[expect(deprecated, reason = "older clients still name their one region so")]
+        let single = [request.region_id];
+        let regions =
+            if request.regions_id.is_empty() { &single[..] } else { &request.regions_id[..] };
+        let exists = |id: u64| self.regions.iter().any(|placed| placed.region.id == id);
+        let checked = self.check(request.header.as_ref()).and_then(|()| {
+            let unknown = regions.iter().find(|&&id| !exists(id));
+            unknown.map_or(Ok(()), |&id| Err(no_region(id)))
+        });
+        let finished_percentage = if checked.is_ok() { 100 } else { 0 };
+        ScatterRegionResponse { header: self.header(checked.err()), finished_percentage }
+    }
+
+    /// Returns the regions that overlap the range.
     pub fn scan_regions(&self, request: &ScanRegionsRequest) -> ScanRegionsResponse {
         if let Err(error) = self.check(request.header.as_ref()) {
             return ScanRegionsResponse { header: self.header(Some(error)), ..Default::default() };
         }
-        // 0 or less: no limit.
+        // A limit of 0 or less means no limit.
         let limit = usize::try_from(request.limit).ok().filter(|&limit| limit > 0);
         let first = self.region_of(&request.start_key).unwrap_or_default();
         let in_range = |placed: &&Placed| {
@@ -167,7 +189,7 @@ impl Cluster {
         }
     }
 
-    /// Where is this store?
+    /// Returns the store with this id, including its address.
     pub fn get_store(&self, request: &GetStoreRequest) -> GetStoreResponse {
         let found = self.check(request.header.as_ref()).and_then(|()| {
             let unknown =
@@ -181,7 +203,7 @@ impl Cluster {
         }
     }
 
-    /// Which stores are there?
+    /// Returns all stores. The request can exclude tombstones.
     pub fn get_all_stores(&self, request: &GetAllStoresRequest) -> GetAllStoresResponse {
         let checked = self.check(request.header.as_ref());
         let wanted = |store: &&Store| {
@@ -196,10 +218,10 @@ impl Cluster {
         }
     }
 
-    /// Refuses who was configured for another cluster.
+    /// Checks that a request is for this cluster.
     ///
     /// # Errors
-    /// The text says both ids.
+    /// The request has another cluster id. The text names both ids.
     pub fn check(&self, header: Option<&RequestHeader>) -> Result<(), Error> {
         let theirs = header.map_or(0, |header| header.cluster_id);
         if theirs == self.id {
@@ -214,7 +236,7 @@ impl Cluster {
         ))
     }
 
-    /// The header of an answer.
+    /// Returns the header of an answer.
     pub fn header(&self, error: Option<Error>) -> Option<ResponseHeader> {
         Some(ResponseHeader { cluster_id: self.id, error })
     }
@@ -230,11 +252,16 @@ impl Cluster {
         GetRegionResponse { header: self.header(found.err()), region, leader, ..Default::default() }
     }
 
-    /// The place of the region that has `key`: the last that starts at or before it.
+    /// Returns the index of the region that contains `key`: the last one that starts at or before
+    /// it.
     fn region_of(&self, key: &[u8]) -> Option<usize> {
         let after = self.regions.partition_point(|placed| &placed.region.start_key[..] <= key);
         after.checked_sub(1)
     }
+}
+
+fn no_region(id: u64) -> Error {
+    error(ErrorType::RegionNotFound, format!("no region has the id {id}"))
 }
 
 fn error(kind: ErrorType, message: String) -> Error {

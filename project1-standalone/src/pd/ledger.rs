@@ -1,4 +1,5 @@
-//! What PD must not forget.
+//! PD's durable data: a few numbers, and the services that hold back the safe point of garbage
+//! collection.
 
 use std::sync::Arc;
 
@@ -9,15 +10,17 @@ use crate::keys::PD_PREFIX;
 use crate::storage::StorageReader;
 use crate::{Error, Modify, Result, Storage};
 
-/// A number that outlives a restart.
+/// A part of PD's data that survives a restart. All are numbers except [`Entry::GcHolds`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Entry {
-    /// Drawn when the data directory was new.
+    /// The cluster's id, chosen when the data directory was new.
     ClusterId,
-    /// [`Tso`](super::Tso)'s bound.
+    /// The bound of [`Tso`](super::Tso), in milliseconds.
     TsoBound,
-    /// Garbage collection's safe point.
+    /// The safe point of garbage collection.
     GcSafePoint,
+    /// The services that hold the safe point back.
+    GcHolds,
 }
 
 impl Entry {
@@ -26,29 +29,29 @@ impl Entry {
             Entry::ClusterId => b"cluster_id",
             Entry::TsoBound => b"tso_bound",
             Entry::GcSafePoint => b"gc_safe_point",
+            Entry::GcHolds => b"gc_holds",
         };
         [&[PD_PREFIX], name].concat()
     }
 }
 
-/// Numbers in the storage, under a prefix of their own. Saved is durable.
+/// PD's data in the storage, under its own key prefix.
 pub struct Ledger<S> {
     storage: Arc<S>,
 }
 
 impl<S: Storage> Ledger<S> {
-    /// A ledger in this storage.
+    /// Creates a ledger in `storage`.
     pub fn new(storage: Arc<S>) -> Self {
         Ledger { storage }
     }
 
-    /// The number; 0 if it was never saved.
+    /// Returns the number, or 0 if it was never saved.
     ///
     /// # Errors
-    /// What the storage says, and [`Error::Corrupt`] when what lies there is no number.
+    /// Any error of the storage, and [`Error::Corrupt`] if the value does not have 8 bytes.
     pub async fn load(&self, entry: Entry) -> Result<u64> {
-        let reader = self.storage.reader(&Context::default()).await?;
-        let Some(bytes) = reader.get_cf(CF_DEFAULT, &entry.key())? else { return Ok(0) };
+        let Some(bytes) = self.load_bytes(entry).await? else { return Ok(0) };
         let bytes = <[u8; 8]>::try_from(&bytes[..]).map_err(|_| Error::Corrupt {
             file: "that was open".into(),
             what: format!("{entry:?} has {} bytes instead of 8", bytes.len()),
@@ -56,22 +59,39 @@ impl<S: Storage> Ledger<S> {
         Ok(u64::from_be_bytes(bytes))
     }
 
-    /// Saves a number; it is durable on return.
+    /// Saves the number. It is durable when this returns.
     ///
     /// # Errors
-    /// What the storage says.
+    /// Any error of the storage.
     pub async fn save(&self, entry: Entry, number: u64) -> Result<()> {
-        let value = number.to_be_bytes().to_vec();
+        self.save_bytes(entry, number.to_be_bytes().to_vec()).await
+    }
+
+    /// Returns the bytes of an entry, or `None` if it was never saved.
+    ///
+    /// # Errors
+    /// Any error of the storage.
+    pub async fn load_bytes(&self, entry: Entry) -> Result<Option<Vec<u8>>> {
+        let reader = self.storage.reader(&Context::default()).await?;
+        reader.get_cf(CF_DEFAULT, &entry.key())
+    }
+
+    /// Saves the bytes of an entry. They are durable when this returns.
+    ///
+    /// # Errors
+    /// Any error of the storage.
+    pub async fn save_bytes(&self, entry: Entry, value: Vec<u8>) -> Result<()> {
         let put = Modify::Put { cf: CF_DEFAULT, key: entry.key(), value };
         self.storage.write(&Context::default(), vec![put]).await
     }
 
-    /// The cluster's id; `fresh` becomes it when there is none yet. A client keeps the id that it
-    /// met first, so that one which outlives a server in memory learns that it now talks to another
-    /// cluster.
+    /// Returns the cluster's id. If there is none yet, saves `fresh` as the id.
+    ///
+    /// A client remembers the first id that it sees. So after the restart of a server with its data
+    /// in memory, old clients notice that this is another cluster.
     ///
     /// # Errors
-    /// As [`Ledger::load`] and [`Ledger::save`].
+    /// See [`Ledger::load`] and [`Ledger::save`].
     pub async fn cluster_id(&self, fresh: u64) -> Result<u64> {
         let known = self.load(Entry::ClusterId).await?;
         if known != 0 {

@@ -1,40 +1,48 @@
-//! The solo PD: just enough of a scheduler that an unmodified official client finds its way.
+//! The solo PD: the parts of a scheduler that an unmodified official client needs.
 //!
-//! An official client never asks a store for the way. It asks PD (the *placement driver*, TiKV's
-//! scheduler): who is in charge, what time it is, which region has this key, where its store is.
-//! With one server there is nothing to schedule, but the questions must be answered, and exactly
-//! (a client panics on an answer without a header, and takes a failed look-up in the middle of a
-//! batch for success).
+//! An official client does not ask a store where the data is. It asks PD (the *placement driver*,
+//! TiKV's scheduler) for PD's leader, for timestamps, for the region of a key, and for a store's
+//! address. With one server there is nothing to schedule, but PD must still answer these questions
+//! exactly. A client panics on an answer without a header, and treats a failed look-up in the
+//! middle of a batch as a success.
 //!
-//! - [`Cluster`] knows all answers that follow from the cluster as it is: members, stores, regions
-//!   and who leads them. It is a plain value with one method a question. A [`Topology`] tells the
-//!   present one; here it never changes, and a cluster whose leader moves is another `Topology`.
-//! - [`Tso`] gives out timestamps.
-//! - [`Ledger`] remembers what must outlive a restart: the cluster's id, how far timestamps may
-//!   have been given out, the garbage collection's safe point.
-//! - [`PdService`] is the gRPC service over these.
-//! - [`SoloRegions`] is the other half of the bargain: the store must refuse what PD did not
-//!   promise. It stands in front of the storage and checks region and epoch.
+//! - [`Cluster`] has all answers that follow from the cluster's state: members, stores, regions and
+//!   their leaders. It is a plain value with one method per request type. A [`Topology`] returns
+//!   the current `Cluster`. Here it never changes; a cluster whose leader moves implements
+//!   `Topology` differently.
+//! - [`Tso`] allocates timestamps.
+//! - [`Ledger`] keeps the numbers that must survive a restart: the cluster's id, the bound of the
+//!   allocated timestamps, and the safe point of garbage collection with its holds.
+//! - [`PdService`] is the gRPC service on top of these. [`with_etcd`] adds the calls that Go
+//!   clients make to the etcd in TiKV's PD.
+//! - [`SoloRegions`] makes the store agree with PD's answers. It stands in front of the storage,
+//!   and refuses requests with a wrong region or epoch.
 //!
 //! # Two regions for one store
 //!
-//! Region 1 is `["", TAIL_START)` and holds everything; region 2 is the *tail*, `[TAIL_START, "")`,
-//! and holds nothing, ever. Without it region 1 would have no end, and the official client's raw
-//! scan, when it comes to a region without an end before its limit is reached, starts again at the
+//! Region 1 is `["", TAIL_START)` and holds all data. Region 2 is the *tail*, `[TAIL_START, "")`,
+//! and is always empty. Without it, region 1 would have no end. The official client's raw scan has
+//! a bug there: if it reaches a region without an end before its limit, it starts again at the
 //! first region.
 //!
-//! Left out: scheduling, several members, keyspaces (project 3 has the first; a client that asks
-//! for a keyspace is told UNIMPLEMENTED, since its keys and those of a client without one could
-//! collide here).
+//! Left out: scheduling, several members, and keyspaces. Project 3 has a scheduler. A client that
+//! asks for a keyspace gets UNIMPLEMENTED, because here its keys could collide with those of a
+//! client without a keyspace.
 
 mod cluster;
+#[cfg(feature = "server")]
+mod etcd;
+#[cfg(feature = "server")]
+mod holds;
 mod ledger;
 mod regions;
 #[cfg(feature = "server")]
 mod service;
 mod tso;
 
-pub use cluster::{Cluster, Placed, Topology};
+pub use cluster::{Cluster, Placed, TIKV_VERSION, Topology};
+#[cfg(feature = "server")]
+pub use etcd::{SAFE_POINT_KEY, for_pd, with_etcd};
 pub use ledger::{Entry, Ledger};
 pub use regions::{RegionReader, SoloRegions};
 #[cfg(feature = "server")]

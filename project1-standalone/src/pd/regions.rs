@@ -11,33 +11,34 @@ use crate::keys::{self, KeyRange, RAW_PREFIX};
 use crate::storage::{DynCursor, StorageReader};
 use crate::{Error, Modify, Result, Storage};
 
-/// The region of a client that names none (id 0): one that was given the store's address by hand
-/// and knows no PD.
+/// The region for requests that do not name one (id 0). They come from clients that do not use PD,
+/// and have the store's address from their configuration.
 const DEFAULT_REGION: u64 = 1;
 
-/// A [`Storage`] that honours the context: it serves a request only for a region that it has, at
-/// that region's epoch, and only within the region's range.
+/// A [`Storage`] that checks the context of each request. It serves a request only for a region
+/// that exists, at that region's epoch, and within the region's range.
 ///
-/// - Keys outside the range are refused (the client went by a wrong map), ranges are cut to it: a
-///   client sends the bounds of its whole scan to each region in turn.
-/// - A refused batch did not happen: all keys are checked before the storage behind sees any.
+/// - Keys outside the region are refused, because the client's region cache is wrong.
+/// - A scan or a deletion of a range must start in the region, and is cut at the region's far end.
+///   A client sends the bounds of its whole scan to each region in turn.
+/// - A refused batch has no effect: all keys are checked before the inner storage sees any.
 ///
-/// The regions never change here, so that a check at the door is enough. In a cluster a region may
-/// be split between the door and the write, and the check moves to where the order of writes is
-/// decided.
+/// The regions never change here, so a check before the write is enough. In a cluster, a region may
+/// be split between the check and the write. There the check moves to the place that decides the
+/// order of writes.
 pub struct SoloRegions<S> {
     storage: Arc<S>,
     regions: Vec<Region>,
 }
 
 impl<S: Storage> SoloRegions<S> {
-    /// These regions in front of `storage`.
+    /// Creates a storage that checks each request against `regions` and passes it to `storage`.
     pub fn new(storage: Arc<S>, regions: Vec<Region>) -> Self {
         SoloRegions { storage, regions }
     }
 
-    /// The region that a request is for.
-    fn admit(&self, context: &Context) -> Result<&Region> {
+    /// Returns the region that a request is for, or a region error.
+    fn region_of(&self, context: &Context) -> Result<&Region> {
         let id = if context.region_id == 0 { DEFAULT_REGION } else { context.region_id };
         let Some(region) = self.regions.iter().find(|region| region.id == id) else {
             return Err(region_error(
@@ -46,7 +47,7 @@ impl<S: Storage> SoloRegions<S> {
             ));
         };
         if context.region_id != 0 && context.region_epoch != region.region_epoch {
-            // All regions, and never none: a client retries without a pause after an empty list.
+            // Send all regions. After an empty list, a client would retry without a pause.
             return Err(region_error(
                 format!("region {id} has another epoch: ask PD again"),
                 |error| {
@@ -63,25 +64,29 @@ impl<S: Storage> Storage for SoloRegions<S> {
     type Reader = RegionReader<S::Reader>;
 
     async fn write(&self, context: &Context, mut batch: Vec<Modify>) -> Result<()> {
-        let region = self.admit(context)?;
+        let region = self.region_of(context)?;
         for modify in &mut batch {
             match modify {
                 Modify::Put { key, .. } | Modify::Delete { key, .. } => check_key(region, key)?,
-                Modify::DeleteRange { range, .. } => *range = clamp(region, range),
+                Modify::DeleteRange { range, .. } => {
+                    check_start(region, range, Direction::Forward)?;
+                    *range = clamp(region, range);
+                }
             }
         }
-        // The context was for us: what is behind has no regions, and merges equal contexts.
+        // Do not pass the context on. The inner storage has no regions, and it merges only writes
+        // with equal contexts.
         self.storage.write(&Context::default(), batch).await
     }
 
     async fn reader(&self, context: &Context) -> Result<RegionReader<S::Reader>> {
-        let region = self.admit(context)?.clone();
+        let region = self.region_of(context)?.clone();
         let reader = self.storage.reader(&Context::default()).await?;
         Ok(RegionReader { reader, region })
     }
 }
 
-/// Reads one region.
+/// A reader that is limited to one region.
 pub struct RegionReader<R> {
     reader: R,
     region: Region,
@@ -97,17 +102,22 @@ impl<R: StorageReader> StorageReader for RegionReader<R> {
         self.reader.iter_cf(cf, clamp(&self.region, &range), direction)
     }
 
+    fn check_start(&self, range: &KeyRange, direction: Direction) -> Result<()> {
+        check_start(&self.region, range, direction)
+    }
+
     fn term(&self) -> u64 {
         self.reader.term()
     }
 }
 
-/// The engine keys of a region, of the kind that `key` is: behind each letter the same positions.
+/// Returns the engine keys of the region that have the same prefix letter as `key`. Each letter has
+/// its own key space, and the region covers the same part of each.
 fn span(region: &Region, key: &[u8]) -> KeyRange {
     let mut span = keys::raw_range(&region.start_key, &region.end_key);
     let letter = key.first().copied().unwrap_or(RAW_PREFIX);
     span.start[0] = letter;
-    // Without an end the span ends with its letter.
+    // If the region has no end, the range ends after the last key with this letter.
     span.end[0] = if region.end_key.is_empty() { letter.saturating_add(1) } else { letter };
     span
 }
@@ -116,18 +126,33 @@ fn check_key(region: &Region, key: &[u8]) -> Result<()> {
     if span(region, key).contains(key) {
         return Ok(());
     }
+    Err(not_in_region(region, key))
+}
+
+fn check_start(region: &Region, range: &KeyRange, direction: Direction) -> Result<()> {
+    if span(region, &range.start).has_start_of(range, direction) {
+        return Ok(());
+    }
+    let begin = match direction {
+        Direction::Forward => &range.start,
+        Direction::Reverse => &range.end,
+    };
+    Err(not_in_region(region, begin))
+}
+
+fn not_in_region(region: &Region, key: &[u8]) -> Error {
     let outside = KeyNotInRegion {
         key: keys::user_key(key).to_vec().into(),
         region_id: region.id,
         start_key: region.start_key.clone(),
         end_key: region.end_key.clone(),
     };
-    Err(region_error(format!("the key is not in region {}: ask PD again", region.id), |error| {
+    region_error(format!("the key is not in region {}: ask PD again", region.id), |error| {
         error.key_not_in_region = Some(outside);
-    }))
+    })
 }
 
-/// What of `range` is in the region.
+/// Returns the part of `range` that is in the region.
 fn clamp(region: &Region, range: &KeyRange) -> KeyRange {
     let span = span(region, &range.start);
     KeyRange { start: span.start.max(range.start.clone()), end: span.end.min(range.end.clone()) }

@@ -1,8 +1,9 @@
-//! `pdpb.PD` over a topology, a source of timestamps, and a ledger.
+//! The gRPC service `pdpb.PD`, which combines a topology, a source of timestamps and a ledger.
 //!
-//! Two things are more than handing a question on. Timestamps: a stream has one answer for each
-//! request, in order, and whenever one cannot be given the stream must *end*, since the client has
-//! no timeout on it. And the safe point, which only grows.
+//! Most calls only return an answer of [`Cluster`](super::Cluster). There are two exceptions. A
+//! timestamp stream has one answer per request, in order. If an answer is impossible, the stream
+//! must *end*, because the client has no timeout for it. And the safe point of garbage collection
+//! never decreases, and never passes a hold.
 
 use std::sync::Arc;
 
@@ -12,19 +13,22 @@ use proto::pdpb::{
     self, GetAllStoresRequest, GetAllStoresResponse, GetGcSafePointRequest, GetGcSafePointResponse,
     GetMembersRequest, GetMembersResponse, GetRegionByIdRequest, GetRegionRequest,
     GetRegionResponse, GetStoreRequest, GetStoreResponse, IsBootstrappedRequest,
-    IsBootstrappedResponse, ScanRegionsRequest, ScanRegionsResponse, Timestamp, TsoRequest,
-    TsoResponse, UpdateGcSafePointRequest, UpdateGcSafePointResponse,
+    IsBootstrappedResponse, ScanRegionsRequest, ScanRegionsResponse, ScatterRegionRequest,
+    ScatterRegionResponse, Timestamp, TsoRequest, TsoResponse, UpdateGcSafePointRequest,
+    UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
 };
 use tokio::sync::Mutex;
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::holds::{Hold, Holds};
 use super::ledger::Entry;
 use super::{Answer, Ledger, Topology, Tso};
+use crate::clock::Clock as _;
 use crate::server::{Stop, SystemClock};
 use crate::{Error, Result, Storage};
 
-/// The service. Calls that only a cluster needs answer UNIMPLEMENTED.
+/// The service. Calls that only a real cluster needs answer UNIMPLEMENTED.
 pub struct PdService<T, S> {
     inner: Arc<Inner<T, S>>,
     stop: Stop,
@@ -33,23 +37,30 @@ pub struct PdService<T, S> {
 struct Inner<T, S> {
     topology: T,
     ledger: Ledger<S>,
-    // Locks, since both are read, changed and saved in one step. They are held across the save,
-    // about once in three seconds: what is asked for meanwhile must not be answered from an unsaved
-    // state.
+    // Each lock is held while its value is read, changed and saved, so that no request sees an
+    // unsaved state. Under load, `tso` is saved about every three seconds.
     tso: Mutex<Tso>,
-    gc_safe_point: Mutex<u64>,
+    gc: Mutex<Gc>,
+}
+
+/// The state of garbage collection.
+struct Gc {
+    safe_point: u64,
+    holds: Holds,
 }
 
 impl<T: Topology, S: Storage> PdService<T, S> {
-    /// The service, which goes on from what the ledger remembers. Timestamp streams end with
-    /// `stop`.
+    /// Creates the service, which continues with the numbers in the ledger. Timestamp streams end
+    /// with `stop`.
     ///
     /// # Errors
-    /// As [`Ledger::load`].
+    /// See [`Ledger::load`].
     pub async fn new(topology: T, ledger: Ledger<S>, stop: Stop) -> Result<Self> {
         let tso = Mutex::new(Tso::new(ledger.load(Entry::TsoBound).await?));
-        let gc_safe_point = Mutex::new(ledger.load(Entry::GcSafePoint).await?);
-        Ok(PdService { inner: Arc::new(Inner { topology, ledger, tso, gc_safe_point }), stop })
+        let safe_point = ledger.load(Entry::GcSafePoint).await?;
+        let holds = ledger.load_bytes(Entry::GcHolds).await?.unwrap_or_default();
+        let gc = Mutex::new(Gc { safe_point, holds: Holds::parse(&holds)? });
+        Ok(PdService { inner: Arc::new(Inner { topology, ledger, tso, gc }), stop })
     }
 }
 
@@ -57,7 +68,7 @@ impl<T: Topology, S: Storage> Inner<T, S> {
     async fn answer_tso(&self, request: TsoRequest) -> Result<TsoResponse, Status> {
         let cluster = self.topology.cluster().await;
         let checked = cluster.check(request.header.as_ref());
-        // Clients do not look at this answer's header, but they do notice the end of the stream.
+        // Clients ignore the header of this answer, but they notice the end of the stream.
         checked.map_err(|error| Status::failed_precondition(error.message))?;
         Ok(TsoResponse {
             header: cluster.header(None),
@@ -83,7 +94,8 @@ impl<T: Topology, S: Storage> Inner<T, S> {
         }
     }
 
-    /// Why this is no safe point: no transaction that began later could write any more, for good.
+    /// Returns an error if `safe_point` is in the future. Transactions that started before such a
+    /// safe point could no longer write, and it could not be lowered again.
     async fn not_yet(&self, safe_point: u64) -> Option<pdpb::Error> {
         let made_up =
             self.tso.lock().await.is_from_the_future(safe_point, SystemClock.unix_millis());
@@ -94,12 +106,52 @@ impl<T: Topology, S: Storage> Inner<T, S> {
     }
 
     async fn raise_gc_safe_point(&self, wanted: u64) -> Result<u64, Status> {
-        let mut safe_point = self.gc_safe_point.lock().await;
-        if wanted > *safe_point {
+        let mut gc = self.gc.lock().await;
+        // Holds that have ended stay on disk until the next change.
+        gc.holds.expire(SystemClock.now());
+        let wanted = gc.holds.lowest().map_or(wanted, |(_, hold)| wanted.min(hold.safe_point));
+        if wanted > gc.safe_point {
             self.ledger.save(Entry::GcSafePoint, wanted).await.map_err(|e| unavailable(&e))?;
-            *safe_point = wanted;
+            gc.safe_point = wanted;
         }
-        Ok(*safe_point)
+        Ok(gc.safe_point)
+    }
+
+    /// Starts, changes or ends the hold of a service. Returns the lowest hold, without a header. If
+    /// its safe point is above the requested one, the request came too late, and nothing was held.
+    async fn hold_gc_safe_point(
+        &self,
+        request: &UpdateServiceGcSafePointRequest,
+    ) -> Result<UpdateServiceGcSafePointResponse, Status> {
+        let now = SystemClock.now();
+        let (service, safe_point) = (&request.service_id[..], request.safe_point);
+        let mut gc = self.gc.lock().await;
+        let mut holds = gc.holds.clone();
+        holds.expire(now);
+        let mut too_late = 0;
+        match u64::try_from(request.ttl) {
+            Err(_) | Ok(0) => holds.remove(service),
+            Ok(ttl) if safe_point >= gc.safe_point => {
+                let hold = Hold { end: now.saturating_add(ttl), safe_point };
+                let held = holds.insert(service, hold);
+                held.map_err(|error| Status::invalid_argument(error.to_string()))?;
+            }
+            // Versions below the safe point may be deleted already, and a hold cannot restore them.
+            Ok(_) => too_late = gc.safe_point,
+        }
+        if holds != gc.holds {
+            let saved = self.ledger.save_bytes(Entry::GcHolds, holds.to_bytes()).await;
+            saved.map_err(|e| unavailable(&e))?;
+            gc.holds = holds;
+        }
+        let none = Hold { end: now, safe_point: gc.safe_point };
+        let (service, hold) = gc.holds.lowest().unwrap_or((&b""[..], &none));
+        Ok(UpdateServiceGcSafePointResponse {
+            header: None,
+            service_id: service.to_vec().into(),
+            ttl: i64::try_from(hold.end - now).unwrap_or(i64::MAX),
+            min_safe_point: hold.safe_point.max(too_late),
+        })
     }
 }
 
@@ -184,7 +236,7 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
     ) -> Answered<GetGcSafePointResponse> {
         let cluster = self.inner.topology.cluster().await;
         let header = cluster.header(cluster.check(request.get_ref().header.as_ref()).err());
-        let safe_point = *self.inner.gc_safe_point.lock().await;
+        let safe_point = self.inner.gc.lock().await.safe_point;
         Ok(Response::new(GetGcSafePointResponse { header, safe_point }))
     }
 
@@ -203,5 +255,27 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         let new_safe_point = self.inner.raise_gc_safe_point(wanted).await?;
         let header = cluster.header(refused);
         Ok(Response::new(UpdateGcSafePointResponse { header, new_safe_point }))
+    }
+
+    async fn update_service_gc_safe_point(
+        &self,
+        request: Request<UpdateServiceGcSafePointRequest>,
+    ) -> Answered<UpdateServiceGcSafePointResponse> {
+        let cluster = self.inner.topology.cluster().await;
+        let refused = cluster.check(request.get_ref().header.as_ref()).err();
+        let response = match refused {
+            None => self.inner.hold_gc_safe_point(request.get_ref()).await?,
+            Some(_) => UpdateServiceGcSafePointResponse::default(),
+        };
+        let header = cluster.header(refused);
+        Ok(Response::new(UpdateServiceGcSafePointResponse { header, ..response }))
+    }
+
+    async fn scatter_region(
+        &self,
+        request: Request<ScatterRegionRequest>,
+    ) -> Answered<ScatterRegionResponse> {
+        let cluster = self.inner.topology.cluster().await;
+        Ok(Response::new(cluster.scatter_region(request.get_ref())))
     }
 }

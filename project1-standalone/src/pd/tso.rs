@@ -1,80 +1,95 @@
-//! Timestamps: each larger than all before it, whatever the clock does.
+//! Timestamps, each larger than all before it.
 //!
-//! A timestamp is a wall-clock millisecond (*physical*) and a counter (*logical*, 18 bits) that
-//! tells those of one millisecond apart. The sequence must be strictly increasing over everything:
-//! over clients, over a clock that is set back, over a restart. The first two are easy: remember
-//! the last one, and never give out less. The third needs a disk, but not an fsync for each
-//! timestamp: [`Tso`] keeps a durable *bound* some seconds ahead and gives out only what lies below
-//! it. After a restart it starts at the bound, which is above all that can have been given out
-//! before.
+//! A timestamp has a wall-clock millisecond (*physical*) and a counter within that millisecond
+//! (*logical*, 18 bits). The sequence must be strictly increasing for all clients together, even if
+//! the clock is set back or PD restarts. While PD runs, it is enough to remember the last
+//! timestamp. A restart needs data on disk, but not one fsync per timestamp. [`Tso`] keeps a
+//! durable *bound* some seconds ahead, and allocates only timestamps below it. After a restart it
+//! starts at the bound, which is larger than every earlier timestamp.
 //!
-//! It is a plain struct: `now` comes in, and when the bound must be raised the answer is
-//! [`Answer::SaveFirst`]; the caller saves it, says [`Tso::saved`], and asks again.
+//! If the clock is behind the last timestamp, physical time advances at half the clock's speed.
+//! Physical time must not go back. If it stood still, the locks of dead clients would not expire.
+//! So the clock catches up after twice the time by which it was set back.
+//!
+//! `Tso` is a plain struct, and `now` is an argument. If the bound must be raised first, the answer
+//! is [`Answer::SaveFirst`]. The caller saves the new bound, calls [`Tso::saved`], and asks again.
 //!
 //! # Invariants
 //!
-//! - Every timestamp of an answer is larger than every one of the answers before.
-//! - `physical < bound` in every answer, and the bound was on disk before.
-//! - `logical < 2^18`: when a millisecond is used up, physical moves on, ahead of the clock if it
-//!   must.
+//! - Every timestamp of an answer is larger than all timestamps of earlier answers.
+//! - `physical < bound` in every answer, and the bound was durable before the answer.
+//! - `logical < 2^18`. If a millisecond has no timestamps left, physical advances by one, even
+//!   ahead of the clock.
 //!
-//! As TiKV's PD does it (there the bound lies in etcd, three seconds ahead, too). Percolator's
-//! oracle (section 2.3) is the model of both.
+//! TiKV's PD works in the same way. It keeps the bound in etcd, also three seconds ahead. Both
+//! follow the timestamp oracle of Percolator (section 2.3).
 
 use proto::pdpb::Timestamp;
 
-/// How many timestamps a millisecond has.
+/// The number of timestamps per millisecond.
 const LOGICAL_LIMIT: u32 = 1 << 18;
 
-/// How far ahead the durable bound is put, in milliseconds: one save in this time, and a restart
-/// that jumps ahead of the clock by at most as much.
+/// The distance of the durable bound from the current time, in milliseconds. The bound is saved
+/// once in this time. After a restart, the timestamps are at most this far ahead of the clock.
 pub const WINDOW_MS: u64 = 3000;
 
-/// The source of timestamps. See the module.
+/// The maximum elapsed time that is counted between two requests, in milliseconds. A longer pause
+/// may be a correction of the clock.
+const PASSED_MS: u64 = 2000;
+
+/// The source of timestamps. The module's documentation explains it.
 #[derive(Debug, Clone)]
 pub struct Tso {
-    /// The last one given out.
+    /// The physical part of the last allocated timestamp.
     physical: u64,
+    /// The logical part of the last allocated timestamp.
     logical: u32,
-    /// On disk: nothing at or above this physical time was given out.
+    /// The durable bound: no timestamp with this physical part or a larger one was allocated.
     bound: u64,
+    /// The clock at the last answer, or 0 if there was none.
+    clock: u64,
 }
 
-/// What to do about a request for timestamps.
+/// The result of a request for timestamps.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Answer {
-    /// Send this: the largest of the batch, whose others are the numbers just below it.
+    /// Send this timestamp. It is the largest of the batch, and the others are the numbers just
+    /// below it.
     Send(Timestamp),
-    /// Make this bound durable, report it with [`Tso::saved`], and ask again.
+    /// Save this bound durably, report it with [`Tso::saved`], and ask again.
     SaveFirst(u64),
-    /// Refuse: a batch has 1 to 2^18 - 1 timestamps.
+    /// Refuse the request: a batch has 1 to 2^18 - 1 timestamps.
     Refuse,
 }
 
 impl Tso {
-    /// A source that goes on above everything given out under the durable `bound`, in milliseconds;
-    /// 0 when there never was one.
+    /// Creates a source that continues above all timestamps allocated under `bound`, the durable
+    /// bound in milliseconds. Pass 0 if there is none.
     pub fn new(bound: u64) -> Self {
-        Tso { physical: bound, logical: 0, bound }
+        Tso { physical: bound, logical: 0, bound, clock: 0 }
     }
 
-    /// `count` timestamps at `now` (Unix milliseconds).
+    /// Allocates `count` timestamps at the time `now`, in Unix milliseconds.
     pub fn next(&mut self, now: u64, count: u32) -> Answer {
         if !(1..LOGICAL_LIMIT).contains(&count) {
             return Answer::Refuse;
         }
-        let (physical, logical) = if now > self.physical {
-            (now, count)
+        let passed = if self.clock == 0 { 0 } else { now.saturating_sub(self.clock) };
+        let time = now.max(self.physical + passed.min(PASSED_MS) / 2);
+        let (physical, logical) = if time > self.physical {
+            (time, count)
         } else if self.logical + count < LOGICAL_LIMIT {
             (self.physical, self.logical + count)
         } else {
-            // The millisecond is used up.
+            // The millisecond has too few timestamps left.
             (self.physical + 1, count)
         };
         if physical >= self.bound {
             return Answer::SaveFirst(physical + WINDOW_MS);
         }
         (self.physical, self.logical) = (physical, logical);
+        // Half of an odd millisecond is not lost: it counts in the next call.
+        self.clock = now - passed % 2;
         Answer::Send(Timestamp {
             physical: physical.cast_signed(),
             logical: logical.into(),
@@ -82,13 +97,23 @@ impl Tso {
         })
     }
 
-    /// Whether `timestamp` (physical and logical, as one number) cannot have been given out: it lies behind the bound, and
-    /// behind `now`. Somebody has made it up.
+    /// Continues above `timestamp`, which has physical and logical in one number. Call this if
+    /// another source allocated it, because this source was restored from an older copy. Never goes
+    /// back.
+    pub fn skip(&mut self, timestamp: u64) {
+        let limit = u64::from(LOGICAL_LIMIT);
+        let logical = u32::try_from(timestamp % limit).unwrap_or(LOGICAL_LIMIT - 1);
+        (self.physical, self.logical) =
+            (self.physical, self.logical).max((timestamp / limit, logical));
+    }
+
+    /// Returns true if `timestamp` (physical and logical in one number) cannot have been allocated,
+    /// because it is above both the durable bound and `now`.
     pub fn is_from_the_future(&self, timestamp: u64, now: u64) -> bool {
         timestamp / u64::from(LOGICAL_LIMIT) > self.bound.max(now)
     }
 
-    /// `bound` is on disk now.
+    /// Reports that `bound` is durable now.
     pub fn saved(&mut self, bound: u64) {
         self.bound = self.bound.max(bound);
     }

@@ -1,4 +1,4 @@
-//! Several keys at once: each call is one reader, or one atomic batch.
+//! Raw calls with several keys. Each call uses one reader or one atomic batch.
 
 use proto::kvrpcpb::{
     KvPair, RawBatchDeleteRequest, RawBatchDeleteResponse, RawBatchGetRequest, RawBatchGetResponse,
@@ -11,10 +11,12 @@ use crate::engine::parse_cf;
 use crate::{Error, Modify, Result, Storage, keys};
 
 impl<S: Storage> RawApi<S> {
-    /// The pairs of those keys that are present, in the order of the request; absent ones are left out.
+    /// Returns the pairs of the keys that are present, in the order of the request. Absent keys are
+    /// left out.
     ///
     /// # Errors
-    /// A bad request: the `error` of a first and only pair; a wrong region: `region_error`.
+    /// A bad request: the `error` of a first and only pair. A wrong region: `region_error`. An
+    /// answer over 64 MiB: a gRPC status.
     pub async fn raw_batch_get(&self, request: RawBatchGetRequest) -> Result<RawBatchGetResponse> {
         let cf = parse_cf(&request.cf)?;
         request.keys.iter().try_for_each(|key| check_key(key))?;
@@ -30,10 +32,11 @@ impl<S: Storage> RawApi<S> {
         Ok(response)
     }
 
-    /// Sets all pairs, or none. `ttls` is empty (then `ttl` holds for all), or has one for each pair.
+    /// Sets all pairs, or none. `ttls` has one entry per pair, or one entry for all pairs. If it is
+    /// empty, `ttl` applies to all pairs.
     ///
     /// # Errors
-    /// As [`RawApi::raw_put`], and when there is another number of `ttls` than of pairs.
+    /// See [`RawApi::raw_put`]. Any other number of `ttls` is a bad request, too.
     #[expect(deprecated, reason = "older clients still send one ttl for all pairs")]
     pub async fn raw_batch_put(&self, request: RawBatchPutRequest) -> Result<RawBatchPutResponse> {
         let cf = parse_cf(&request.cf)?;
@@ -62,7 +65,7 @@ impl<S: Storage> RawApi<S> {
     /// Removes all keys, or none.
     ///
     /// # Errors
-    /// As [`RawApi::raw_delete`].
+    /// See [`RawApi::raw_delete`].
     pub async fn raw_batch_delete(
         &self,
         request: RawBatchDeleteRequest,

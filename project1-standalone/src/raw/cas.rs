@@ -1,12 +1,12 @@
-//! Compare and swap: set a key if it still has the value that the client saw.
+//! Compare-and-swap: sets or deletes a key if it still has the value that the client expects.
 //!
-//! The one raw call that reads and then writes what follows from it. Two things may come between: another
-//! handler of this store, which the latch keeps out, and another leader, which the reader's term keeps
-//! out (see [`storage`](crate::storage)).
+//! This is the only raw call that writes a value depending on a read. Two events could come between
+//! the read and the write. The latch excludes other handlers of this store, and the reader's term
+//! excludes a change of leader (see [`storage`](crate::storage)).
 //!
-//! A client that lost the answer sends the request again, and the second one then finds its own swap:
-//! it reports "not swapped" for a swap that happened. The `previous_value` in the answer, equal to the new
-//! value, is how a caller can tell.
+//! A client that lost the answer sends the request again. The second request then finds the value
+//! of its own first attempt, and reports "not swapped" although the swap happened. The caller can
+//! detect this: the answer's `previous_value` equals the new value.
 
 use proto::kvrpcpb::{RawCasRequest, RawCasResponse};
 
@@ -16,16 +16,22 @@ use crate::storage::StorageReader;
 use crate::{Modify, Result, Storage, keys};
 
 impl<S: Storage> RawApi<S> {
-    /// Sets the key to `value` if its present state is the expected one: absent if
-    /// `previous_not_exist`, else equal to `previous_value`. The answer's `previous_*` describe what was
-    /// found, whether or not it was swapped.
+    /// Sets the key to `value`, or deletes it if the request has `delete`, provided that the key
+    /// has the expected state. The expected state is "absent" if `previous_not_exist`, and
+    /// otherwise the value `previous_value`. The `previous_*` fields of the answer describe the
+    /// state that was found, whether or not the swap happened.
     ///
     /// # Errors
-    /// As [`RawApi::raw_put`].
+    /// See [`RawApi::raw_put`].
     pub async fn raw_compare_and_swap(&self, request: RawCasRequest) -> Result<RawCasResponse> {
         let cf = parse_cf(&request.cf)?;
         check_key(&request.key)?;
-        let new = self.stored_value(&request.value, request.ttl)?;
+        let key = keys::raw_key(&request.key);
+        let change = if request.delete {
+            Modify::Delete { cf, key }
+        } else {
+            Modify::Put { cf, key, value: self.stored_value(&request.value, request.ttl)? }
+        };
         let mut context = context(request.context.as_ref());
 
         let _latch = self.latch_for_cas(true, cf, [&request.key[..]]).await;
@@ -36,10 +42,9 @@ impl<S: Storage> RawApi<S> {
             Some(value) => !request.previous_not_exist && *value == request.previous_value,
         };
         if as_expected {
-            // What we write follows from what we read: it must not be accepted by a later leader.
+            // The write depends on the read, so a leader of a later term must refuse it.
             context.term = reader.term();
-            let put = Modify::Put { cf, key: keys::raw_key(&request.key), value: new };
-            self.storage.write(&context, vec![put]).await?;
+            self.storage.write(&context, vec![change]).await?;
         }
         Ok(RawCasResponse {
             succeed: as_expected,

@@ -1,39 +1,41 @@
 //! The raw API: TiKV's key-value calls without transactions.
 //!
-//! Each handler is a plain `async` function: request in, response out, a [`Storage`] behind it. All of
-//! them go the same way:
+//! Each handler is a plain `async` function from a request to a response, over a [`Storage`]. All
+//! handlers have the same steps:
 //!
-//! 1. refuse what is wrong with the request itself (an unknown column family, a key or a value over
-//!    the limit), before anything is read or written;
-//! 2. turn the user's keys into engine keys ([`keys`]);
-//! 3. read through one reader, so that one request sees one moment, or write one batch, so that it
-//!    happens as a whole;
-//! 4. fill the response.
+//! 1. Refuse an invalid request (an unknown column family, a key or a value over the limit) before
+//!    any read or write.
+//! 2. Convert the user's keys to engine keys ([`keys`]).
+//! 3. Read through one reader, so that the request sees one state, or write one batch, so that it
+//!    takes effect as a whole.
+//! 4. Fill the response.
 //!
 //! # Errors
 //!
-//! A handler returns `Result`, and says `?` wherever something goes wrong. What the client must be
-//! told *inside* the response is put there by [`respond`]: a wrong region in `region_error`, a bad
-//! request in `error` (or in the first pair's `error`, in the calls that have no such field). Only
-//! local damage stays an `Err`, which the server turns into a gRPC status. A status would be wrong for
-//! the others: clients take it for a broken line and try again ten times.
+//! A handler returns a `Result` and uses `?` for every error. [`respond`] then moves most errors
+//! into the response. A wrong region goes into `region_error`. A bad request goes into `error`, or
+//! into the `error` of the first pair if the response has no such field. Only two kinds of errors
+//! stay an `Err`: local failures, and an answer that is too large. The server turns them into a
+//! gRPC status. A status would be wrong for the other errors, because clients treat it like a
+//! broken connection and try again ten times.
 //!
-//! An absent key is no error at all: it is `not_found`. An empty value is a value.
+//! An absent key is not an error: the response has `not_found`. An empty value is a value.
 //!
 //! # Expiry
 //!
-//! Every stored value carries the second at which it expires ([`value`]); a handler never sees an
-//! expired one as present. Expired values stay on disk until overwritten or deleted (a shortcut: TiKV
-//! drops them in RocksDB's compaction, and redb has none).
+//! Every stored value has the second at which it expires ([`value`]). Handlers treat an expired
+//! value as absent. It stays on disk until the key is overwritten or deleted. This is a shortcut:
+//! TiKV drops expired values in RocksDB's compaction, and redb has no compaction.
 //!
 //! # Atomicity
 //!
-//! Writes with `for_cas`, and compare-and-swap itself, hold the latches of their keys, so that they are
-//! linearizable with each other. A write without `for_cas` is not: that is TiKV's contract, and the
-//! client asks for the one it needs.
+//! Compare-and-swap and all writes with `for_cas` hold the latches of their keys. So they are
+//! linearizable with each other. A write without `for_cas` is not. That is TiKV's contract: the
+//! client chooses the guarantee that it needs.
 
 mod batch;
 mod cas;
+mod checksum;
 mod point;
 mod range;
 mod respond;
@@ -53,19 +55,25 @@ use crate::latches::{LatchGuard, Latches};
 use crate::storage::StorageReader;
 use crate::{Error, Result, Storage};
 
-/// The longest key that we accept, in bytes (8 KiB, TiKV's default).
+/// The longest accepted key, in bytes (8 KiB, TiKV's default).
 pub const MAX_KEY_LEN: usize = 8 << 10;
 
-/// The longest value that we accept, in bytes (3 MiB). TiKV's limit is 8 MiB for a whole Raft entry;
-/// ours is lower because official clients refuse answers over 4 MiB by default, and a value that can be
-/// written but never read is a trap.
+/// The largest message that a client accepts by default, in bytes. This is gRPC's default. Answers
+/// that share a message, or that may be cut short, must stay below it.
+pub const CLIENT_MESSAGE_LEN: usize = 4 << 20;
+
+/// The longest accepted value, in bytes (3 MiB). TiKV's limit is 8 MiB for a whole Raft entry. This
+/// one is lower because of [`CLIENT_MESSAGE_LEN`]: a client must be able to read every value that
+/// it can write.
 pub const MAX_VALUE_LEN: usize = 3 << 20;
 
-/// The largest answer to a scan or a batch get, in bytes (64 MiB): one request must not be able to use
-/// up the server's memory.
+const _: () = assert!(MAX_VALUE_LEN + MAX_KEY_LEN < CLIENT_MESSAGE_LEN, "every pair can be read");
+
+/// The largest answer to a scan or a batch get, in bytes (64 MiB). Without this limit, one request
+/// could use up the server's memory.
 pub const MAX_ANSWER_LEN: usize = 64 << 20;
 
-/// The raw API's handlers over a storage. Clones share everything.
+/// The handlers of the raw API over a storage. Clones share everything.
 pub struct RawApi<S> {
     storage: Arc<S>,
     latches: Latches,
@@ -83,13 +91,13 @@ impl<S> Clone for RawApi<S> {
 }
 
 impl<S: Storage> RawApi<S> {
-    /// Handlers over `storage`. All handlers of one store must share `latches`.
+    /// Creates handlers over `storage`. All handlers of one store must share `latches`.
     pub fn new(storage: Arc<S>, latches: Latches, clock: Arc<dyn Clock>) -> Self {
         RawApi { storage, latches, clock }
     }
 
-    /// The live value of a user's key with the second at which it expires (0: never); `None` when it
-    /// is absent or expired.
+    /// Returns the value of a user's key and the second at which it expires (0 means never).
+    /// Returns `None` if the key is absent or its value has expired.
     fn read_live(
         &self,
         reader: &S::Reader,
@@ -101,17 +109,19 @@ impl<S: Storage> RawApi<S> {
         Ok(value::is_live(expires_at, self.clock.now()).then(|| (value.to_vec(), expires_at)))
     }
 
-    /// The bytes to store for a value that lives for `ttl` seconds (0: for ever).
+    /// Returns the bytes to store for a value that lives for `ttl` seconds (0 means that it never
+    /// expires).
     ///
-    /// The expiry becomes a point in time here, before the write: a relative one would mean another
-    /// second on each replica that applies it.
+    /// The expiry time is computed here, before the write. If each replica computed it while
+    /// applying the write, the replicas would get different times.
     fn stored_value(&self, value: &[u8], ttl: u64) -> Result<Vec<u8>> {
         check_value(value)?;
         let expires_at = if ttl == 0 { 0 } else { self.clock.now().saturating_add(ttl) };
         Ok(value::encode(value, expires_at))
     }
 
-    /// Waits for the latches of `keys` when the client asked to be linearizable with compare-and-swap.
+    /// Waits for the latches of `keys` if the client wants to be linearizable with
+    /// compare-and-swap.
     async fn latch_for_cas(
         &self,
         for_cas: bool,
@@ -126,8 +136,9 @@ impl<S: Storage> RawApi<S> {
     }
 }
 
-/// The same user key in two column families is two values, hence two latches: the letter of the column family stands in
-/// the key. It begins with `r` like all raw keys, and so is never the latch of a transaction, whose keys begin with `x`.
+/// Returns the name of a key's latch. A user key has a separate value in each column family, and so
+/// a separate latch: the name contains a letter for the column family. It begins with `r` like all
+/// raw keys, so it never equals the latch of a transaction, which begins with `x`.
 fn latch_key(cf: CfName, key: &[u8]) -> Vec<u8> {
     let mut latch = keys::raw_key(key);
     latch.insert(
@@ -141,7 +152,7 @@ fn latch_key(cf: CfName, key: &[u8]) -> Vec<u8> {
     latch
 }
 
-/// Refuses a key that is too long, or that lies in the tail region, which holds no data.
+/// Refuses a key that is too long, or that lies in the tail region, which never holds data.
 ///
 /// # Errors
 /// [`Error::KeyTooLarge`] or [`Error::Refused`].
@@ -166,7 +177,7 @@ fn check_value(value: &[u8]) -> Result<()> {
     Ok(())
 }
 
-/// The context of a request; absent means all defaults, as everywhere in protobuf.
+/// Returns the context of a request. As always in protobuf, an absent one has the default values.
 fn context(context: Option<&Context>) -> Context {
     context.cloned().unwrap_or_default()
 }

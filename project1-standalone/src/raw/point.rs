@@ -1,4 +1,4 @@
-//! One key: get, put, delete, and how long it still lives.
+//! Raw calls with one key: get, put, delete, and the remaining time to live.
 
 use proto::kvrpcpb::{
     RawDeleteRequest, RawDeleteResponse, RawGetKeyTtlRequest, RawGetKeyTtlResponse, RawGetRequest,
@@ -10,13 +10,13 @@ use crate::engine::parse_cf;
 use crate::{Modify, Result, Storage, keys};
 
 impl<S: Storage> RawApi<S> {
-    /// The value of a key, or `not_found`.
+    /// Returns the value of a key, or `not_found`.
     ///
     /// You will need `parse_cf`, `check_key`, a reader of the storage, and `read_live`, which also
-    /// knows about expiry. `not_found` tells an absent key from an empty value.
+    /// checks the expiry. `not_found` distinguishes an absent key from an empty value.
     ///
     /// # Errors
-    /// An unknown column family or an over-long key: `error`; a wrong region: `region_error`.
+    /// An unknown column family or an over-long key: `error`. A wrong region: `region_error`.
     pub async fn raw_get(&self, request: RawGetRequest) -> Result<RawGetResponse> {
         // BEGIN SOLUTION 1.raw_get
         let cf = parse_cf(&request.cf)?;
@@ -31,15 +31,16 @@ impl<S: Storage> RawApi<S> {
         // END SOLUTION
     }
 
-    /// Sets a key, for `ttl` seconds or (0) for ever.
+    /// Sets a key. The value expires after `ttl` seconds, or never if `ttl` is 0.
     ///
-    /// You will need `stored_value`, which checks the value's length and adds its expiry, and
-    /// `keys::raw_key`. Hold the guard of `latch_for_cas` until the write is done: `for_cas` means that
-    /// this put must not fall between the read and the write of a compare-and-swap.
+    /// You will need the same checks as [`RawApi::raw_get`], and `keys::raw_key`. `stored_value`
+    /// checks the value's length and adds the expiry time. Hold the guard of `latch_for_cas` until
+    /// the write is done. With `for_cas`, this put must not take effect between the read and the
+    /// write of a compare-and-swap.
     ///
     /// # Errors
-    /// An unknown column family, an over-long key or value: `error`, and nothing is written; a wrong
-    /// region: `region_error`.
+    /// An unknown column family, or an over-long key or value: `error`, and nothing is written. A
+    /// wrong region: `region_error`.
     pub async fn raw_put(&self, request: RawPutRequest) -> Result<RawPutResponse> {
         // BEGIN SOLUTION 1.raw_put
         let cf = parse_cf(&request.cf)?;
@@ -52,12 +53,12 @@ impl<S: Storage> RawApi<S> {
         // END SOLUTION
     }
 
-    /// Removes a key; one that is absent is removed already.
+    /// Removes a key. Removing an absent key succeeds.
     ///
-    /// You will need the same steps as for a put.
+    /// You will need the steps of [`RawApi::raw_put`], without those for the value.
     ///
     /// # Errors
-    /// As [`RawApi::raw_put`].
+    /// See [`RawApi::raw_put`].
     pub async fn raw_delete(&self, request: RawDeleteRequest) -> Result<RawDeleteResponse> {
         // BEGIN SOLUTION 1.raw_delete
         let cf = parse_cf(&request.cf)?;
@@ -69,10 +70,10 @@ impl<S: Storage> RawApi<S> {
         // END SOLUTION
     }
 
-    /// How many seconds a key still lives: 0 means that it never expires.
+    /// Returns the remaining time to live of a key in seconds. 0 means that it never expires.
     ///
     /// # Errors
-    /// As [`RawApi::raw_get`].
+    /// See [`RawApi::raw_get`].
     pub async fn raw_get_key_ttl(
         &self,
         request: RawGetKeyTtlRequest,
@@ -85,7 +86,8 @@ impl<S: Storage> RawApi<S> {
             not_found: expires_at.is_none(),
             ttl: match expires_at {
                 None | Some(0) => 0,
-                // At least 1, even if the clock moved on since the value was read: 0 means for ever.
+                // At least 1, even if the value has expired since it was read, because 0 means
+                // "never".
                 Some(at) => at.saturating_sub(self.clock.now()).max(1),
             },
             ..Default::default()

@@ -1,4 +1,4 @@
-//! A range of keys, removed.
+//! The raw call that removes a range of keys.
 
 use proto::kvrpcpb::{RawDeleteRangeRequest, RawDeleteRangeResponse};
 
@@ -7,13 +7,14 @@ use crate::engine::parse_cf;
 use crate::{Modify, Result, Storage, keys};
 
 impl<S: Storage> RawApi<S> {
-    /// Removes every key of `[start_key, end_key)`; an empty `end_key` means to the end of the region.
+    /// Removes every key in `[start_key, end_key)`. An empty `end_key` means the end of the region.
+    /// The range must start in the region, and is cut at the region's end.
     ///
-    /// It takes no latches, since it cannot name its keys: it is not linearizable with a
-    /// compare-and-swap inside the range. TiKV's is not, either.
+    /// The call takes no latches, because it does not know its keys. So it is not linearizable with
+    /// a compare-and-swap inside the range. TiKV has the same limitation.
     ///
     /// # Errors
-    /// As [`RawApi::raw_delete`].
+    /// See [`RawApi::raw_delete`].
     pub async fn raw_delete_range(
         &self,
         request: RawDeleteRangeRequest,

@@ -1,26 +1,26 @@
-//! Where in a response an error goes.
+//! The place of an error in each response.
 
 use proto::errorpb;
 use proto::kvrpcpb::{
     KeyError, KvPair, RawBatchDeleteResponse, RawBatchGetResponse, RawBatchPutResponse,
-    RawBatchScanResponse, RawCasResponse, RawDeleteRangeResponse, RawDeleteResponse,
-    RawGetKeyTtlResponse, RawGetResponse, RawPutResponse, RawScanResponse,
+    RawBatchScanResponse, RawCasResponse, RawChecksumResponse, RawDeleteRangeResponse,
+    RawDeleteResponse, RawGetKeyTtlResponse, RawGetResponse, RawPutResponse, RawScanResponse,
 };
 
 use crate::{Error, Result};
 
-/// A response with a place for errors.
+/// A response with fields for errors.
 pub trait Response: Default {
-    /// Says that the request went to the wrong region.
+    /// Reports that the request went to the wrong region.
     fn set_region_error(&mut self, error: errorpb::Error);
-    /// Says, for people, what is wrong with the request.
+    /// Reports, as text for people, why the request is invalid.
     fn set_error(&mut self, text: String);
 }
 
-/// The response to send: errors that the client must be told become part of it.
+/// Returns the response to send. Errors that the client must see in the response are moved into it.
 ///
 /// # Errors
-/// What is left is this machine's trouble (or an answer too large to be one), for a gRPC status.
+/// Local failures, and an answer that is too large. The server turns them into a gRPC status.
 pub fn respond<R: Response>(result: Result<R>) -> Result<R> {
     let mut response = R::default();
     match result {
@@ -54,10 +54,11 @@ text_errors!(
     RawBatchPutResponse,
     RawBatchDeleteResponse,
     RawDeleteRangeResponse,
-    RawCasResponse
+    RawCasResponse,
+    RawChecksumResponse
 );
 
-// These three have no `error` field; as in TiKV, the text stands in a first and only pair.
+// These three have no `error` field. As in TiKV, the text goes into a first and only pair.
 macro_rules! pair_errors {
     ($($response:ty: $pairs:ident),+) => {
         $(impl Response for $response {

@@ -1,4 +1,4 @@
-//! Ranges of keys, read: scan, and several scans at once.
+//! Raw scans of one range, or of several ranges at once.
 
 use proto::kvrpcpb::{
     KvPair, RawBatchScanRequest, RawBatchScanResponse, RawScanRequest, RawScanResponse,
@@ -10,7 +10,7 @@ use crate::keys::{self, KeyRange};
 use crate::storage::StorageReader;
 use crate::{Error, Result, Storage};
 
-/// What a scan asks for, with its bounds put in order.
+/// A scan with its bounds in ascending order.
 struct Scan {
     cf: CfName,
     range: KeyRange,
@@ -19,8 +19,9 @@ struct Scan {
     key_only: bool,
 }
 
-/// The engine range of a scan's bounds. Forward, `start` is the lower bound and `end` the upper. In
-/// reverse, `start` is the *upper* bound (exclusive; empty: none), and `end` the lower (inclusive).
+/// Returns the engine range of a scan's bounds. In a forward scan, `start` is the lower bound
+/// (included) and `end` the upper one (excluded). In a reverse scan, `start` is the *upper* bound
+/// (excluded; empty means no bound), and `end` the lower one (included).
 fn bounds(start: &[u8], end: &[u8], reverse: bool) -> (KeyRange, Direction) {
     if reverse {
         (keys::raw_range(end, start), Direction::Reverse)
@@ -30,23 +31,26 @@ fn bounds(start: &[u8], end: &[u8], reverse: bool) -> (KeyRange, Direction) {
 }
 
 impl<S: Storage> RawApi<S> {
-    /// The pairs of a range in the order of travel, at most `limit`.
+    /// Returns at most `limit` pairs of a range, in the scan's direction.
     ///
     /// # Errors
-    /// An unknown column family: the `error` of a first and only pair, as this answer has no other
-    /// place; a wrong region: `region_error`; an answer over 64 MiB: a gRPC status.
+    /// If the column family is unknown, the client gets a single pair with an `error`, because this
+    /// response has no other field for it. If the scan does not start in the region, the client
+    /// gets a `region_error`. If the answer is over 64 MiB, it gets a gRPC status.
     pub async fn raw_scan(&self, request: RawScanRequest) -> Result<RawScanResponse> {
         let (range, direction) = bounds(&request.start_key, &request.end_key, request.reverse);
         let cf = parse_cf(&request.cf)?;
         let scan = Scan { cf, range, direction, limit: request.limit, key_only: request.key_only };
         let reader = self.storage.reader(&context(request.context.as_ref())).await?;
+        reader.check_start(&scan.range, direction)?;
         Ok(RawScanResponse { kvs: self.scan(&reader, scan)?, ..Default::default() })
     }
 
-    /// Several scans through one reader, their pairs one after the other, each with its own limit.
+    /// Runs several scans through one reader. Returns their pairs one scan after the other. The
+    /// limit applies to each scan.
     ///
     /// # Errors
-    /// As [`RawApi::raw_scan`].
+    /// See [`RawApi::raw_scan`].
     pub async fn raw_batch_scan(
         &self,
         request: RawBatchScanRequest,
@@ -56,6 +60,7 @@ impl<S: Storage> RawApi<S> {
         let mut response = RawBatchScanResponse::default();
         for wanted in &request.ranges {
             let (range, direction) = bounds(&wanted.start_key, &wanted.end_key, request.reverse);
+            reader.check_start(&range, direction)?;
             let (limit, key_only) = (request.each_limit, request.key_only);
             response
                 .kvs
@@ -65,11 +70,12 @@ impl<S: Storage> RawApi<S> {
         Ok(response)
     }
 
-    /// The live pairs of one scan.
+    /// Returns the live pairs of one scan, at most `scan.limit` of them. A limit of 0 returns none.
     ///
-    /// You will need `iter_cf`, `value::decode` and `value::is_live` (an expired value is absent, and
-    /// does not count towards the limit), `keys::user_key` for the way back, and `check_answer` with
-    /// the bytes so far (`pair_len`) after each pair. A limit of 0 asks for nothing.
+    /// You will need `iter_cf`, and `value::decode` and `value::is_live` for each pair: an expired
+    /// value is absent and does not count towards the limit. `keys::user_key` turns an engine key
+    /// back into the user's key. With `key_only`, leave the values empty. After each pair, pass the
+    /// total size so far (`pair_len`) to `check_answer`.
     fn scan(&self, reader: &S::Reader, scan: Scan) -> Result<Vec<KvPair>> {
         // BEGIN SOLUTION 1.raw_scan
         let now = self.clock.now();
@@ -94,12 +100,12 @@ impl<S: Storage> RawApi<S> {
     }
 }
 
-/// What a pair adds to an answer, in bytes; the constant stands for its framing.
+/// Returns the bytes that a pair adds to an answer. The constant covers the framing.
 pub(super) fn pair_len(pair: &KvPair) -> usize {
     pair.key.len() + pair.value.len() + 16
 }
 
-/// Refuses an answer that has grown over the limit.
+/// Refuses an answer that is over the limit.
 pub(super) fn check_answer(bytes: usize) -> Result<()> {
     if bytes > MAX_ANSWER_LEN {
         return Err(Error::AnswerTooLarge { limit: MAX_ANSWER_LEN });

@@ -1,14 +1,15 @@
-//! How a raw value is stored: its bytes, then the second at which it expires.
+//! The stored form of a raw value: its bytes, followed by the second at which it expires.
 //!
-//! Eight bytes at the end, big-endian, Unix seconds; 0 means never. TiKV's V1TTL format is the same. The
-//! end of the value, not its start, so that dropping it is cutting a slice.
+//! The expiry time has eight bytes: Unix seconds, big-endian, with 0 for "never". TiKV's V1TTL
+//! format is the same. The expiry time comes last, so that the value is a prefix of the stored
+//! bytes.
 
 use crate::clock::UnixSeconds;
 use crate::{Error, Result};
 
 const EXPIRY_LEN: usize = size_of::<u64>();
 
-/// The bytes to store. `expires_at` 0 means never.
+/// Returns the bytes to store. `expires_at` is in Unix seconds, and 0 means never.
 pub fn encode(value: &[u8], expires_at: UnixSeconds) -> Vec<u8> {
     let mut stored = Vec::with_capacity(value.len() + EXPIRY_LEN);
     stored.extend_from_slice(value);
@@ -16,10 +17,10 @@ pub fn encode(value: &[u8], expires_at: UnixSeconds) -> Vec<u8> {
     stored
 }
 
-/// The value and its expiry.
+/// Splits stored bytes into the value and its expiry time.
 ///
 /// # Errors
-/// [`Error::Corrupt`] when `stored` is too short to hold an expiry.
+/// [`Error::Corrupt`] if `stored` is too short to hold an expiry time.
 pub fn decode(stored: &[u8]) -> Result<(&[u8], UnixSeconds)> {
     let (value, expires_at) = stored.split_last_chunk().ok_or_else(|| Error::Corrupt {
         file: "that was open".into(),
@@ -28,7 +29,7 @@ pub fn decode(stored: &[u8]) -> Result<(&[u8], UnixSeconds)> {
     Ok((value, u64::from_be_bytes(*expires_at)))
 }
 
-/// Whether a value that expires at `expires_at` is still there at `now`.
+/// Returns true if a value that expires at `expires_at` is still present at `now`.
 pub fn is_live(expires_at: UnixSeconds, now: UnixSeconds) -> bool {
     expires_at == 0 || now < expires_at
 }

@@ -1,10 +1,14 @@
-//! Long reads, on threads of their own.
+//! Runs long reads on separate threads.
 //!
-//! A handler never waits for the disk in a way that tokio could see: it reads, and its thread does nothing else meanwhile. For one key that is well. A
-//! scan of ten thousand values takes many milliseconds, and a few of them at a time would hold all of tokio's threads, one a core; nobody else would
-//! be answered, and Raft's messages and ticks would wait as well. So scans run on the threads that tokio keeps for what
-//! blocks, and no more than [`AT_ONCE`] of them: each may hold an answer of 64 MiB. The others wait for their turn. (Not as few as there are cores:
-//! a scan also waits here for its region to have a leader, and must not keep those of other regions from theirs.)
+//! A read from the disk blocks its thread, and tokio cannot run anything else there in the
+//! meantime. For one key that is short. A scan of ten thousand values takes many milliseconds.
+//! tokio has one thread per core, so a few such scans would block all other requests, and also
+//! Raft's messages and ticks.
+//!
+//! So scans run on tokio's threads for blocking work, at most [`AT_ONCE`] of them at a time,
+//! because each may hold an answer of 64 MiB. Further scans wait for a free place. The limit is
+//! higher than the number of cores, because a scan also waits here until its region has a leader.
+//! Scans of other regions must be able to run meanwhile.
 
 use std::future::Future;
 use std::sync::LazyLock;
@@ -14,16 +18,18 @@ use tokio::sync::Semaphore;
 
 use crate::{Error, Result};
 
-/// Scans of this process that run at once.
+/// The maximum number of scans that run at the same time in this process.
 const AT_ONCE: usize = 64;
 
 static TURNS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(AT_ONCE));
 
-/// Runs a long read apart. Must be called on a tokio runtime. A client that hangs up while it waits has not begun it; a read that has begun
-/// ends.
+/// Runs a long read on a thread for blocking work. Call it on a tokio runtime.
+///
+/// If the client disconnects while the read waits for a free place, the read does not start. A read
+/// that has started runs to its end.
 ///
 /// # Errors
-/// It panicked: a bug of ours.
+/// [`Error::Io`] if the read panicked, which is a bug in this program.
 pub async fn apart<T: Send + 'static>(read: impl Future<Output = T> + Send + 'static) -> Result<T> {
     let turn = TURNS.acquire().await;
     let runtime = Handle::current();
@@ -34,6 +40,6 @@ pub async fn apart<T: Send + 'static>(read: impl Future<Output = T> + Send + 'st
     });
     done.await.map_err(|panic| Error::Io {
         doing: "finish a scan",
-        what: format!("a bug of ours: {panic}"),
+        what: format!("this is a bug: {panic}"),
     })
 }

@@ -1,26 +1,27 @@
-//! Many waiting writes, one fsync.
+//! Group commit: one fsync for many waiting writes.
 //!
-//! A durable commit costs an fsync, some milliseconds on a disk, whether it holds one key or a
-//! thousand; and redb has one writer, so that sixty-four clients with a commit each would stand in
-//! line for sixty-four fsyncs, each holding one of tokio's threads meanwhile. [`GroupCommit`]
-//! stands in front of any [`Storage`] and is one itself. A write goes into a queue; one writer
-//! thread takes what has gathered there while the last commit was under way, merges it into one
-//! batch, commits it, and completes everybody. Nobody waits for others to come: the group is
-//! whoever is there. The busier the server, the larger the groups. PostgreSQL and MySQL call it
-//! group commit; RocksDB does it in its write queue.
+//! A durable commit costs an fsync, which takes some milliseconds, for one key as well as for a
+//! thousand. And redb has one writer. So if sixty-four clients committed separately, they would
+//! wait for sixty-four fsyncs in a row, and each would block one of tokio's threads.
+//!
+//! [`GroupCommit`] wraps any [`Storage`] and implements [`Storage`] itself. A write goes into a
+//! queue. A single writer thread takes all writes that arrived during the last commit, merges them
+//! into one batch, commits it, and completes all of them. It does not wait for more writes to come.
+//! The busier the server, the larger the groups. PostgreSQL and MySQL call this group commit, and
+//! RocksDB does it in its write queue.
 //!
 //! # Invariants
 //!
-//! - Writes take effect in the order in which they came into the queue, and each of them as a
-//!   whole: a group is their concatenation.
-//! - A write is answered after the commit that holds it, never before.
-//! - Only neighbours with an equal `Context` are merged: what it says is for the storage behind us
-//!   to judge.
-//! - One write's fault is not another's. If a group is refused and surely did not happen, each
-//!   write is tried again alone and gets an answer of its own. If the group's fate is unknown, so
-//!   is that of each write in it, and all are told so.
+//! - Writes take effect in queue order, and each one completely or not at all. The batch of a group
+//!   contains the batches of its writes, one after the other.
+//! - A write is answered after the commit that contains it, never before.
+//! - Only adjacent writes with an equal `Context` are merged, because the inner storage accepts or
+//!   refuses a batch by its context.
+//! - A write does not fail because of another one. If a group fails with a definite error, each of
+//!   its writes is tried again alone and gets its own answer. If the outcome of a group is unknown,
+//!   every write in it gets that error.
 //!
-//! TiKV has no need of it: its raftstore commits the log entries of all regions once a round.
+//! TiKV does not need this, because its raftstore writes the log entries of all regions together.
 
 use std::sync::Arc;
 use std::thread;
@@ -31,18 +32,18 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::{Error, Modify, Result, Storage};
 
-/// How many writes may wait in the queue. When it is full the caller waits for a place: its client
-/// feels a slow answer, which is the truth.
+/// The maximum number of writes in the queue. If it is full, callers wait for a place, and their
+/// clients see slower answers.
 pub const QUEUE: usize = 1024;
 
-/// A group is closed when it has this many writes ...
+/// The maximum number of writes in a group.
 pub const GROUP_WRITES: usize = 1024;
 
-/// ... or this many bytes of keys and values: the first in line should not wait for a commit that
-/// takes seconds. A single larger write goes alone.
+/// The maximum size of a group, in bytes of keys and values. Without it, the first write could wait
+/// for a commit of several seconds. A single write above this size is committed alone.
 pub const GROUP_BYTES: usize = 4 << 20;
 
-/// A [`Storage`] that commits writes in groups. See the module.
+/// A [`Storage`] that commits writes in groups. The module's documentation explains it.
 pub struct GroupCommit<S> {
     inner: Arc<S>,
     queue: mpsc::Sender<Message>,
@@ -50,7 +51,7 @@ pub struct GroupCommit<S> {
 
 enum Message {
     Write(Write),
-    /// Take no more, commit what is there, then say so.
+    /// Accept no more writes, commit those in the queue, and then report on this channel.
     Close(oneshot::Sender<()>),
 }
 
@@ -61,11 +62,11 @@ struct Write {
 }
 
 impl<S: Storage> GroupCommit<S> {
-    /// Puts a queue and a writer thread in front of `inner`. Must be called on a tokio runtime,
-    /// which then polls the writes of `inner`.
+    /// Puts a queue and a writer thread in front of `inner`. Call it on a tokio runtime, which will
+    /// also run the writes of `inner`.
     ///
     /// # Errors
-    /// [`Error::Io`] when the system gives us no thread.
+    /// [`Error::Io`] if the system cannot start a thread.
     pub fn new(inner: S) -> Result<Self> {
         let inner = Arc::new(inner);
         let (queue, incoming) = mpsc::channel(QUEUE);
@@ -83,11 +84,11 @@ impl<S: Storage> GroupCommit<S> {
         Ok(GroupCommit { inner, queue })
     }
 
-    /// Takes no more writes, and returns when those that were taken are done.
+    /// Accepts no more writes, and returns when all accepted writes are done.
     pub async fn close(&self) {
         let (done, closed) = oneshot::channel();
         if self.queue.send(Message::Close(done)).await.is_ok() {
-            // An error here means that the writer is gone, and that is what we wait for.
+            // An error means that the writer thread has already ended.
             let _ = closed.await;
         }
     }
@@ -114,14 +115,14 @@ impl<S: Storage> Storage for GroupCommit<S> {
     }
 }
 
-/// What the writer thread owns.
+/// The state of the writer thread.
 struct Writer<S> {
     inner: Arc<S>,
     runtime: Handle,
     incoming: mpsc::Receiver<Message>,
-    /// A write that was taken from the queue and did not fit into the group before it.
+    /// A write from the queue that did not fit into the last group.
     ahead: Option<Write>,
-    /// Who wants to know when we are done.
+    /// The callers of [`GroupCommit::close`], which wait for the end of this thread.
     closed: Vec<oneshot::Sender<()>>,
 }
 
@@ -132,15 +133,15 @@ impl<S: Storage> Writer<S> {
             self.commit(group);
         }
         let Writer { inner, closed, .. } = self;
-        // The storage is let go first: whoever waits may want to open the same files.
+        // Drop the storage first: the callers of `close` may want to open the same files.
         drop(inner);
         for done in closed {
             let _ = done.send(());
         }
     }
 
-    /// The next write; waits for one if `wait`. None: there is none now, or (if `wait`) never
-    /// again.
+    /// Returns the next write. If `wait` is true, waits for one, and returns `None` only if there
+    /// will never be another. Otherwise returns `None` if there is none now.
     fn next(&mut self, wait: bool) -> Option<Write> {
         if let Some(write) = self.ahead.take() {
             return Some(write);
@@ -158,7 +159,7 @@ impl<S: Storage> Writer<S> {
         }
     }
 
-    /// `first` and those behind it that may be committed with it.
+    /// Returns `first` together with the writes after it that can share its commit.
     fn group(&mut self, first: Write) -> Vec<Write> {
         let mut bytes = size(&first.batch);
         let mut group = vec![first];
@@ -184,12 +185,13 @@ impl<S: Storage> Writer<S> {
 
     fn commit_alone(&self, Write { context, batch, done }: Write) {
         let result = self.runtime.block_on(self.inner.write(&context, batch));
-        // Who asked may have gone; the write is done all the same.
+        // An error means that the caller no longer waits. The write is done anyway.
         let _ = done.send(result);
     }
 
     fn commit_merged(&self, group: Vec<Write>) {
-        // A copy, so that each can be tried again alone: a memcpy beside an fsync.
+        // Copy the batches, so that each write can be tried again alone. Compared with an fsync, a
+        // copy in memory is cheap.
         let merged = group.iter().flat_map(|write| write.batch.iter().cloned()).collect();
         match self.runtime.block_on(self.inner.write(&group[0].context, merged)) {
             Err(error) if error.is_definite() => {
@@ -206,7 +208,7 @@ impl<S: Storage> Writer<S> {
     }
 }
 
-/// Bytes of keys and values.
+/// Returns the total length of keys and values in bytes.
 fn size(batch: &[Modify]) -> usize {
     let one = |modify: &Modify| match modify {
         Modify::Put { key, value, .. } => key.len() + value.len(),

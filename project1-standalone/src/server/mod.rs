@@ -1,7 +1,7 @@
-//! The edge: sockets, threads, and the machine's clock.
+//! The server program: sockets, threads, and the machine's clock.
 //!
-//! Everything else in this crate decides and never waits by itself; here is where waiting lives.
-//! The server is a stack of small things, each of which knows only the one below it:
+//! The rest of this crate makes decisions and does not wait by itself. All waiting is in this
+//! module. The server is a stack of small parts, and each part knows only the one below it:
 //!
 //! ```text
 //!   official client ── gRPC ──┬── TikvService ─ RawApi ─ SoloRegions ─┐
@@ -9,38 +9,57 @@
 //!                                                       GroupCommit ──┴─ StandaloneStorage ─ Engine
 //! ```
 //!
-//! - [`net`]: listen, serve, and what our gRPC servers have in common.
-//! - [`TikvService`]: the store's service over any [`Storage`](crate::Storage). It knows of no
-//!   region and no disk, so a replicated storage can stand behind it just as well.
-//! - [`apart`]: scans, on threads of their own.
-//! - [`GroupCommit`]: many waiting writes, one fsync.
-//! - [`Stop`]: the switch that ends everything in order.
-//! - [`Standalone`]: project 1's server, put together.
+//! - [`net`]: listens on an address and serves gRPC, with the settings that all our servers share.
+//! - [`Fork`]: several gRPC services on one address. Every address serves `health`, and `unserved`
+//!   names the calls that no service handles.
+//! - [`TimeLimit`]: ends a call when the client's time limit is over.
+//! - [`TikvService`]: the store's service over any [`Storage`](crate::Storage). It knows neither
+//!   regions nor disks, so it also works with a replicated storage.
+//! - [`answer_commands`]: many calls over one stream, as the Go client sends them.
+//! - [`apart`]: runs scans on separate threads.
+//! - [`DataDir`]: locks the data directory for one process, and checks that its files are complete
+//!   and their format is known.
+//! - [`GroupCommit`]: one fsync for many waiting writes.
+//! - [`Stop`]: the switch that starts an orderly shutdown.
+//! - [`Standalone`]: the complete server of project 1.
 //!
-//! # How it ends
+//! # Shutdown
 //!
-//! On ctrl-c or SIGTERM the listeners close, streams that would last for ever (timestamps) end, and
-//! calls that were accepted are answered, for [`net::GRACE`] at most. Then the write queue takes no
-//! more, what is in it is committed, and redb closes its file, which saves the next start a repair.
-//! A `kill -9` skips all of this and loses nothing that was acknowledged: order at the end is for
-//! speed, not for safety.
+//! On ctrl-c or SIGTERM the listeners close and streams without an end (timestamps) are ended.
+//! Accepted calls get their answers, within [`net::GRACE`]. Then the write queue accepts no more
+//! writes and commits those that it has. Finally redb closes its file, so that the next start needs
+//! no repair. A `kill -9` skips all of this and loses no acknowledged write. The orderly shutdown
+//! saves time and is not needed for safety.
 //!
-//! Left out: TLS and authentication (the server listens on loopback unless told otherwise), flow
-//! control beyond HTTP/2's, metrics, a pool of read threads with priorities as in TiKV.
+//! Left out: flow control beyond HTTP/2's, metrics, and TiKV's pool of read threads with priorities.
+//! This server does not encrypt its connections, and listens on loopback by default. The stores and
+//! the scheduler of later projects can use [`Security`].
 
 mod apart;
+mod batch;
 mod clock;
+mod data_dir;
+mod fork;
 mod group_commit;
+mod health;
 pub mod net;
+mod security;
 mod service;
 mod signal;
 mod standalone;
 mod stop;
+mod time_limit;
+mod unserved;
 
 pub use apart::apart;
+pub use batch::{Commands, answer_commands, unserved};
 pub use clock::SystemClock;
+pub use data_dir::{DataDir, Layout, lost_file};
+pub use fork::{Fork, GrpcService};
 pub use group_commit::{GROUP_BYTES, GROUP_WRITES, GroupCommit, QUEUE};
+pub use security::{Security, SecurityFlags};
 pub use service::{MAX_REQUEST_LEN, TikvService};
 pub use signal::interrupted;
-pub use standalone::{Config, Standalone};
+pub use standalone::{Config, Standalone, open};
 pub use stop::{Beats, Stop};
+pub use time_limit::TimeLimit;

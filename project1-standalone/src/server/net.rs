@@ -1,43 +1,47 @@
-//! Listening and serving, the same for every gRPC server of the course.
+//! Listening and serving, in the same way for every gRPC server of the course.
 
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use proto::health::health_server::HealthServer;
 use tokio::net::TcpListener;
-use tonic::body::Body;
-use tonic::codegen::{Service, http};
+use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 
-use super::Stop;
+use super::health::{HealthService, about_health};
+use super::security::protect;
+use super::unserved::Named;
+use super::{Fork, GrpcService, Security, Stop, TimeLimit};
 use crate::{Error, Result};
 
-/// How long calls that were accepted may go on after the [`Stop`]. Clients wait for 2 s at most, so
-/// nobody is still there for a later answer.
+/// The time that accepted calls have to finish after the [`Stop`]. Clients wait for 2 s at most, so
+/// a later answer would be useless.
 pub const GRACE: Duration = Duration::from_secs(3);
 
-/// Bytes in flight in each direction of a call before the receiver has read them. HTTP/2's default
-/// of 64 KiB would make a value of 1 MiB wait for sixteen round trips.
+/// The bytes per direction of a call that can be in flight before the receiver has read them. With
+/// HTTP/2's default of 64 KiB, a value of 1 MiB would need sixteen round trips.
 const STREAM_WINDOW: u32 = 1 << 20;
 const CONNECTION_WINDOW: u32 = 4 << 20;
 
-/// How often a silent connection is asked whether it is still there; without it a client that lost
-/// its power would hold its socket here for ever.
+/// The interval of keepalive pings on a silent connection. Without them, the socket of a client
+/// that lost power would stay open forever.
 const KEEPALIVE: Duration = Duration::from_secs(20);
 
-/// A socket that listens, before anything is served on it.
+/// A listening socket that does not serve anything yet.
 pub struct Listener {
     socket: TcpListener,
     addr: SocketAddr,
+    security: Security,
 }
 
 impl Listener {
-    /// Listens on `addr`, which is `host:port`; port 0 picks a free one. `flag` is the option that
-    /// the address came from, for the error text.
+    /// Listens on `addr`, which is `host:port`. Port 0 picks a free port. `flag` is the
+    /// command-line option of the address, for the error text.
     ///
     /// # Errors
-    /// [`Error::CannotListen`]: the address is taken, is not this machine's, or is one that nobody
-    /// can dial. The address is told to clients, so that `0.0.0.0` will not do.
+    /// [`Error::CannotListen`] if the address is in use, does not belong to this machine, or is
+    /// unspecified, such as `0.0.0.0`. Clients are told this address, and they cannot connect to an
+    /// unspecified one.
     pub async fn bind(flag: &'static str, addr: &str) -> Result<Listener> {
         let refused = |why: String| Error::CannotListen { flag, addr: addr.to_owned(), why };
         let socket = TcpListener::bind(addr).await.map_err(|e| refused(e.to_string()))?;
@@ -45,25 +49,37 @@ impl Listener {
         if addr.ip().is_unspecified() {
             return Err(refused("clients are told this address, and cannot dial it".into()));
         }
-        Ok(Listener { socket, addr })
+        Ok(Listener { socket, addr, security: Security::default() })
     }
 
-    /// The real address: what was asked for, with a port that is never 0.
+    /// Encrypts the connections, if `security` is on.
+    #[must_use]
+    pub fn with_security(self, security: Security) -> Listener {
+        Listener { security, ..self }
+    }
+
+    /// Returns the actual address, whose port is never 0.
     pub fn addr(&self) -> SocketAddr {
         self.addr
     }
 
-    /// Serves until `stop`, then finishes what was accepted, for [`GRACE`] at most. Bytes that are
-    /// not HTTP/2 end their connection and nothing else.
-    pub async fn serve<S>(self, service: S, stop: Stop)
-    where
-        S: Service<http::Request<Body>, Response = http::Response<Body>, Error = Infallible>,
-        S: Clone + Send + 'static,
-        S::Future: Send + 'static,
-    {
+    /// Serves until `stop`, and then finishes the accepted calls, within [`GRACE`]. Bytes that are
+    /// not HTTP/2 end only their own connection.
+    ///
+    /// Every port also serves the health protocol, and answers with the call's name if `service`
+    /// does not serve a call.
+    pub async fn serve<S: GrpcService>(self, service: S, stop: Stop) {
         let addr = self.addr;
+        let health = HealthServer::new(HealthService::new(stop.clone()));
+        let service = Fork { takes: about_health, first: health, second: service };
+        let service = TimeLimit::new(Named::new(service, addr));
         let incoming = TcpIncoming::from(self.socket).with_nodelay(Some(true));
-        let serving = tonic::transport::Server::builder()
+        self.security.warn_if_open(addr);
+        let server = match protect(Server::builder(), &self.security) {
+            Ok(server) => server,
+            Err(error) => return tracing::error!(%addr, %error, "the certificates cannot be used"),
+        };
+        let serving = server
             .accept_http1(false)
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)

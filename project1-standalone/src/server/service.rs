@@ -1,57 +1,76 @@
-//! The store's gRPC service: each call is handed to its handler, and what the handler could not say
-//! in a response becomes a status.
+//! The store's gRPC service. It passes each call to its handler. Errors that a response has no
+//! field for become a gRPC status.
 //!
-//! | what went wrong | where the client sees it | what the client does |
+//! | error | reported in | reaction of the client |
 //! |---|---|---|
-//! | wrong region, bad request | in the response ([`respond`]) | asks elsewhere, or tells its user |
+//! | wrong region, invalid request | the response ([`respond`]) | asks elsewhere, or reports it |
 //! | the answer is too large | status ResourceExhausted | should ask for less |
-//! | this machine's data is damaged | status DataLoss | tries ten times, then tells its user |
-//! | the disk failed | status Unavailable: *indefinite* | the same; a write may have happened |
-//! | a raw scan that ends in the reserved last region | status OutOfRange, there | tells its user |
-//! | not served here | status Unimplemented | tells its user |
+//! | this machine's data is damaged | status DataLoss | tries ten times, then reports it |
+//! | the disk failed: *indefinite*, a write may have happened | status Unavailable | the same |
+//! | a raw scan has reached the reserved last region | status OutOfRange | reports it |
+//! | the call is not served here | status Unimplemented | reports it |
 //!
-//! # Once begun, a write ends
+//! # A write runs to its end
 //!
-//! A client that hangs up or runs out of patience makes the server drop its call, wherever that is.
-//! For a read this saves work. A write, though, holds latches, and it may be dropped when its batch
-//! is already on the way to the disk: its latches would be free before the batch is visible, and a
-//! compare-and-swap that comes next would read the old value and then overwrite a swap that it
-//! never saw. So writes run as tasks of their own, to their end, whether or not anybody waits for
-//! them.
+//! If a client disconnects or its call times out, the server drops the call at any point. For a
+//! read this saves work. A write holds latches, and its batch may already be on the way to the
+//! disk. If the call were dropped then, its latches would be free before the batch is visible. The
+//! next compare-and-swap would read the old value and overwrite a swap that it never saw. So every
+//! write runs to its end in its own task, even if no client waits for it.
 
 use std::future::Future;
 
 use proto::kvrpcpb::{
     RawBatchDeleteRequest, RawBatchDeleteResponse, RawBatchGetRequest, RawBatchGetResponse,
     RawBatchPutRequest, RawBatchPutResponse, RawBatchScanRequest, RawBatchScanResponse,
-    RawCasRequest, RawCasResponse, RawDeleteRangeRequest, RawDeleteRangeResponse, RawDeleteRequest,
-    RawDeleteResponse, RawGetKeyTtlRequest, RawGetKeyTtlResponse, RawGetRequest, RawGetResponse,
-    RawPutRequest, RawPutResponse, RawScanRequest, RawScanResponse,
+    RawCasRequest, RawCasResponse, RawChecksumRequest, RawChecksumResponse, RawDeleteRangeRequest,
+    RawDeleteRangeResponse, RawDeleteRequest, RawDeleteResponse, RawGetKeyTtlRequest,
+    RawGetKeyTtlResponse, RawGetRequest, RawGetResponse, RawPutRequest, RawPutResponse,
+    RawScanRequest, RawScanResponse,
 };
+use proto::tikvpb::batch_commands_request::request::Cmd;
+use proto::tikvpb::batch_commands_response::response::Cmd as Answered;
 use proto::tikvpb::tikv_server::{Tikv, TikvServer};
-use tonic::{Request, Response, Status};
+use proto::tikvpb::{BatchCommandsRequest, BatchCommandsResponse};
+use tonic::codegen::BoxStream;
+use tonic::{Request, Response, Status, Streaming};
 
-use super::apart;
+use super::{Commands, Stop, answer_commands, apart, unserved};
 use crate::keys::TAIL_START;
-use crate::raw::{self, RawApi, respond};
+use crate::raw::{self, MAX_KEY_LEN, RawApi, respond};
 use crate::{Error, Result, Storage};
 
-/// The largest request that is read, in bytes (64 MiB). gRPC's default of 4 MiB is too small:
-/// official clients put all keys of one region's batch get into one request.
+/// The largest request that the server accepts, in bytes (64 MiB). gRPC's default of 4 MiB is too
+/// small, because official clients send all keys of a batch get for one region in one request.
 pub const MAX_REQUEST_LEN: usize = 64 << 20;
 
-/// `tikvpb.Tikv` over a storage: the raw calls. The others answer UNIMPLEMENTED.
+/// The service `tikvpb.Tikv` over a storage, with the raw calls. The other calls answer
+/// UNIMPLEMENTED. Clones share all state.
 pub struct TikvService<S> {
     raw: RawApi<S>,
+    stop: Stop,
+}
+
+impl<S> Clone for TikvService<S> {
+    fn clone(&self) -> Self {
+        TikvService { raw: self.raw.clone(), stop: self.stop.clone() }
+    }
 }
 
 impl<S: Storage> TikvService<S> {
-    /// The service of these handlers.
+    /// Creates the service of these handlers. Its streams end with their clients.
     pub fn new(raw: RawApi<S>) -> Self {
-        TikvService { raw }
+        TikvService { raw, stop: Stop::new() }
     }
 
-    /// The service as tonic's server takes it, with our limit for requests.
+    /// Makes the streams end with `stop`. Without this, a shutdown waits
+    /// [`GRACE`](super::net::GRACE) for clients that keep their streams open.
+    #[must_use]
+    pub fn with_stop(self, stop: Stop) -> Self {
+        TikvService { stop, ..self }
+    }
+
+    /// Returns the service for tonic's server, with our limit for requests.
     pub fn into_server(self) -> TikvServer<Self> {
         TikvServer::new(self).max_decoding_message_size(MAX_REQUEST_LEN)
     }
@@ -59,12 +78,12 @@ impl<S: Storage> TikvService<S> {
 
 type Answer<R> = Result<Response<R>, Status>;
 
-/// What the client is told, given what a handler said.
+/// Converts the result of a handler to the answer for the client.
 fn answer<R: raw::Response>(result: Result<R>) -> Answer<R> {
     respond(result).map(Response::new).map_err(|error| status(&error))
 }
 
-/// The status for an error that no response has a place for.
+/// Returns the gRPC status for an error that a response has no field for.
 fn status(error: &Error) -> Status {
     let text = error.to_string();
     match error {
@@ -80,28 +99,40 @@ fn status(error: &Error) -> Status {
     }
 }
 
-/// Whether this is the last part of a scan that the official Rust client would not end.
+/// Returns true if this is the last part of a scan that the official Rust client would not end.
 ///
-/// It goes on behind each region's end, and the end of the last region is the empty key, where the first one begins: it would read everything
-/// again, until it has as many pairs as it wants, or for ever. A status, since that alone ends the client's scan at
-/// once.
+/// That client continues at each region's end key. The last region's end key is empty, and the
+/// empty key is also the start of the first region. So the client would read all data again, until
+/// it has enough pairs, or forever. We answer with a status, because only a status ends the
+/// client's scan at once.
 fn wraps(request: &RawScanRequest) -> bool {
     !request.reverse && request.start_key >= TAIL_START[..] && !request.end_key.is_empty()
 }
 
-/// Runs a write to its end, even if nobody waits for it any more: see the module.
+/// Returns true if the key is in the last region, which is always empty. The handlers refuse such
+/// keys. But some clients read the key where a region begins, so a read of one key finds nothing.
+fn is_in_tail(key: &[u8]) -> bool {
+    key >= &TAIL_START[..] && key.len() <= MAX_KEY_LEN
+}
+
+/// Runs a write to its end, even if no client waits for it any longer. The module's documentation
+/// has the reason.
 async fn to_the_end<R: Send + 'static>(
     write: impl Future<Output = Result<R>> + Send + 'static,
 ) -> Result<R> {
     tokio::spawn(write).await.unwrap_or_else(|panic| {
-        Err(Error::Io { doing: "finish a write", what: format!("a bug of ours: {panic}") })
+        Err(Error::Io { doing: "finish a write", what: format!("this is a bug: {panic}") })
     })
 }
 
 #[tonic::async_trait]
 impl<S: Storage> Tikv for TikvService<S> {
     async fn raw_get(&self, request: Request<RawGetRequest>) -> Answer<RawGetResponse> {
-        answer(self.raw.raw_get(request.into_inner()).await)
+        let request = request.into_inner();
+        if is_in_tail(&request.key) {
+            return Ok(Response::new(RawGetResponse { not_found: true, ..Default::default() }));
+        }
+        answer(self.raw.raw_get(request).await)
     }
 
     async fn raw_batch_get(
@@ -115,7 +146,12 @@ impl<S: Storage> Tikv for TikvService<S> {
         &self,
         request: Request<RawGetKeyTtlRequest>,
     ) -> Answer<RawGetKeyTtlResponse> {
-        answer(self.raw.raw_get_key_ttl(request.into_inner()).await)
+        let request = request.into_inner();
+        if is_in_tail(&request.key) {
+            let nothing = RawGetKeyTtlResponse { not_found: true, ..Default::default() };
+            return Ok(Response::new(nothing));
+        }
+        answer(self.raw.raw_get_key_ttl(request).await)
     }
 
     async fn raw_scan(&self, request: Request<RawScanRequest>) -> Answer<RawScanResponse> {
@@ -134,6 +170,14 @@ impl<S: Storage> Tikv for TikvService<S> {
     ) -> Answer<RawBatchScanResponse> {
         let raw = self.raw.clone();
         answer(apart(async move { raw.raw_batch_scan(request.into_inner()).await }).await.flatten())
+    }
+
+    async fn raw_checksum(
+        &self,
+        request: Request<RawChecksumRequest>,
+    ) -> Answer<RawChecksumResponse> {
+        let raw = self.raw.clone();
+        answer(apart(async move { raw.raw_checksum(request.into_inner()).await }).await.flatten())
     }
 
     async fn raw_put(&self, request: Request<RawPutRequest>) -> Answer<RawPutResponse> {
@@ -179,4 +223,40 @@ impl<S: Storage> Tikv for TikvService<S> {
             to_the_end(async move { raw.raw_compare_and_swap(request.into_inner()).await }).await,
         )
     }
+
+    async fn batch_commands(
+        &self,
+        request: Request<Streaming<BatchCommandsRequest>>,
+    ) -> Answer<BoxStream<BatchCommandsResponse>> {
+        let answers = answer_commands(self.clone(), request.into_inner(), self.stop.clone());
+        Ok(Response::new(answers))
+    }
+}
+
+macro_rules! commands {
+    ($($command:ident => $call:ident),+ $(,)?) => {
+        impl<S: Storage> Commands for TikvService<S> {
+            async fn run(&self, command: Cmd) -> Result<Answered, Status> {
+                match command {
+                    $(Cmd::$command(request) => {
+                        let answer = self.$call(Request::new(request)).await?;
+                        Ok(Answered::$command(answer.into_inner()))
+                    })+
+                    other => Err(unserved(&other)),
+                }
+            }
+        }
+    };
+}
+
+commands! {
+    RawGet => raw_get,
+    RawBatchGet => raw_batch_get,
+    RawPut => raw_put,
+    RawBatchPut => raw_batch_put,
+    RawDelete => raw_delete,
+    RawBatchDelete => raw_batch_delete,
+    RawScan => raw_scan,
+    RawDeleteRange => raw_delete_range,
+    RawBatchScan => raw_batch_scan,
 }

@@ -1,14 +1,14 @@
-//! How a server of the course is asked to end.
+//! The signals that ask a server of the course to stop.
 
 use std::future::Future;
 use std::io;
 
-/// Completes at ctrl-c, and at SIGTERM, which is how service managers ask.
+/// Returns a future that completes at ctrl-c, or at SIGTERM, which service managers send.
 ///
-/// It is listened for from the call on, so that a signal during the start is not lost.
+/// Signals count from the call of this function on, so a signal during the start is not lost.
 ///
 /// # Errors
-/// The system does not let us listen.
+/// The system refuses to register a signal handler.
 #[cfg(unix)]
 pub fn interrupted() -> io::Result<impl Future<Output = ()>> {
     use tokio::signal::unix::{SignalKind, signal};
@@ -22,16 +22,16 @@ pub fn interrupted() -> io::Result<impl Future<Output = ()>> {
     })
 }
 
-/// Completes at ctrl-c.
+/// Returns a future that completes at ctrl-c.
 ///
-/// It is listened for from the call on, so that a signal during the start is not lost.
+/// Signals count from the first poll of the future on. An earlier ctrl-c ends the process at once.
 ///
 /// # Errors
-/// The system does not let us listen.
+/// None. The signature is the same as on Unix.
 #[cfg(not(unix))]
 pub fn interrupted() -> io::Result<impl Future<Output = ()>> {
     Ok(async {
-        // An error means that no signal can come: then the server runs until it is killed.
+        // An error means that no signal can arrive. The server then runs until it is killed.
         if tokio::signal::ctrl_c().await.is_err() {
             std::future::pending().await
         }

@@ -1,63 +1,78 @@
-//! Project 1's server, put together.
+//! The complete server of project 1.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use proto::pdpb::pd_server::PdServer;
 use tokio::task::JoinSet;
 
 use super::net::Listener;
-use super::{GroupCommit, Stop, SystemClock, TikvService};
+use super::{DataDir, GroupCommit, Layout, Stop, SystemClock, TikvService};
 use crate::engine::{Engine, Options};
 use crate::latches::Latches;
-use crate::pd::{Cluster, Ledger, PdService, SoloRegions};
+use crate::pd::{Cluster, Ledger, PdService, SoloRegions, with_etcd};
 use crate::raw::RawApi;
 use crate::{Result, StandaloneStorage};
 
-/// The database's file in the data directory.
+/// The database file in the data directory.
 const DATABASE: &str = "kv.redb";
 
-/// How to start a [`Standalone`].
+/// The data directory of a server without a cluster. Project 4's server without a cluster uses the
+/// same layout.
+const LAYOUT: Layout = Layout { holds: "standalone", format: 1, files: &[DATABASE] };
+
+/// The options of a [`Standalone`] server.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// Where clients reach the store, as `host:port`; port 0 picks a free one.
+    /// The address of the store for clients, as `host:port`. Port 0 picks a free port.
     pub addr: String,
-    /// Where clients reach the solo PD.
+    /// The address of the solo PD for clients, in the same form.
     pub pd_addr: String,
-    /// The data directory; none: data lives in memory and dies with the server.
+    /// The data directory. With `None`, the data is in memory and is lost when the server ends.
     pub data: Option<PathBuf>,
     /// Memory for cached pages, in bytes.
     pub cache_bytes: usize,
 }
 
-/// A server that runs.
+/// Opens the engine in `dir`, or in memory if `dir` is `None`.
+///
+/// # Errors
+/// See [`DataDir::open`] and [`Engine::open`].
+pub fn open(dir: Option<&Path>, cache_bytes: usize) -> Result<(Option<DataDir>, Engine)> {
+    let options = Options { cache_bytes, ..Options::default() };
+    let Some(dir) = dir else { return Ok((None, Engine::in_memory(&options)?)) };
+    let mut data = DataDir::open(dir, &LAYOUT)?;
+    let engine = Engine::open(dir, DATABASE, &options)?;
+    data.complete()?;
+    Ok((Some(data), engine))
+}
+
+/// A running server.
 pub struct Standalone {
     addr: SocketAddr,
     pd_addr: SocketAddr,
     stop: Stop,
     serving: JoinSet<()>,
     storage: Arc<GroupCommit<StandaloneStorage>>,
+    _data: Option<DataDir>,
 }
 
 impl Standalone {
-    /// Opens the data, listens, and serves. Clients may come as soon as it returns.
+    /// Opens the data, listens, and serves. Clients can connect as soon as this returns.
     ///
     /// # Errors
-    /// [`Error::CannotListen`](crate::Error::CannotListen), those of [`Engine::open`], and
-    /// [`Error::Io`](crate::Error::Io): each says what to do next, and nothing is left running.
+    /// [`Error::CannotListen`](crate::Error::CannotListen), [`Error::Io`](crate::Error::Io), and
+    /// the errors of [`DataDir::open`] and [`Engine::open`]. Each text says what to do next.
+    /// Nothing keeps running after an error.
     pub async fn start(config: &Config) -> Result<Standalone> {
+        let (data, engine) = open(config.data.as_deref(), config.cache_bytes)?;
         let store = Listener::bind("--addr", &config.addr).await?;
         let pd = Listener::bind("--pd-addr", &config.pd_addr).await?;
         let (addr, pd_addr) = (store.addr(), pd.addr());
 
-        let options = Options { cache_bytes: config.cache_bytes, ..Options::default() };
-        let engine = match &config.data {
-            Some(dir) => Engine::open(dir, DATABASE, &options)?,
-            None => Engine::in_memory(&options)?,
-        };
         let storage = Arc::new(GroupCommit::new(StandaloneStorage::new(engine))?);
-        // PD's own numbers lie beside the data, below the regions: no client's range reaches them.
+        // PD's own numbers are in the same storage. Their keys begin with a letter of their own, so
+        // no client can read or delete them.
         let ledger = Ledger::new(storage.clone());
         let id = ledger.cluster_id(SystemClock.unix_millis()).await?;
         let cluster = Cluster::solo(id, addr, pd_addr);
@@ -67,24 +82,27 @@ impl Standalone {
         let stop = Stop::new();
         let scheduler = PdService::new(cluster, ledger, stop.clone()).await?;
         let mut serving = JoinSet::new();
-        serving.spawn(store.serve(TikvService::new(raw).into_server(), stop.clone()));
-        serving.spawn(pd.serve(PdServer::new(scheduler), stop.clone()));
-        let data = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
-        tracing::info!(%addr, %pd_addr, data, "serving");
-        Ok(Standalone { addr, pd_addr, stop, serving, storage })
+        serving.spawn(
+            store.serve(TikvService::new(raw).with_stop(stop.clone()).into_server(), stop.clone()),
+        );
+        serving.spawn(pd.serve(with_etcd(scheduler), stop.clone()));
+        let place = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
+        tracing::info!(%addr, %pd_addr, data = place, "serving");
+        Ok(Standalone { addr, pd_addr, stop, serving, storage, _data: data })
     }
 
-    /// Where the store really is.
+    /// Returns the actual address of the store.
     pub fn addr(&self) -> SocketAddr {
         self.addr
     }
 
-    /// Where the solo PD really is.
+    /// Returns the actual address of the solo PD.
     pub fn pd_addr(&self) -> SocketAddr {
         self.pd_addr
     }
 
-    /// Ends in order: see [`server`](super). Returns when every accepted write is on disk.
+    /// Shuts down in the order described in [`server`](super). Returns when every accepted write is
+    /// durable.
     pub async fn shutdown(mut self) {
         tracing::info!("shutting down");
         self.stop.now();

@@ -1,4 +1,4 @@
-//! One switch that ends everything in order.
+//! The switch that starts an orderly shutdown.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,12 +6,12 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
-/// Says when to stop. Clones are the same switch; it is thrown once and stays thrown.
+/// A switch that tells tasks to stop. Clones share one switch. Once thrown, it stays thrown.
 #[derive(Debug, Clone)]
 pub struct Stop(Arc<watch::Sender<bool>>);
 
 impl Stop {
-    /// A switch that nobody has thrown.
+    /// Creates a switch that is not thrown.
     pub fn new() -> Self {
         Stop(Arc::new(watch::Sender::new(false)))
     }
@@ -21,14 +21,20 @@ impl Stop {
         self.0.send_replace(true);
     }
 
+    /// Returns true if the switch is thrown.
+    pub fn is_thrown(&self) -> bool {
+        *self.0.borrow()
+    }
+
     /// Completes when the switch is thrown.
     pub async fn thrown(self) {
-        // An error would mean that all senders are gone, and we hold one.
+        // An error would mean that all senders are gone, but `self` has one.
         let _ = self.0.subscribe().wait_for(|&stopped| stopped).await;
     }
 
-    /// For what is done again and again until the switch is thrown: at once, and then once each `every`. Who is late delays
-    /// what comes after, so that nothing has to be caught up with.
+    /// Returns a timer for periodic work until the switch is thrown. The first beat comes at once,
+    /// and then one comes every `every`. A late beat delays the following ones, so missed beats are
+    /// not made up.
     pub fn beats(self, every: Duration) -> Beats {
         let mut ticks = interval(every);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -36,7 +42,7 @@ impl Stop {
     }
 }
 
-/// When to do it again; see [`Stop::beats`].
+/// A timer for periodic work; see [`Stop::beats`].
 #[derive(Debug)]
 pub struct Beats {
     ticks: Interval,
@@ -44,7 +50,7 @@ pub struct Beats {
 }
 
 impl Beats {
-    /// Waits for the next beat; false as soon as the switch is thrown.
+    /// Waits for the next beat. Returns false as soon as the switch is thrown.
     pub async fn wait(&mut self) -> bool {
         tokio::select! {
             biased;

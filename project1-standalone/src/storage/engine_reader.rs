@@ -1,17 +1,17 @@
-//! A reader on an engine's snapshot.
+//! A reader over an engine snapshot.
 
 use super::{DynCursor, StorageReader};
 use crate::Result;
 use crate::engine::{CfName, Direction, Snapshot};
 use crate::keys::KeyRange;
 
-/// Reads from one [`Snapshot`]. It has no term: it is not replicated.
+/// Reads from one [`Snapshot`]. Its term is 0, because the engine is not replicated.
 pub struct EngineReader {
     snapshot: Snapshot,
 }
 
 impl EngineReader {
-    /// A reader of this snapshot.
+    /// Creates a reader of `snapshot`.
     pub fn new(snapshot: Snapshot) -> Self {
         EngineReader { snapshot }
     }

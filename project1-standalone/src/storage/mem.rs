@@ -1,4 +1,4 @@
-//! A storage in a map: for tests of handlers, and to see how little a [`Storage`] needs to be.
+//! A storage in memory. It serves tests of handlers, and shows how little a [`Storage`] must do.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,15 +13,16 @@ use crate::{Error, Result};
 type Map = BTreeMap<Vec<u8>, Vec<u8>>;
 type Maps = BTreeMap<CfName, Arc<Map>>;
 
-/// A [`Storage`] in memory. A reader shares the maps; the next write copies what is shared, so it is
-/// correct and simple, and slow for large data under constant reads.
+/// A [`Storage`] in memory. A reader shares the maps, and the next write copies every shared map
+/// that it changes. This is simple and correct, but slow if the data is large and there are always
+/// readers.
 pub struct MemStorage {
-    // A lock because readers and writers come from several threads; held for one batch.
+    // A mutex, because readers and writers run on several threads. It is held for one batch.
     maps: Mutex<Maps>,
 }
 
 impl MemStorage {
-    /// An empty storage.
+    /// Creates an empty storage.
     pub fn new() -> Self {
         let maps = DATA_CFS.into_iter().map(|cf| (cf, Arc::default())).collect();
         MemStorage { maps: Mutex::new(maps) }
@@ -80,7 +81,7 @@ fn edit(maps: &mut Maps, cf: CfName, change: impl FnOnce(&mut Map)) {
     }
 }
 
-/// Reads the maps as they were when it was made.
+/// Reads the maps in the state that they had when the reader was created.
 pub struct MemReader {
     maps: Maps,
 }
@@ -110,12 +111,13 @@ struct MemCursor {
 }
 
 impl MemCursor {
-    // The first pair of the range at `from` or beyond it; `from` itself counts if `included`.
+    // Moves to the first pair of the range at or beyond `from`. The key `from` itself counts only
+    // if `included`.
     fn go(&mut self, from: &[u8], included: bool) -> bool {
         use std::ops::Bound::{Excluded, Included};
         let KeyRange { start, end } = &self.range;
         let from_bound = if included { Included(from) } else { Excluded(from) };
-        // A map panics on inverted bounds; here they mean that nothing is left.
+        // A `BTreeMap` panics on inverted bounds. Here they mean that no pair is left.
         let pair = match self.direction {
             _ if self.range.is_empty() => None,
             Direction::Forward if from >= &end[..] => None,

@@ -1,32 +1,38 @@
-//! The seam of the whole course: write a batch, or get something to read from.
+//! The central interface of the course: write a batch, or open a reader.
 //!
-//! Handlers know [`Storage`] and nothing behind it. Here it is an engine on one disk
-//! ([`StandaloneStorage`]) or a map in memory ([`MemStorage`]); in project 2 a write goes through a
-//! replicated log first, in project 3 to one of many regions. Both methods are `async` because there
-//! they wait for a majority; here they have nothing to wait for.
+//! Handlers depend on [`Storage`] alone. In this project, the storage is an engine on one disk
+//! ([`StandaloneStorage`]) or a map in memory ([`MemStorage`]). In project 2 a write first goes
+//! through a replicated log, and in project 3 to one of many regions. Both methods are `async`
+//! because those implementations wait for a majority. The ones here have nothing to wait for.
 //!
 //! # The contract
 //!
-//! - [`Storage::write`] is all or nothing. When it returns `Ok`, the batch is durable, and every reader
-//!   asked for from now on sees it. When it returns an error that is *definite*
-//!   ([`Error::is_definite`](crate::Error::is_definite)) it did not happen and will not; after any other
-//!   error it may have happened, or may still.
-//! - [`Storage::reader`] sees every write that was acknowledged before it was asked for, and nothing
-//!   that is written after it was returned.
-//! - Both may be dropped while they wait. A dropped write is as uncertain as an indefinite error.
+//! - [`Storage::write`] is all or nothing. If it returns `Ok`, the batch is durable, and every
+//!   reader opened later sees it. If it returns a *definite* error
+//!   ([`Error::is_definite`](crate::Error::is_definite)), the write did not happen and never will.
+//!   After any other error it may have happened, or may still happen.
+//! - A batch has at most [`MAX_BATCH_LEN`] bytes. A storage may refuse a larger one, and then it
+//!   writes nothing. Code that builds its own batches splits them. A client's batch is never split,
+//!   because the client relies on all or nothing.
+//! - A reader sees every write that was acknowledged before the call of [`Storage::reader`]. It
+//!   sees no write that starts after the reader was returned.
+//! - Both futures may be dropped before they complete. A dropped write has the same uncertain
+//!   outcome as an indefinite error.
 //!
-//! The `Context` comes from the request: it names the region and the epoch that the client believes
-//! in. A storage without regions ignores it.
+//! The `Context` comes from the request. It names the region and the epoch that the client believes
+//! to be current. A storage without regions ignores it.
 //!
 //! # Why a reader has a term
 //!
-//! Replicated, a handler that reads, computes and writes (compare-and-swap) could read under one leader
-//! and write under the next, and so undo a write it never saw. So a reader tells the term it was opened
-//! in, the handler puts it into the context of its write, and a peer refuses a write from another term.
-//! Latches cannot do this: they are this machine's.
+//! Some handlers read, compute and then write, such as compare-and-swap. In a replicated store,
+//! such a handler could read under one leader and write under the next. It would then undo a write
+//! that it never saw. So a reader has the term in which it was opened, and the handler copies this
+//! term into the context of its write. A peer refuses a write from another term. Latches cannot
+//! prevent this, because they exist on one machine only.
 
 mod engine_reader;
 mod mem;
+mod size;
 mod standalone;
 
 use std::future::Future;
@@ -39,42 +45,43 @@ use crate::keys::KeyRange;
 
 pub use engine_reader::EngineReader;
 pub use mem::{MemReader, MemStorage};
+pub use size::MAX_BATCH_LEN;
 pub use standalone::StandaloneStorage;
 
-/// One change of a batch. Keys are engine keys ([`keys`](crate::keys)).
+/// One change in a batch. Keys are engine keys ([`keys`](crate::keys)).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Modify {
-    /// Set `key` to `value`.
+    /// Sets `key` to `value`.
     Put {
         /// The column family.
         cf: CfName,
         /// The key.
         key: Vec<u8>,
-        /// The value; may be empty, which is not the same as absent.
+        /// The value. It may be empty, and an empty value differs from an absent key.
         value: Vec<u8>,
     },
-    /// Remove `key`; no matter if it is absent.
+    /// Removes `key`. The key may be absent.
     Delete {
         /// The column family.
         cf: CfName,
         /// The key.
         key: Vec<u8>,
     },
-    /// Remove every key of `range`.
+    /// Removes every key in `range`.
     DeleteRange {
         /// The column family.
         cf: CfName,
-        /// The keys.
+        /// The range of keys.
         range: KeyRange,
     },
 }
 
-/// Where data is: see the module for the contract.
+/// A store of data. The module's documentation has the contract.
 pub trait Storage: Send + Sync + 'static {
-    /// What [`Storage::reader`] gives.
+    /// The reader that [`Storage::reader`] returns.
     type Reader: StorageReader;
 
-    /// Writes `batch`, in its order and as a whole.
+    /// Writes `batch` as a whole, with its changes in order.
     ///
     /// # Errors
     /// See the contract in the module's documentation.
@@ -84,58 +91,77 @@ pub trait Storage: Send + Sync + 'static {
         batch: Vec<Modify>,
     ) -> impl Future<Output = Result<()>> + Send;
 
-    /// The data as it is now.
+    /// Opens a reader on the current data.
     ///
     /// # Errors
-    /// A reader that cannot be had, for instance because this is not the region's leader.
+    /// The reader cannot be opened, for example because this replica is not the region's leader.
     fn reader(&self, context: &Context) -> impl Future<Output = Result<Self::Reader>> + Send;
 }
 
-/// One moment of the data, unchanged by later writes.
+/// A consistent view of the data, unchanged by later writes.
 pub trait StorageReader: Send + 'static {
-    /// The value of `key`; `None` when it is absent.
+    /// Returns the value of `key`, or `None` if the key is absent.
     ///
     /// # Errors
-    /// An unknown column family, or local damage.
+    /// The column family is unknown, or the data on disk is damaged or cannot be read.
     fn get_cf(&self, cf: CfName, key: &[u8]) -> Result<Option<Vec<u8>>>;
 
-    /// A cursor over `range`, which stands before the first pair in its direction. It is valid for as
-    /// long as it lives, whether or not the reader is dropped.
+    /// Returns a cursor over `range`. It starts before the first pair in its direction. It remains
+    /// valid after the reader is dropped.
+    ///
+    /// The reader of a region limits the range to that region, at both ends.
     ///
     /// # Errors
-    /// As [`StorageReader::get_cf`].
+    /// See [`StorageReader::get_cf`].
     fn iter_cf(&self, cf: CfName, range: KeyRange, direction: Direction) -> Result<DynCursor>;
 
-    /// The term in which this reader was opened; 0 where there are no terms. See the module.
+    /// Checks that a scan of `range` starts in this reader's region. Without regions, every scan
+    /// passes.
+    ///
+    /// Call this for a client's scan, before [`StorageReader::iter_cf`]. If a scan leaves the
+    /// region, the client continues in the next region, so the far end of the range may be cut. If
+    /// the near end were cut, the scan would skip keys, and the client would not notice.
+    ///
+    /// # Errors
+    /// `KeyNotInRegion`: the client looks up the region again.
+    fn check_start(&self, range: &KeyRange, direction: Direction) -> Result<()> {
+        let _ = (range, direction);
+        Ok(())
+    }
+
+    /// Returns the term in which this reader was opened, or 0 if the storage has no terms. The
+    /// module's documentation explains its use.
     fn term(&self) -> u64 {
         0
     }
 }
 
-/// A position in a range; the contract of each method is that of [`engine::Cursor`](crate::engine::Cursor).
+/// A position in a range. Each method has the contract of the same method of
+/// [`engine::Cursor`](crate::engine::Cursor).
 pub trait Cursor: Send {
-    /// Goes to the next pair in the direction of travel; false at the end of the range.
+    /// Moves to the next pair in the cursor's direction. Returns false at the end of the range.
     ///
     /// # Errors
-    /// Local damage.
+    /// The data on disk is damaged or cannot be read.
     fn advance(&mut self) -> Result<bool>;
 
-    /// Goes to the first pair at or beyond `key` in the direction of travel; false when there is none.
+    /// Moves to the first pair at or beyond `key` in the cursor's direction. Returns false if there
+    /// is none.
     ///
     /// # Errors
-    /// Local damage.
+    /// The data on disk is damaged or cannot be read.
     fn seek(&mut self, key: &[u8]) -> Result<bool>;
 
-    /// The key that the cursor stands on.
+    /// Returns the key at the cursor's position.
     ///
     /// # Panics
-    /// When the last move did not return true.
+    /// If the last move did not return true.
     fn key(&self) -> &[u8];
 
-    /// The value that the cursor stands on.
+    /// Returns the value at the cursor's position.
     ///
     /// # Panics
-    /// When the last move did not return true.
+    /// If the last move did not return true.
     fn value(&self) -> &[u8];
 }
 

@@ -1,4 +1,4 @@
-//! The storage of project 1: the engine, and nothing between.
+//! The storage of project 1, directly on the engine.
 
 use proto::kvrpcpb::Context;
 
@@ -8,15 +8,15 @@ use crate::engine::{Durability, Engine, WriteBatch};
 
 /// A [`Storage`] on one disk.
 ///
-/// A write commits with an fsync before its future completes, and it blocks its thread while it does:
-/// a shortcut, since there is no other place to wait at. The server puts a writer thread in front of
-/// it (`server::GroupCommit`) that merges the writes which wait into one commit.
+/// A write commits with an fsync before its future completes, and blocks its thread during the
+/// commit. This is a shortcut. The server therefore puts a writer thread in front of this storage
+/// (`server::GroupCommit`), which merges waiting writes into one commit.
 pub struct StandaloneStorage {
     engine: Engine,
 }
 
 impl StandaloneStorage {
-    /// A storage on an open engine.
+    /// Creates a storage on an open engine.
     pub fn new(engine: Engine) -> Self {
         StandaloneStorage { engine }
     }
@@ -25,11 +25,11 @@ impl StandaloneStorage {
 impl Storage for StandaloneStorage {
     type Reader = EngineReader;
 
-    /// Commits the whole batch at once, and durably.
+    /// Commits the whole batch atomically and durably.
     ///
-    /// You will need [`WriteBatch`] and [`Engine::write`]. Think about which [`Durability`] keeps the
-    /// promise that what was acknowledged survives a crash. There are no regions yet, so `context` has
-    /// nothing to say here.
+    /// You will need [`WriteBatch`] and [`Engine::write`]. An acknowledged write must survive a
+    /// crash: which [`Durability`] guarantees that? There are no regions yet, so `context` is not
+    /// needed.
     async fn write(&self, context: &Context, batch: Vec<Modify>) -> Result<()> {
         // BEGIN SOLUTION 1.write
         let _ = context; // it names a region, and there are none yet
@@ -41,14 +41,15 @@ impl Storage for StandaloneStorage {
                 Modify::DeleteRange { cf, range } => writes.delete_range(cf, range),
             }
         }
-        // Immediate: the caller will tell a client that this is safe.
+        // Immediate, because the caller acknowledges the write to a client.
         self.engine.write(&writes, Durability::Immediate)
         // END SOLUTION
     }
 
-    /// A reader of this moment.
+    /// Opens a reader on the current data.
     ///
-    /// You will need [`Engine::snapshot`]: whoever reads twice through one reader must see one state.
+    /// You will need [`Engine::snapshot`]. All reads through one reader must see the same state,
+    /// even if other writes commit in between.
     async fn reader(&self, context: &Context) -> Result<EngineReader> {
         // BEGIN SOLUTION 1.read
         let _ = context; // it names a region, and there are none yet

@@ -1,20 +1,20 @@
-//! The graded tests of project 1. They link no code of the student's.
+//! The graded tests of project 1. They do not link any student code.
 //!
-//! A test here drives a standalone store through the seam of [`sim::seam`]: it sends an
-//! [`Input`](protocol::Input), gets [`Effect`](protocol::Effect)s back, and compares plain values. The
-//! same tests run in two programs: the test program of crate `standalone`, where the store lives in the
-//! same process, and `standalone-judge`, where it lives behind a pipe.
+//! A test drives a standalone store through the interface of [`sim::seam`]. It sends an
+//! [`Input`](protocol::Input), gets [`Effect`](protocol::Effect)s back, and compares plain values.
+//! The same tests run in two programs. In the test program of the crate `standalone`, the store
+//! runs in the same process. In `standalone-judge`, it runs in another process, behind a pipe.
 //!
-//! - [`protocol`]: the vocabulary.
-//! - [`world`]: what the tests hold in their hands: a store that can be asked, crashed and restarted,
-//!   and the bytes of its disk.
-//! - [`stage1`]: the tests, a module per subject. Each one's doc comment is the long form of its failure
-//!   text.
+//! - [`protocol`]: the messages between the tests and the store.
+//! - [`world`]: the store under test, with its disk. A test can send it requests, crash it and
+//!   restart it.
+//! - [`stage1`]: the tests, with one module per subject. The doc comment of a test is the long form
+//!   of its failure text.
 //!
-//! Two storages are tried. The tests of `Storage` and everything about crashes run on
-//! the student's `StandaloneStorage` and a simulated disk. The tests of the raw handlers run on the
-//! given `MemStorage`, so that a mistake in one hole is not blamed on another; the data they read is put
-//! there behind the handlers' back.
+//! The tests use two storages. The tests of `Storage` and of crashes use the student's
+//! `StandaloneStorage` on a simulated disk. The tests of the raw handlers use the given
+//! `MemStorage`. So a mistake in one hole does not make the tests of another one fail. These tests
+//! write their data directly to the storage, without the handlers.
 
 pub mod protocol;
 pub mod stage1;
@@ -23,7 +23,7 @@ pub mod world;
 use protocol::Standalone;
 use sim::harness::Test;
 
-/// All graded tests of project 1.
+/// Returns all graded tests of project 1.
 pub fn tests() -> Vec<Test<Standalone>> {
     stage1::tests()
 }

@@ -1,14 +1,14 @@
-//! What the judge says to a standalone store, and what the store says back.
+//! The messages between the judge and a standalone store.
 //!
-//! Long byte strings are marked as bytes (`serde_bytes`): a disk image crosses the pipe at each restart, and
-//! serde would otherwise take it for a list of a million numbers.
+//! Long byte strings are marked as bytes (`serde_bytes`), because a disk image crosses the pipe at
+//! each restart. Without the mark, serde would encode it as a list of a million numbers.
 
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use sim::disk::DiskOp;
 use sim::seam::Protocol;
 
-/// The vocabulary of stage 1.
+/// The protocol of stage 1.
 pub struct Standalone;
 
 impl Protocol for Standalone {
@@ -16,7 +16,7 @@ impl Protocol for Standalone {
     type Effect = Effect;
 }
 
-/// Which storage stands behind the handlers.
+/// The storage under the handlers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Backend {
     /// The student's `StandaloneStorage`, on an engine on the simulated disk.
@@ -25,75 +25,76 @@ pub enum Backend {
     Memory,
 }
 
-/// A column family, or a name that is none.
+/// A column family, or a name that no column family has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Cf {
-    /// `default`
+    /// The column family `default`.
     Default,
-    /// `lock`
+    /// The column family `lock`.
     Lock,
-    /// `write`
+    /// The column family `write`.
     Write,
-    /// A column family that the engine was not opened with.
+    /// A column family that the engine does not have.
     Unknown,
 }
 
 /// The column families that exist.
 pub const CFS: [Cf; 3] = [Cf::Default, Cf::Lock, Cf::Write];
 
-/// One change of a batch, in engine keys.
+/// One change in a batch, with engine keys.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Change {
-    /// Set a key.
+    /// Sets a key.
     Put(Cf, Vec<u8>, #[serde(with = "serde_bytes")] Vec<u8>),
-    /// Remove a key.
+    /// Removes a key.
     Delete(Cf, Vec<u8>),
-    /// Remove all keys from the first (inclusive) to the second (exclusive).
+    /// Removes all keys from the first one (included) to the second one (excluded).
     DeleteRange(Cf, Vec<u8>, Vec<u8>),
 }
 
 /// One move of a cursor.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Move {
-    /// `advance()`
+    /// Calls `advance()`.
     Advance,
-    /// `seek(key)`
+    /// Calls `seek(key)`.
     Seek(Vec<u8>),
 }
 
-/// What goes wrong in the storage behind the handlers, once, at the next call.
+/// An injected fault of the storage under the handlers. It applies once, to the next call.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub enum Fault {
-    /// The region is led by somebody else: `region_error.not_leader`.
+    /// Another replica leads the region: the storage returns `region_error.not_leader`.
     NotLeader,
-    /// The disk fails: nobody knows whether it happened.
+    /// The disk fails, and the outcome of the operation is unknown.
     Disk,
 }
 
-/// What the judge says.
+/// An input from the judge to the store.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Input {
-    /// Start the store on a disk with these bytes (none: a new one).
+    /// Starts the store on a disk with this content. An empty disk is a new one.
     Open {
-        /// What stands behind the handlers.
+        /// The storage under the handlers.
         backend: Backend,
-        /// The bytes of the disk; ignored by [`Backend::Memory`].
+        /// The content of the disk. [`Backend::Memory`] ignores it.
         #[serde(with = "serde_bytes")]
         disk: Vec<u8>,
     },
-    /// It is this second now.
+    /// Sets the clock, in seconds.
     SetClock(u64),
-    /// The storage's term is this from now on; writes that were computed in another are refused.
+    /// Sets the storage's term. From now on, the storage refuses writes that were computed in
+    /// another term.
     SetTerm(u64),
-    /// The storage serves this region only, and no other that a context names.
+    /// Makes the storage serve only this region. It refuses requests whose context has another one.
     Serve(u64),
-    /// The next call of the storage fails in this way.
+    /// Makes the next call of the storage fail.
     Fail(Fault),
-    /// `Storage::write`
+    /// Calls `Storage::write`.
     Write(Vec<Change>),
-    /// `Storage::reader`; the reader is kept under this number.
+    /// Calls `Storage::reader`, and keeps the reader under this number.
     OpenReader(u32),
-    /// `get_cf` of a kept reader.
+    /// Calls `get_cf` of a kept reader.
     Get {
         /// The reader's number.
         reader: u32,
@@ -102,55 +103,56 @@ pub enum Input {
         /// The engine key.
         key: Vec<u8>,
     },
-    /// `iter_cf` of a kept reader, then these moves.
+    /// Calls `iter_cf` of a kept reader, and then moves the cursor.
     Walk {
         /// The reader's number.
         reader: u32,
         /// The column family.
         cf: Cf,
-        /// First key of the range.
+        /// The first key of the range.
         start: Vec<u8>,
-        /// First key beyond the range.
+        /// The end of the range, which is excluded.
         end: Vec<u8>,
-        /// From the end to the start.
+        /// True to walk from the end to the start.
         reverse: bool,
-        /// What to do.
+        /// The moves of the cursor.
         moves: Vec<Move>,
     },
-    /// Raw calls, begun together; whenever one calls the storage, this seed decides who goes on.
+    /// Starts several raw calls together. Whenever a call reaches the storage, the seed decides
+    /// which call runs next.
     Calls {
-        /// Decides the order.
+        /// The seed for the order.
         seed: u64,
-        /// The name of the RPC, and the encoded request.
+        /// For each call the name of the RPC and the encoded request.
         calls: Vec<(String, ByteBuf)>,
     },
 }
 
-/// An error of the storage, as plain values.
+/// An error of the storage as plain values.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorageError {
-    /// Its text.
+    /// The error's text.
     pub text: String,
-    /// `Error::is_definite`
+    /// The result of `Error::is_definite`.
     pub definite: bool,
 }
 
-/// A pair that a cursor stands on; `None` when the move returned false.
+/// The pair at the cursor's position, or `None` if the move returned false.
 pub type Pair = Option<(Vec<u8>, Vec<u8>)>;
 
-/// What the store says.
+/// An effect: the store's reaction to an input.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Effect {
-    /// It did this to its disk, before what follows in the list.
+    /// An operation on the store's disk. It happened before the effects that follow in the list.
     Disk(DiskOp),
-    /// An [`Input`] that gives nothing was carried out.
+    /// The result of an [`Input`] that returns no data.
     Done(Result<(), StorageError>),
-    /// The result of a get.
+    /// The result of [`Input::Get`].
     Value(Result<Option<ByteBuf>, StorageError>),
     /// The pairs of a walk, one for each move.
     Walked(Result<Vec<Pair>, StorageError>),
-    /// The answer to the call at this place of the list; `Err` is a gRPC status' text.
+    /// The answer to the call with this index in the list. `Err` has the text of a gRPC status.
     Answer(u32, Result<ByteBuf, StorageError>),
-    /// This many calls never came to an end.
+    /// The number of calls that never completed.
     Stuck(u32),
 }

@@ -1,7 +1,7 @@
-//! What a test of stage 1 holds in its hands: a store, its disk and its clock.
+//! The store under test, with its disk and its clock.
 //!
-//! [`Kv`] says everything through the seam and answers in plain values. When the store panics or dies, or
-//! answers nonsense, the methods return the failure, and `?` ends the test.
+//! [`Kv`] sends everything through the protocol and returns plain values. If the store panics, ends
+//! or gives an invalid answer, the methods return the failure, and `?` ends the test.
 
 use prost::Message;
 use proto::kvrpcpb;
@@ -24,17 +24,17 @@ pub struct Kv<'w, 'a> {
     run: &'w mut World<'a>,
     link: Box<dyn Link<Standalone>>,
     backend: Backend,
-    /// What the judge knows about the store's disk.
+    /// The content of the store's disk, as reported to the judge.
     pub disk: DiskImage,
-    /// What the last input did to the disk.
+    /// The disk operations of the last input.
     pub last_ops: Vec<DiskOp>,
 }
 
-/// The raw calls: which request is answered by what.
+/// The raw calls, with the response type of each request.
 pub trait Call: Message + std::fmt::Debug {
-    /// The RPC's name.
+    /// The name of the RPC.
     const METHOD: &'static str;
-    /// Its response.
+    /// The type of the response.
     type Response: Message + Default + std::fmt::Debug;
 }
 
@@ -62,18 +62,19 @@ calls! {
 }
 
 impl<'w, 'a> Kv<'w, 'a> {
-    /// A store in memory: for tests of the handlers.
+    /// Starts a store in memory, for tests of the handlers.
     ///
     /// # Errors
-    /// When the store fails to start; the same holds for everything below.
+    /// The store fails to start. All methods below can fail if the store ends or gives an invalid
+    /// answer.
     pub fn in_memory(run: &'w mut World<'a>) -> Outcome<Self> {
         Self::start(run, Backend::Memory)
     }
 
-    /// The student's storage on an empty simulated disk.
+    /// Starts the student's storage on an empty simulated disk.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`].
+    /// See [`Kv::in_memory`].
     pub fn on_disk(run: &'w mut World<'a>) -> Outcome<Self> {
         Self::start(run, Backend::Standalone)
     }
@@ -90,7 +91,7 @@ impl<'w, 'a> Kv<'w, 'a> {
         expect_ok("opening the store", opened)
     }
 
-    /// The generator of this run.
+    /// Returns the random number generator of this run.
     pub fn rng(&mut self) -> &mut Rng {
         &mut self.run.rng
     }
@@ -98,35 +99,36 @@ impl<'w, 'a> Kv<'w, 'a> {
     /// Kills the store and starts it again on `disk`.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`].
+    /// See [`Kv::in_memory`].
     pub fn restart_on(&mut self, disk: Vec<u8>) -> Outcome {
         self.link = self.run.start()?;
         self.disk = DiskImage::of(disk.clone());
         self.open(disk)
     }
 
-    /// A power cut that loses everything which was not synced, and a restart.
+    /// Simulates a power failure that loses all unsynced data, and restarts the store.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`].
+    /// See [`Kv::in_memory`].
     pub fn power_cut(&mut self) -> Outcome {
         let disk = self.disk.synced().to_vec();
         self.restart_on(disk)
     }
 
-    /// A power cut that loses any part of what was not synced, and a restart.
+    /// Simulates a power failure that loses a random part of the unsynced data, and restarts the
+    /// store.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`].
+    /// See [`Kv::in_memory`].
     pub fn crash(&mut self) -> Outcome {
         let disk = self.disk.crash(&mut self.run.rng);
         self.restart_on(disk)
     }
 
-    /// Says something, notes what happens to the disk, and returns the other effects.
+    /// Sends an input, applies the disk operations to [`Kv::disk`], and returns the other effects.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`].
+    /// See [`Kv::in_memory`].
     pub fn say(&mut self, input: Input) -> Outcome<Vec<Effect>> {
         self.run.count_input();
         let mut effects = Vec::new();
@@ -153,7 +155,7 @@ impl<'w, 'a> Kv<'w, 'a> {
     /// Sets the clock, in seconds.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`].
+    /// See [`Kv::in_memory`].
     pub fn set_clock(&mut self, now: u64) -> Outcome {
         let set = self.done(Input::SetClock(now))?;
         expect_ok("setting the clock", set)
@@ -162,61 +164,61 @@ impl<'w, 'a> Kv<'w, 'a> {
     /// Sets the storage's term.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`].
+    /// See [`Kv::in_memory`].
     pub fn set_term(&mut self, term: u64) -> Outcome {
         let set = self.done(Input::SetTerm(term))?;
         expect_ok("setting the term", set)
     }
 
-    /// From now on the storage serves this region only.
+    /// Makes the storage serve only this region from now on.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`].
+    /// See [`Kv::in_memory`].
     pub fn serve(&mut self, region: u64) -> Outcome {
         let set = self.done(Input::Serve(region))?;
         expect_ok("serving one region", set)
     }
 
-    /// Makes the storage fail once.
+    /// Makes the next call of the storage fail with `fault`.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`].
+    /// See [`Kv::in_memory`].
     pub fn fail_once(&mut self, fault: Fault) -> Outcome {
         let set = self.done(Input::Fail(fault))?;
         expect_ok("setting a fault", set)
     }
 
-    /// `Storage::write`, with its result.
+    /// Calls `Storage::write` and returns its result.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`].
+    /// See [`Kv::in_memory`].
     pub fn try_write(&mut self, batch: Vec<Change>) -> Outcome<Result<(), StorageError>> {
         self.done(Input::Write(batch))
     }
 
-    /// `Storage::write`, which must succeed.
+    /// Calls `Storage::write`, which must succeed.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`], and when the write is refused.
+    /// See [`Kv::in_memory`]. Also fails if the write is refused.
     pub fn write(&mut self, batch: Vec<Change>) -> Outcome {
         let written = self.try_write(batch)?;
         expect_ok("Storage::write", written)
     }
 
-    /// `Storage::reader`, kept under `number`.
+    /// Calls `Storage::reader`, and keeps the reader under `number`.
     ///
     /// # Errors
-    /// As [`Kv::write`].
+    /// See [`Kv::write`].
     pub fn open_reader(&mut self, number: u32) -> Outcome<Reader> {
         let opened = self.done(Input::OpenReader(number))?;
         expect_ok("Storage::reader", opened)?;
         Ok(Reader(number))
     }
 
-    /// `get_cf`, with its result.
+    /// Calls `get_cf` and returns its result.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`].
+    /// See [`Kv::in_memory`].
     pub fn try_get(
         &mut self,
         reader: Reader,
@@ -229,28 +231,28 @@ impl<'w, 'a> Kv<'w, 'a> {
         }
     }
 
-    /// `get_cf`, which must not fail.
+    /// Calls `get_cf`, which must succeed.
     ///
     /// # Errors
-    /// As [`Kv::write`].
+    /// See [`Kv::write`].
     pub fn get(&mut self, reader: Reader, cf: Cf, key: &[u8]) -> Outcome<Option<Vec<u8>>> {
         let got = self.try_get(reader, cf, key)?;
         expect_ok("StorageReader::get_cf", got)
     }
 
-    /// `get_cf` through a reader of this moment.
+    /// Calls `get_cf` of a new reader.
     ///
     /// # Errors
-    /// As [`Kv::write`].
+    /// See [`Kv::write`].
     pub fn get_now(&mut self, cf: Cf, key: &[u8]) -> Outcome<Option<Vec<u8>>> {
         let reader = self.open_reader(u32::MAX)?;
         self.get(reader, cf, key)
     }
 
-    /// `iter_cf` and some moves.
+    /// Calls `iter_cf`, makes these moves, and returns the pair after each of them.
     ///
     /// # Errors
-    /// As [`Kv::write`].
+    /// See [`Kv::write`].
     pub fn walk(
         &mut self,
         reader: Reader,
@@ -267,19 +269,19 @@ impl<'w, 'a> Kv<'w, 'a> {
         }
     }
 
-    /// One raw call, with the gRPC status if that is its answer.
+    /// Makes one raw call. Returns the response or the gRPC status.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`].
+    /// See [`Kv::in_memory`].
     pub fn try_call<C: Call>(&mut self, request: C) -> Outcome<Result<C::Response, StorageError>> {
         let mut answers = self.calls(0, vec![request])?;
         answers.pop().ok_or_else(|| nonsense(None))
     }
 
-    /// One raw call, which must be answered with a response.
+    /// Makes one raw call, which must be answered with a response.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`], and when the answer is a gRPC status.
+    /// See [`Kv::in_memory`]. Also fails if the answer is a gRPC status.
     pub fn call<C: Call>(&mut self, request: C) -> Outcome<C::Response> {
         let text = format!("{request:?}");
         self.try_call(request)?.map_err(|status| {
@@ -291,10 +293,10 @@ impl<'w, 'a> Kv<'w, 'a> {
         })
     }
 
-    /// Raw calls at the same time; the answers are in the order of the calls.
+    /// Makes several raw calls at the same time. The answers are in the order of the calls.
     ///
     /// # Errors
-    /// As [`Kv::in_memory`], and when a call never ends.
+    /// See [`Kv::in_memory`]. Also fails if a call never completes.
     pub fn calls<C: Call>(
         &mut self,
         seed: u64,
@@ -320,7 +322,7 @@ impl<'w, 'a> Kv<'w, 'a> {
                     return Err(Failure::broke(
                         format!("a {} never ends", C::METHOD),
                         format!("{} calls were made together", requests.len()),
-                        format!("{count} of them wait, and nobody is left who could wake them"),
+                        format!("{count} of them wait, and no other call can wake them"),
                     ));
                 }
                 other => return Err(nonsense(Some(&other))),
@@ -330,19 +332,19 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 }
 
-/// A reader that the store keeps.
+/// The number of a reader that the store keeps.
 #[derive(Debug, Clone, Copy)]
 pub struct Reader(u32);
 
 fn nonsense(effect: Option<&Effect>) -> Failure {
-    Failure::Ended { how: format!("the subject answered something that was not asked: {effect:?}") }
+    Failure::Ended { how: format!("the subject's answer does not fit the input: {effect:?}") }
 }
 
 fn expect_ok<T>(what: &str, result: Result<T, StorageError>) -> Outcome<T> {
     result.map_err(|error| {
         Failure::broke(
             format!("{what} failed"),
-            "the request was valid and the disk was well",
+            "the request was valid and the disk worked",
             format!("it returned the error: {}", error.text),
         )
     })
@@ -355,17 +357,18 @@ fn short(text: &str) -> String {
     }
 }
 
-/// The engine key under which raw data lies (`keys.rs`).
+/// Returns the engine key of a raw key (see `keys.rs`).
 pub fn raw_key(key: &[u8]) -> Vec<u8> {
     [b"r", key].concat()
 }
 
-/// The bytes under which a raw value lies: itself, then the second at which it expires (0: never).
+/// Returns the stored bytes of a raw value: the value itself, and the second at which it expires
+/// (0: never).
 pub fn raw_value(value: &[u8], expires_at: u64) -> Vec<u8> {
     [value, &expires_at.to_be_bytes()].concat()
 }
 
-/// A change that puts a raw pair behind the handlers' back.
+/// Returns a change that writes a raw pair directly to the storage, without the handlers.
 pub fn raw_pair(cf: Cf, key: &[u8], value: &[u8]) -> Change {
     Change::Put(cf, raw_key(key), raw_value(value, 0))
 }
@@ -380,12 +383,12 @@ pub fn cf_name(cf: Cf) -> &'static str {
     }
 }
 
-/// A value that may be absent, for people.
+/// Formats a value that may be absent.
 pub fn show_value(value: Option<&Vec<u8>>) -> String {
     value.map_or_else(|| "nothing".into(), |value| show(value))
 }
 
-/// Pairs, for people.
+/// Formats pairs.
 pub fn show_pairs<'p>(pairs: impl IntoIterator<Item = (&'p [u8], &'p [u8])>) -> String {
     let pairs: Vec<String> =
         pairs.into_iter().map(|(k, v)| format!("{}={}", show(k), show(v))).collect();

@@ -1,4 +1,4 @@
-//! What binds the suite to this crate.
+//! The code that connects the suite to this crate.
 
 pub mod subject;
 mod tricky;

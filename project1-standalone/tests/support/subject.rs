@@ -1,4 +1,4 @@
-//! The subject: answers the suite's inputs with this crate.
+//! The subject: applies the suite's inputs to this crate and returns the effects.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -23,11 +23,11 @@ use standalone_suite::protocol::{
 
 use super::tricky::{Inner, Tricky, TrickyReader};
 
-/// Polls that one input may take: far more than any needs, and an end for two calls that wake each other
-/// for ever.
+/// The maximum number of polls for one input. No input needs nearly as many. The limit ends a run
+/// in which two calls wake each other forever.
 const MAX_POLLS: usize = 1_000_000;
 
-/// A store that was started, or will be by [`Input::Open`].
+/// The store under test. [`Input::Open`] starts it.
 #[derive(Default)]
 pub struct Store {
     open: Option<Open>,
@@ -61,9 +61,9 @@ impl Subject<Standalone> for Store {
                 Err(error) => vec![Effect::Done(Err(plain(&error)))],
             },
             (input, Some(open)) => open.handle(input),
-            (_, None) => panic!("the judge asks a store that it did not open"),
+            (_, None) => panic!("the judge sent an input before `Open`"),
         };
-        // What happened to the disk happened before the answer.
+        // All disk operations happened before the answer.
         let ops = self.open.iter().flat_map(|open| open.disk.take_ops()).map(Effect::Disk);
         ops.chain(effects).collect()
     }
@@ -151,7 +151,7 @@ impl Open {
     }
 }
 
-/// Runs one future to its end, alone.
+/// Runs a single future to completion.
 fn run<T: Send + 'static>(future: impl Future<Output = T> + Send + 'static) -> T {
     let slot = Arc::new(Mutex::new(None));
     let (mut executor, result) = (Executor::new(0), slot.clone());

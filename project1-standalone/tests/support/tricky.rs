@@ -1,4 +1,6 @@
-//! A storage that behaves as the judge says: it lets others run before each step, has a term, and can fail.
+//! A storage that follows the judge's instructions. Before and after each operation it yields, so
+//! that other calls can run. The judge can make it fail once, set its term, and limit it to one
+//! region.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -12,7 +14,7 @@ use standalone::storage::{DynCursor, EngineReader, MemReader};
 use standalone::{Error, MemStorage, Modify, Result, StandaloneStorage, Storage, StorageReader};
 use standalone_suite::protocol::Fault;
 
-/// What stands behind.
+/// The storage that does the real work.
 pub enum Inner {
     Standalone(StandaloneStorage),
     Memory(MemStorage),
@@ -22,11 +24,11 @@ pub enum Inner {
 struct Orders {
     fail: Option<Fault>,
     term: u64,
-    /// The only region that is here; any if none was named.
+    /// The only region that the storage serves, or `None` for any region.
     region: Option<u64>,
 }
 
-/// An [`Inner`] under the judge's orders. Clones share everything.
+/// An [`Inner`] storage that follows the judge's instructions. Clones share all state.
 #[derive(Clone)]
 pub struct Tricky {
     inner: Arc<Inner>,
@@ -66,12 +68,12 @@ impl Tricky {
         match self.orders(|orders| orders.fail.take()) {
             None => Ok(()),
             Some(Fault::Disk) => {
-                Err(Error::Io { doing: "obey the judge", what: "it said so".into() })
+                Err(Error::Io { doing: "use the storage", what: "injected by the test".into() })
             }
             Some(Fault::NotLeader) => {
                 let leader = Some(Peer { id: 421, store_id: 42, ..Default::default() });
                 let not_leader = errorpb::NotLeader { region_id: 1, leader };
-                let message = "the judge said so".into();
+                let message = "the test injected this error".into();
                 Err(Error::Region(Box::new(errorpb::Error {
                     message,
                     not_leader: Some(not_leader),
@@ -91,7 +93,10 @@ impl Storage for Tricky {
         let term = self.orders(|orders| orders.term);
         if term != 0 && context.term != term {
             return Err(Error::Region(Box::new(errorpb::Error {
-                message: format!("computed in term {}, it is {term} now", context.term),
+                message: format!(
+                    "the write was computed in term {}, but the current term is {term}",
+                    context.term
+                ),
                 stale_command: Some(errorpb::StaleCommand::default()),
                 ..Default::default()
             })));
@@ -119,8 +124,8 @@ impl Storage for Tricky {
     }
 }
 
-/// A reader of either kind, and the term it was opened in.
-#[expect(clippy::large_enum_variant, reason = "one a request, and never in a collection")]
+/// A reader of either storage, with the term in which it was opened.
+#[expect(clippy::large_enum_variant, reason = "one reader per request, never a collection")]
 pub enum TrickyReader {
     Standalone(EngineReader, u64),
     Memory(MemReader, u64),

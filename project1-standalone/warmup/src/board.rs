@@ -1,61 +1,61 @@
-//! The board itself.
+//! The notice board.
 
 use std::collections::BTreeMap;
 
-/// Who asks.
+/// The number that identifies a client.
 pub type ClientId = u64;
 
-/// What somebody asks.
+/// A request of a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
-    /// Pin a text under a name. It replaces a notice that is there.
+    /// Pins a notice. An existing notice of the same name is replaced.
     Pin {
         /// The notice's name.
         name: String,
-        /// What it says.
+        /// The notice's text.
         text: String,
-        /// The second at which it is over.
+        /// The second at which the notice expires.
         until: u64,
     },
-    /// Read the notice of this name.
+    /// Reads the notice of this name.
     Read {
         /// The notice's name.
         name: String,
     },
-    /// Take the notice of this name down.
+    /// Takes down the notice of this name.
     Remove {
         /// The notice's name.
         name: String,
     },
 }
 
-/// What the board says to somebody.
+/// A reply to a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
-    /// To who has just joined.
+    /// Greets a client that has joined.
     Welcome,
-    /// The notice is there.
+    /// The notice is pinned.
     Pinned {
-        /// Whether it took the place of another one.
+        /// True if the notice replaced another one.
         replaced: bool,
     },
-    /// What a notice says; `None` if there is none of that name.
+    /// The text of the notice, or `None` if there is no notice of that name.
     Text(Option<String>),
-    /// What the notice said that was taken down; `None` if there was none.
+    /// The text of the removed notice, or `None` if there was no notice of that name.
     Removed(Option<String>),
-    /// To who pinned it: the time of this notice was over.
+    /// Tells the author that a notice has expired.
     Expired {
         /// The notice's name.
         name: String,
     },
 }
 
-/// A reply with its address.
+/// A reply and its recipient.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Letter {
-    /// To whom.
+    /// The recipient.
     pub to: ClientId,
-    /// What.
+    /// The reply.
     pub reply: Reply,
 }
 
@@ -66,7 +66,7 @@ struct Notice {
     pinned_by: ClientId,
 }
 
-/// The board. What it says lies in its outbox until somebody takes it.
+/// The notice board. Its replies wait in the outbox until [`Board::take_outbox`] collects them.
 #[derive(Debug, Default)]
 pub struct Board {
     notices: BTreeMap<String, Notice>,
@@ -74,33 +74,35 @@ pub struct Board {
 }
 
 impl Board {
-    /// Somebody joins, and is welcomed.
+    /// Adds a client, and welcomes it.
     pub fn join(&mut self, client: ClientId) {
         self.send(client, Reply::Welcome);
     }
 
-    /// Puts a letter into the outbox, behind those that are there.
+    /// Appends a letter to the outbox.
     fn send(&mut self, to: ClientId, reply: Reply) {
         self.outbox.push(Letter { to, reply });
     }
 
-    /// Hands over all letters, in the order in which they were sent, and keeps none.
+    /// Returns all letters in the order in which they were sent, and leaves the outbox empty.
     ///
-    /// You will need a way to take a value out of `self` and leave an empty one in its place: `self` is only borrowed
-    /// here.
+    /// You will need a function that moves a value out of `self` and leaves an empty one in its
+    /// place: `self` is only borrowed here.
     pub fn take_outbox(&mut self) -> Vec<Letter> {
         // BEGIN SOLUTION 0.outbox
         std::mem::take(&mut self.outbox)
         // END SOLUTION
     }
 
-    /// Does what was asked, and sends exactly one reply to who asked.
+    /// Carries out a request and sends exactly one reply, to the client `from`.
     ///
-    /// - `Pin` puts the notice there, in the place of one that has the name, and answers [`Reply::Pinned`].
-    /// - `Read` answers [`Reply::Text`], and changes nothing.
-    /// - `Remove` takes the notice down and answers [`Reply::Removed`].
+    /// - `Pin` stores the notice, replaces an existing one of the same name, and answers
+    ///   [`Reply::Pinned`].
+    /// - `Read` answers [`Reply::Text`] and changes nothing.
+    /// - `Remove` deletes the notice and answers [`Reply::Removed`].
     ///
-    /// You will need `match`, and `insert`, `get` and `remove` of a map. Time is not looked at here.
+    /// You will need `match`, and the map's `insert`, `get` and `remove`. Ignore expiry here:
+    /// [`Board::tick`] takes care of it.
     pub fn step(&mut self, from: ClientId, request: Request) {
         // BEGIN SOLUTION 0.match
         let reply = match request {
@@ -119,10 +121,12 @@ impl Board {
         // END SOLUTION
     }
 
-    /// It is this second now: takes down every notice whose time is over (`until` is not after `now`), and tells
-    /// each one's author by [`Reply::Expired`], in the order of the names.
+    /// Removes every expired notice, that is, every notice whose `until` is at or before `now` (in
+    /// seconds). Sends [`Reply::Expired`] to the author of each, in the order of the notices'
+    /// names.
     ///
-    /// You will need two steps: first find out which, then change the map. A loop over a map holds it borrowed.
+    /// You will need two steps: first collect the expired notices, then change the map. A loop over
+    /// the map keeps it borrowed.
     pub fn tick(&mut self, now: u64) {
         // BEGIN SOLUTION 0.borrow
         let over: Vec<(String, ClientId)> = self

@@ -1,18 +1,24 @@
 //! A notice board: twenty minutes of Rust before the course begins.
 //!
-//! People ask the board to pin a text, to read one, to take one down. Some time after, notices expire. That is all;
-//! nothing is stored, nothing is sent, and no line of it is needed later. What *is* needed later is its shape, which
-//! every part of the course has:
+//! Clients ask the board to pin a notice, to read one, or to take one down. Notices expire. The
+//! board uses neither disk nor network, and no later project uses its code. Later projects do use
+//! its *design*:
 //!
-//! - [`Board`] decides, and waits for nothing: a request comes in, the board changes itself, and what it has to say to
-//!   others lies in its *outbox* until somebody comes for it.
-//! - Time is a number that comes in ([`Board::tick`]), not a clock that is asked. So a test can let years pass.
-//! - Everything is in a `BTreeMap`, which has one order. A `HashMap` has another one in each process.
+//! - [`Board`] makes decisions and never waits. A request comes in, the board changes its state,
+//!   and its replies go into an *outbox* until the caller collects them.
+//! - Time is an argument ([`Board::tick`]). The board never reads a clock, so a test can let years
+//!   pass.
+//! - All data is in a `BTreeMap`, which has the same order in every run. The order of a `HashMap`
+//!   differs from process to process.
 //!
-//! There are three holes, one for each thing that people stumble over who know other languages: an outbox (moving
-//! out of what is only borrowed), a match over an enum (each case, with its parts), and a loop that wants to change
-//! what it walks over (the borrow checker). The chapter is `docs/src/chapter-0.md`. Who writes Rust every day can
-//! leave this out.
+//! There are three holes. Each one practises something that often surprises newcomers from other
+//! languages:
+//!
+//! - the outbox: moving a value out of a borrowed struct;
+//! - requests: a `match` over an enum whose variants have fields;
+//! - expiry: changing a map after a loop over it (the borrow checker).
+//!
+//! The chapter is `docs/src/chapter-0.md`. If you write Rust every day, you can skip this project.
 
 #![deny(missing_docs)]
 

@@ -1,4 +1,5 @@
-//! The test program of stage 0: the suite of `warmup-suite`, run against this crate. There is nothing to change here.
+//! The test program of stage 0. It runs the suite of `warmup-suite` against this crate. There is
+//! nothing to change here.
 
 mod support;
 

@@ -1,9 +1,10 @@
-//! Five nodes in memory, and 100 proposals: what they say to each other, in the compact notation.
+//! Runs five nodes in memory, proposes 100 commands, and prints all messages in the compact
+//! notation.
 //!
 //! `cargo run -p raftcore --example five_mem_node`
 //!
-//! The network is a queue, and the disk is instant. Both halves of the Ready contract are there all the same:
-//! what leaves at once, and what leaves when it is stored.
+//! The network is a queue, and writing to the disk takes no time. The program still follows the
+//! contract of a Ready: some messages leave at once, others after the entries are stored.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem::take;
@@ -14,7 +15,7 @@ use raftcore::{Compact, Config, MemStorage, RawNode, Result, Role};
 
 const NODES: [u64; 5] = [1, 2, 3, 4, 5];
 const PROPOSALS: usize = 100;
-/// Proposals that come together.
+/// The number of proposals in one batch.
 const AT_A_TIME: usize = 20;
 
 type Node = RawNode<MemStorage>;
@@ -23,7 +24,7 @@ type Node = RawNode<MemStorage>;
 struct Group {
     nodes: BTreeMap<u64, Node>,
     network: VecDeque<Message>,
-    /// What each node has applied.
+    /// The commands that each node has applied.
     applied: BTreeMap<u64, Vec<Bytes>>,
 }
 
@@ -32,7 +33,7 @@ fn main() -> Result<()> {
     for id in NODES {
         group.nodes.insert(id, Node::new(Config::new(id), MemStorage::new(&NODES))?);
     }
-    println!("-- nobody leads; time passes");
+    println!("-- there is no leader yet; time passes");
     let leader = loop {
         if let Some((&id, _)) = group.nodes.iter().find(|(_, n)| n.raft().role() == Role::Leader) {
             break id;
@@ -54,18 +55,21 @@ fn main() -> Result<()> {
 
     for id in NODES {
         let applied = group.applied.get(&id).map_or(&[][..], |applied| applied);
-        assert!(applied == proposals, "n{id} has applied something else");
+        assert!(applied == proposals, "n{id} has not applied the proposals in order");
     }
-    println!("-- all {} nodes have applied all {PROPOSALS}, in one order", NODES.len());
+    println!(
+        "-- all {} nodes have applied all {PROPOSALS} proposals in the same order",
+        NODES.len()
+    );
     Ok(())
 }
 
 impl Group {
     fn node(&mut self, id: u64) -> &mut Node {
-        self.nodes.get_mut(&id).expect("messages go to nodes that are there")
+        self.nodes.get_mut(&id).expect("messages go only to existing nodes")
     }
 
-    /// Handles Readys and delivers messages until nothing is left to do.
+    /// Handles Readys and delivers messages until there is nothing left to do.
     fn settle(&mut self) -> Result<()> {
         loop {
             for id in NODES {
@@ -87,7 +91,7 @@ impl Group {
         if let Some(hard_state) = ready.hard_state {
             node.mut_store().set_hard_state(hard_state);
         }
-        // The disk has it.
+        // The entries are stored, so these messages may leave.
         let when_durable = take(&mut ready.persisted_messages);
         let committed = take(&mut ready.committed_entries);
         node.advance(ready)?;

@@ -1,11 +1,13 @@
-//! CheckQuorum (thesis 6.2) and the vote that it allows to refuse (thesis 4.2.3). Extra credit, off by
-//! default.
+//! CheckQuorum (thesis 6.2), which also allows nodes to ignore vote requests (thesis 4.2.3). Extra
+//! credit, off by default.
 //!
-//! A leader that is cut off does not notice: nobody contradicts it. With CheckQuorum it looks, once an
-//! election timeout, whether a quorum has answered since it last looked, and steps down if not. So clients
-//! look elsewhere, and, more important, everybody may rely on it: a node that has heard from its leader within
-//! the minimum election timeout knows that there *is* a leader, and does not even listen to others who want to
-//! be. That keeps removed nodes from disturbing the group, and it is what a lease stands on.
+//! A leader that is cut off does not notice: no message contradicts it. With CheckQuorum, it checks
+//! once per election timeout whether a quorum has answered since the last check, and steps down if
+//! not. Clients then look for another leader.
+//!
+//! Other nodes rely on this check. If a node has heard from its leader within the minimum election
+//! timeout, a leader exists, and the node ignores vote requests. So removed nodes cannot disturb
+//! the group. Leases depend on the same rule.
 
 use std::collections::BTreeSet;
 
@@ -16,10 +18,11 @@ use crate::storage::Storage;
 use crate::wire::{CAMPAIGN_TRANSFER, NOBODY};
 
 impl<S: Storage> Raft<S> {
-    /// Whether a quorum has answered this leader since it last looked; then it looks anew.
+    /// Returns whether a quorum has answered this leader since the last call, and starts a new
+    /// period.
     ///
     /// You will need `recent_active` of each [`Progress`](crate::Progress), and
-    /// [`Quorum::active`](crate::Quorum::active). A leader always hears itself.
+    /// [`Quorum::active`](crate::Quorum::active). A leader always counts itself.
     pub(crate) fn hears_a_quorum(&mut self) -> bool {
         // BEGIN SOLUTION 2X.check_quorum
         let mut active: BTreeSet<u64> = BTreeSet::new();
@@ -33,11 +36,13 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Whether a request to vote is not even heard, for the leader's sake.
+    /// Returns whether to ignore a vote request because a leader may still rely on this node's
+    /// promise.
     ///
-    /// You will need `leader_id`, `election_elapsed` and `Config::election_tick`: what is the *minimum*
-    /// timeout? A request that the leader itself has asked for is marked with [`CAMPAIGN_TRANSFER`]. In a
-    /// group with leases, a node that has just restarted does not know what it promised
+    /// You will need `leader_id`, `election_elapsed` and `Config::election_tick`: what is the
+    /// *minimum* timeout? Only a request for a higher term can be ignored. A request that the
+    /// leader itself asked for is marked with [`CAMPAIGN_TRANSFER`] and is never ignored. In a
+    /// group with leases, a node that has just restarted does not know its earlier promises
     /// (`reads.may_have_promised`).
     pub(crate) fn refuses_to_hear(&self, m: &Message) -> bool {
         // BEGIN SOLUTION 2X.check_quorum

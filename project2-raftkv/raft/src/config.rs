@@ -1,66 +1,75 @@
-//! How a node is set up.
+//! The configuration of a node.
 
 use proto::eraftpb::{ConfState, Entry};
 
 use crate::error::{Error, Result};
 use crate::quorum::{Majority, Quorum};
 
-/// How a node is set up. Times are in ticks, sizes in bytes; the names are raft-rs's.
+/// The configuration of a node. Times are in ticks, sizes in bytes. The names are raft-rs's.
 ///
-/// Everything optional is off in [`Config::new`]: PreVote, CheckQuorum, lease reads.
+/// [`Config::new`] turns off all optional features: PreVote, CheckQuorum and lease reads.
 #[derive(Debug, Clone)]
 #[expect(clippy::struct_excessive_bools)] // raft-rs's names, and each is a choice of its own
 pub struct Config {
-    /// This node; not 0.
+    /// This node's id; not 0.
     pub id: u64,
-    /// Ticks without a word of a leader before a follower campaigns, at least. Each timeout is drawn from
-    /// `election_tick..2 * election_tick`. More than `heartbeat_tick`.
+    /// The minimum number of ticks without a message from a leader before a follower campaigns.
+    /// Each timeout is drawn from `election_tick..2 * election_tick`. Must be greater than
+    /// `heartbeat_tick`.
     pub election_tick: u64,
     /// Ticks between two heartbeats; not 0.
     pub heartbeat_tick: u64,
-    /// Where the node's random numbers come from. Nodes may share a seed.
+    /// The seed of the node's random numbers. Nodes may share a seed.
     pub seed: u64,
-    /// Everything up to here was applied before the start; 0 if nothing was, or if that is not known and
-    /// entries may be applied again.
+    /// The last index that was applied before the start. 0 if nothing was applied, or if the index
+    /// is unknown and entries may be applied again.
     pub applied: u64,
-    /// The most that one append carries. At least one entry always goes.
+    /// The maximum size of one append. An append may always carry one entry, however large.
     pub max_size_per_msg: u64,
-    /// How many appends may be under way to one follower; not 0.
+    /// The maximum number of unanswered appends to one follower; not 0.
     pub max_inflight_msgs: usize,
-    /// How many bytes of entries may be under way to one follower. At least one append always goes.
+    /// The maximum number of entry bytes in unanswered appends to one follower. One append may
+    /// always be sent, however large.
     pub max_inflight_bytes: u64,
-    /// The most that may wait uncommitted on a leader; a proposal beyond it is dropped. One proposal
-    /// always finds room.
+    /// The maximum size of uncommitted proposals on a leader. Proposals beyond it are dropped. If
+    /// none is waiting, one proposal of any size is accepted.
     pub max_uncommitted_size: u64,
-    /// The most that one Ready hands out to be applied. At least one entry always goes.
+    /// The maximum size of the entries that one Ready hands out to be applied. It always hands out
+    /// at least one.
     pub max_committed_size_per_ready: u64,
-    /// Followers hear of a new commit index with the next append or heartbeat, and not at once by a message of its own. They
-    /// apply a little later, and to write one entry after the other takes half as many messages. Entries for which that
-    /// is too late are announced: [`Raft::announce_last`](crate::Raft::announce_last).
+    /// If set, followers learn of a new commit index from the next append or heartbeat instead of a
+    /// separate message. They apply entries a little later, and sequential writes take half as many
+    /// messages. [`Raft::announce_last`](crate::Raft::announce_last) sends the commit index of an
+    /// urgent entry at once.
     pub skip_bcast_commit: bool,
-    /// Ask before disturbing (thesis 9.6).
+    /// Turns on PreVote: a node asks whether it could win before it raises its term (thesis 9.6).
     pub pre_vote: bool,
-    /// A leader that hears from no quorum for an election timeout steps down, and a node that hears its
-    /// leader refuses to vote (thesis 6.2, 4.2.3).
+    /// Turns on CheckQuorum (thesis 6.2, 4.2.3). A leader that hears from no quorum for an election
+    /// timeout steps down. A node that hears its leader ignores vote requests.
     pub check_quorum: bool,
-    /// Serve reads by the leader's lease (thesis 6.4.1). Needs `check_quorum`, on every node of the group.
+    /// Serves reads under the leader's lease (thesis 6.4.1). Needs `check_quorum` on every node of
+    /// the group.
     pub lease_read: bool,
-    /// *Seam.* How long ago, in ticks, this node may last have promised something that it does not know of. With leases on it
-    /// keeps silent until an election timeout has passed since. 0: it may be a restart; a driver that begins a node in the
-    /// middle of its own life knows better.
+    /// *Seam.* Before a restart, the node may have promised not to vote (see
+    /// [`lease`](crate::lease)). This is the minimum age of that promise at the start, in ticks.
+    /// With `lease_read`, the node neither votes nor campaigns until the promise is `election_tick`
+    /// ticks old. 0 means that the promise may be new. A driver that creates a node while its
+    /// process keeps running can give a larger value.
     pub age: u64,
-    /// *Seam.* What a configuration means by a majority. Asked at the start, at each restore and at each
-    /// [`set_conf`](crate::RawNode::set_conf); [`Majority::of`] knows simple configurations, project 3
-    /// brings the joint ones.
+    /// *Seam.* Creates the [`Quorum`] of a configuration. Called at the start, at each restored
+    /// snapshot and at each [`set_conf`](crate::RawNode::set_conf). [`Majority::of`] supports
+    /// simple configurations; project 3 adds joint ones.
     pub quorum: fn(&ConfState) -> Result<Box<dyn Quorum>>,
-    /// *Seam.* Whether a node may campaign while this entry is committed, but not yet applied here. Asked
-    /// of each such entry, in each campaign; `None` allows all. Project 3 says no to configuration changes:
-    /// who has not applied one might count the wrong votes.
+    /// *Seam.* Returns whether a node may campaign while this entry is committed but not yet
+    /// applied here. Each campaign calls it for every such entry. `None` allows all campaigns.
+    /// Project 3 returns false for membership changes: a node that has not applied one might count
+    /// the wrong votes.
     pub campaign_gate: Option<fn(&Entry) -> bool>,
 }
 
 impl Config {
-    /// Node `id`, with an election timeout of 10 ticks, a heartbeat each tick, and nothing optional.
+    /// Returns the default configuration of node `id`: an election timeout of 10 ticks, a heartbeat
+    /// each tick, and no optional feature.
     pub fn new(id: u64) -> Self {
         Config {
             id,
@@ -83,28 +92,30 @@ impl Config {
         }
     }
 
+    /// Checks the configuration.
+    ///
     /// # Errors
-    /// [`Error::Config`], which names the field and what it must be.
+    /// [`Error::Config`], which names the invalid field and its valid values.
     pub fn validate(&self) -> Result<()> {
         let refuse = |what: &str| Err(Error::Config(what.into()));
         if self.id == 0 {
-            return refuse("id is 0, which means nobody");
+            return refuse("id must not be 0");
         }
         if self.heartbeat_tick == 0 {
-            return refuse("heartbeat_tick is 0");
+            return refuse("heartbeat_tick must not be 0");
         }
         if self.election_tick <= self.heartbeat_tick {
             return refuse("election_tick must be greater than heartbeat_tick");
         }
         if self.election_tick > u64::from(u32::MAX) {
-            return refuse("election_tick is over 2^32 - 1");
+            return refuse("election_tick must be at most 2^32 - 1");
         }
         if self.max_inflight_msgs == 0 {
-            return refuse("max_inflight_msgs is 0: nothing could ever be sent");
+            return refuse("max_inflight_msgs must not be 0: no append could be sent");
         }
         if self.lease_read && !self.check_quorum {
             return refuse(
-                "lease_read needs check_quorum: a lease stands on votes that are refused",
+                "lease_read needs check_quorum: leases depend on the votes that it refuses",
             );
         }
         Ok(())

@@ -1,22 +1,23 @@
 //! Elections (paper, 5.2 and 5.4.1).
 //!
-//! Time is counted in ticks. A follower that has heard from no leader and from no candidate for its election
-//! timeout becomes a candidate: it raises its term, votes for itself, and asks all voters. A voter says yes
-//! to one candidate a term, the first whose log is at least as up to date as its own. Who has a majority
-//! leads; since two majorities share a voter, a term has at most one leader.
+//! Time is counted in ticks. A follower that hears from no leader and no candidate for its election
+//! timeout becomes a candidate. It raises its term, votes for itself, and asks all voters. A voter
+//! grants one vote per term, to the first candidate whose log is at least as up to date as its own.
+//! A candidate with a majority becomes the leader. Any two majorities share a voter, so a term has
+//! at most one leader.
 //!
-//! Timeouts are random and are drawn anew each time, so that one node usually asks first, and a vote that was
-//! split is not split the same way again.
+//! Timeouts are random and drawn again each time. Usually one node times out first, and a split
+//! vote is unlikely to repeat.
 //!
-//! Who may campaign? A node that has a vote in its own configuration. Who may vote? Everybody, learners and
-//! nodes that do not know the candidate included: their configuration may be behind, and the *candidate's*
-//! decides whose votes count.
+//! A node may campaign if it is a voter in its own configuration. Every node may vote, including
+//! learners and nodes that do not know the candidate: their configuration may be out of date. The
+//! *candidate's* configuration decides which votes count.
 //!
 //! # Invariants
 //!
-//! - Votes are counted by voter, and only those of this campaign: an answer carries the term of the
-//!   question.
-//! - A vote is durable before it is told (see [`ready`](crate::ready)).
+//! - Votes are counted once per voter, and only for the current campaign: an answer carries the
+//!   term of its request.
+//! - A vote is durable before it is sent (see [`ready`](crate::ready)).
 
 use bytes::Bytes;
 use proto::eraftpb::{Message, MessageType};
@@ -27,20 +28,20 @@ use crate::raft::{Raft, Role};
 use crate::storage::Storage;
 use crate::wire::{CAMPAIGN_TRANSFER, LIMIT, NOBODY, message};
 
-/// How to run for office.
+/// The kinds of election campaigns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CampaignKind {
-    /// Ask first whether it would be worth it (PreVote), then as `Real`.
+    /// Asks first whether the node could win (PreVote), then continues as `Real`.
     Pre,
-    /// Ask for votes.
+    /// Asks for votes.
     Real,
-    /// Ask for votes on behalf of the leader, which hands over: without PreVote, and voters do not refuse
-    /// for the leader's sake.
+    /// Asks for votes because the leader transfers its leadership to this node. Skips PreVote, and
+    /// voters with CheckQuorum do not ignore it.
     Transfer,
 }
 
 impl<S: Storage> Raft<S> {
-    /// One tick of the logical clock.
+    /// Advances the logical clock by one tick.
     pub fn tick(&mut self) -> Result<()> {
         self.reads.tick();
         match self.role {
@@ -52,10 +53,11 @@ impl<S: Storage> Raft<S> {
         }
     }
 
-    /// A tick of a node that does not lead.
+    /// Handles a tick on a node that is not the leader: counts it, and campaigns when the election
+    /// timeout is reached.
     ///
-    /// You will need `election_elapsed`, `randomized_election_timeout` and `hup`. Who is not `promotable`
-    /// may wait for ever.
+    /// You will need `election_elapsed`, `randomized_election_timeout`, `usual_campaign` and `hup`.
+    /// A node that is not `promotable` never campaigns.
     pub(crate) fn tick_election(&mut self) -> Result<()> {
         // BEGIN SOLUTION 2AA.tick
         self.election_elapsed += 1;
@@ -67,11 +69,11 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// A tick of a leader.
+    /// Handles a tick on a leader: sends heartbeats every `heartbeat_tick` ticks.
     ///
-    /// You will need `heartbeat_elapsed` and `bcast_heartbeat`. Once an election timeout, if
-    /// `Config::check_quorum` is set, a leader asks itself whether it still `hears_a_quorum`, and becomes a
-    /// follower if not; `election_elapsed` counts for that.
+    /// You will need `heartbeat_elapsed` and `bcast_heartbeat`. If `Config::check_quorum` is set,
+    /// the leader also calls `hears_a_quorum` once per election timeout, and becomes a follower if
+    /// that returns false. Count those ticks in `election_elapsed`.
     pub(crate) fn tick_leader(&mut self) {
         // BEGIN SOLUTION 2AA.tick
         self.election_elapsed += 1;
@@ -90,13 +92,17 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// How this node runs if nobody asked for something else.
+    /// Returns the kind of campaign that this node's configuration asks for.
     pub(crate) fn usual_campaign(&self) -> CampaignKind {
         if self.config.pre_vote { CampaignKind::Pre } else { CampaignKind::Real }
     }
 
-    /// Campaigns, if there is no reason against it. There are four: it leads already; it has no vote; the
-    /// gate is closed; or it has just restarted in a group with leases, and may have promised its silence.
+    /// Starts a campaign, unless one of these reasons forbids it:
+    ///
+    /// - The node is the leader, or not a voter.
+    /// - The campaign gate is closed.
+    /// - The node has just restarted in a group with leases, and may have promised not to disturb
+    ///   the leader. This does not forbid a [`CampaignKind::Transfer`].
     ///
     /// # Errors
     /// The storage failed.
@@ -110,7 +116,8 @@ impl<S: Storage> Raft<S> {
         self.campaign(kind)
     }
 
-    /// *Seam.* Asks `Config::campaign_gate` about everything that is committed, and not applied yet.
+    /// *Seam.* Returns whether `Config::campaign_gate` allows a campaign for every entry that is
+    /// committed but not applied.
     fn gate_is_open(&self) -> Result<bool> {
         let Some(gate) = self.config.campaign_gate else { return Ok(true) };
         let mut at = self.log.applied().max(self.log.first_index()? - 1);
@@ -118,7 +125,7 @@ impl<S: Storage> Raft<S> {
             let page = self.log.entries(at + 1, self.config.max_size_per_msg)?.unwrap_or_default();
             let Some(last) = page.last() else { break };
             at = last.index;
-            // A page may reach beyond what is committed.
+            // A page may extend beyond the commit index.
             if !page.iter().take_while(|e| e.index <= self.log.committed()).all(gate) {
                 return Ok(false);
             }
@@ -126,7 +133,8 @@ impl<S: Storage> Raft<S> {
         Ok(true)
     }
 
-    /// *Seam.* Campaigns, whatever the gate says.
+    /// *Seam.* Starts a campaign without checking the campaign gate or promises from before a
+    /// restart.
     pub fn campaign(&mut self, kind: CampaignKind) -> Result<()> {
         if self.role == Role::Leader || !self.promotable || self.term >= LIMIT {
             return Ok(());
@@ -139,13 +147,14 @@ impl<S: Storage> Raft<S> {
         Ok(())
     }
 
-    /// Runs for office in the next term.
+    /// Becomes a candidate in the next term.
     ///
-    /// You will need `reset`. Whom does a candidate vote for? The vote itself is counted by `record_vote`.
+    /// You will need `reset`. Which node does a candidate vote for? `record_vote` counts that vote
+    /// later.
     fn become_candidate(&mut self) {
         // BEGIN SOLUTION 2AA.campaign
-        debug_assert!(self.role != Role::Leader, "a leader does not run against itself");
-        // 5.2: a new term for each campaign, also for one after a split vote.
+        debug_assert!(self.role != Role::Leader, "a leader does not campaign");
+        // 5.2: a new term for each campaign, also after a split vote.
         self.reset(self.term + 1);
         self.role = Role::Candidate;
         self.vote = self.id;
@@ -154,8 +163,8 @@ impl<S: Storage> Raft<S> {
 
     /// Becomes a candidate, votes for itself, and asks all other voters.
     ///
-    /// You will need `become_candidate`, `record_vote`, `become_leader` and `request_votes`. In a group of
-    /// one, there is nobody to ask.
+    /// You will need `become_candidate`, `record_vote`, `become_leader` and `request_votes`. In a
+    /// group of one, the node's own vote is enough.
     pub(crate) fn ask_for_votes(&mut self, context: Bytes) {
         // BEGIN SOLUTION 2AA.campaign
         self.become_candidate();
@@ -167,7 +176,8 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Sends a request to all other voters: index and term of the last entry, and the term to run in.
+    /// Sends a vote request to all other voters, with the index and term of this node's last entry
+    /// and the term of the campaign.
     pub(crate) fn request_votes(&mut self, kind: MessageType, term: u64, context: Bytes) {
         for to in self.quorum.voters() {
             if to != self.id {
@@ -182,13 +192,13 @@ impl<S: Storage> Raft<S> {
         }
     }
 
-    /// Counts one vote of this campaign, and says how far it is.
+    /// Records one answer to this campaign and returns the state of the election.
     ///
-    /// You will need `votes` and [`Quorum::won`](crate::Quorum::won). A voter's first word counts: answers
-    /// may come twice.
+    /// You will need `votes` and [`Quorum::won`](crate::Quorum::won). Answers may arrive twice:
+    /// only a voter's first answer counts. Do not store answers of nodes that are not members.
     pub(crate) fn record_vote(&mut self, from: u64, granted: bool) -> VoteResult {
         // BEGIN SOLUTION 2AA.campaign
-        // Who is no member has no vote, and shall not fill our memory.
+        // A node that is not a member has no vote and must not fill our memory.
         if self.progress.contains_key(&from) {
             self.votes.entry(from).or_insert(granted);
         }
@@ -196,13 +206,14 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Whether a log that ends with this entry is at least as up to date as ours (paper, 5.4.1).
+    /// Returns whether a log that ends with this entry is at least as up to date as this node's log
+    /// (paper, 5.4.1).
     ///
     /// You will need `log.last_term` and `log.last_index`. Which of the two decides first?
     pub(crate) fn is_up_to_date(&self, last_index: u64, last_term: u64) -> bool {
         // BEGIN SOLUTION 2AA.request_vote
-        // 5.4.1: the later term wins. A long log of an old term may hold nothing that was ever committed,
-        // so length only decides between equals.
+        // 5.4.1: the later term wins. A log with an old last term may lack committed entries,
+        // however long it is. So length decides only between equal terms.
         if last_term != self.log.last_term() {
             return last_term > self.log.last_term();
         }
@@ -210,17 +221,19 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// A candidate asks for this node's vote, in this node's term (the term rules of `step` have seen to
-    /// that). Exactly one answer goes out.
+    /// Answers a candidate that asks for this node's vote. `step` has applied the term rules, so
+    /// both nodes are in the same term. Send exactly one answer.
     ///
-    /// You will need `vote`, `leader_id`, `is_up_to_date` and `send`. Which fields say what the
-    /// candidate's log ends with? And a node that has just voted has a reason to wait.
+    /// You will need `vote`, `leader_id`, `is_up_to_date` and `send`. A node that knows the leader
+    /// of this term grants no new vote in it. Which fields of the message describe the end of the
+    /// candidate's log? A node that grants its vote restarts its election timer.
     pub(crate) fn handle_request_vote(&mut self, m: &Message) {
         // BEGIN SOLUTION 2AA.request_vote
-        // Figure 2, RequestVote 2. The same candidate may ask twice, for the answer may be lost; and whoever
-        // has a leader in this term knows that the term is decided.
+        // Figure 2, RequestVote 2. The same candidate may ask twice, since the answer may be lost.
+        // A node that knows this term's leader knows that the election is over.
         let free = self.vote == m.from || (self.vote == NOBODY && self.leader_id == NOBODY);
-        // 5.4.1: a leader has every committed entry, since a majority refuses whoever lacks one.
+        // 5.4.1: a majority refuses every candidate that lacks a committed entry, so a leader has
+        // them all.
         let granted = free && self.is_up_to_date(m.index, m.log_term);
         if granted {
             self.vote = m.from;
@@ -231,9 +244,10 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// A voter has answered, in this node's term.
+    /// Handles a voter's answer, in this node's term.
     ///
-    /// You will need `record_vote`. Answers may come when the campaign is over.
+    /// You will need `record_vote`. Answers may arrive after the campaign is over. What does the
+    /// node do when it has won, and when it can no longer win?
     pub(crate) fn handle_vote_response(&mut self, m: &Message) {
         // BEGIN SOLUTION 2AA.vote_response
         if self.role != Role::Candidate {
@@ -241,7 +255,7 @@ impl<S: Storage> Raft<S> {
         }
         match self.record_vote(m.from, !m.reject) {
             VoteResult::Won => self.become_leader(),
-            // 5.2: nothing to be won in this term any more. Wait for who wins, or for the next timeout.
+            // 5.2: this term can no longer be won. Wait for its winner or the next timeout.
             VoteResult::Lost => self.become_follower(self.term, NOBODY),
             VoteResult::Pending => {}
         }

@@ -1,68 +1,71 @@
-//! What can go wrong, sorted by who must act.
+//! Errors, grouped by who must act.
 //!
-//! | who acts | variants |
-//! |---|---|
-//! | the caller, at another node | [`Error::NoLeader`], [`Error::NotAMember`] |
-//! | the caller, a little later | [`Error::ProposalDropped`], [`Error::ReadDropped`], [`Error::Refused`] |
-//! | nobody: the message was refused and changed nothing | [`Error::LocalMessage`], [`Error::UnknownPeer`], [`Error::Malformed`], [`Error::Conflict`] |
-//! | whoever configured the node | [`Error::Config`] |
-//! | the driver: stop this node | [`Error::Storage`] |
+//!  | who acts | variants |
+//!  |---|---|
+//!  | the caller, at another node | [`Error::NoLeader`], [`Error::NotAMember`] |
+//!  | the caller, later | [`Error::ProposalDropped`], [`Error::ReadDropped`], [`Error::Refused`] |
+//!  | no one: the message had no effect | [`Error::LocalMessage`], [`Error::UnknownPeer`] |
+//!  | no one: the message had no effect | [`Error::Malformed`], [`Error::Conflict`] |
+//!  | the operator who configured the node | [`Error::Config`] |
+//!  | the driver: stop this node | [`Error::Storage`] |
 
 use proto::eraftpb::MessageType;
 
-/// The crate's result.
+/// The result type of this crate.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Why a node did not do what it was asked to.
+/// The reason why a node refused or failed a request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// There is nobody to pass the proposal or the read on to. Ask again when there is a leader.
+    /// There is no known leader to forward the proposal or the read to. Retry when there is one.
     #[error("there is no leader in term {term}")]
     NoLeader {
         /// The term of the node that was asked.
         term: u64,
     },
 
-    /// A leader that is not in its own configuration any more proposes nothing: it would not be there
-    /// to see the end of it.
+    /// This leader is no longer in its own configuration and accepts no proposals, because it may
+    /// step down before they are committed. Retry at another node.
     #[error("this leader is no longer a member of its group")]
     NotAMember,
 
-    /// Too much waits uncommitted on this leader. Nothing was appended; ask again later.
-    #[error("{waiting} bytes wait to be committed, and {limit} are allowed: try later")]
+    /// Too many uncommitted bytes are waiting on this leader. Nothing was appended; retry later.
+    #[error("{waiting} uncommitted bytes are waiting, and the limit is {limit}: retry later")]
     ProposalDropped {
-        /// Bytes of data that wait.
+        /// Bytes of data that are waiting.
         waiting: u64,
         /// The limit, `Config::max_uncommitted_size`.
         limit: u64,
     },
 
-    /// The leader cannot serve a read yet: it has not committed an entry of its own term, or too many
-    /// reads wait already. Ask again later.
+    /// The leader cannot serve a read yet: it has not committed an entry of its own term, or too
+    /// many reads are waiting. Retry later.
     #[error("the read cannot be served yet: {0}")]
     ReadDropped(&'static str),
 
-    /// *Seam.* Whoever drives this core takes no proposals for a while, and says why. Nothing was appended; ask
-    /// again later.
-    #[error("no proposals for now: {0}")]
+    /// *Seam.* The driver of this core accepts no proposals for a while, for the given reason.
+    /// Nothing was appended; retry later.
+    #[error("the leader accepts no proposals now: {0}")]
     Refused(&'static str),
 
-    /// This kind of message is how an application speaks to its own node. It never crosses a network.
-    #[error("a {0:?} does not come over the network")]
+    /// Messages of this kind are local: an application sends them to its own node, never over a
+    /// network.
+    #[error("a {0:?} is a local message and is refused from the network")]
     LocalMessage(MessageType),
 
-    /// An answer from a node that is no member of the group: it counts for nothing.
-    #[error("node {0} is no member of the group, its answers do not count")]
+    /// An answer from a node that is not a member of the group. It is ignored.
+    #[error("node {0} is not a member of the group, so its answer is ignored")]
     UnknownPeer(u64),
 
-    /// No correct node sends this.
+    /// A message that no correct node sends.
     #[error("malformed message: {0}")]
     Malformed(&'static str),
 
-    /// A leader wants to replace an entry that is committed here. It, or this node's disk, is broken:
-    /// correct nodes never get here (paper, figure 3: Leader Completeness).
+    /// A leader tried to replace an entry that is committed here. Either the leader or this node's
+    /// disk is broken: this never happens between correct nodes
+    /// (paper, figure 3: Leader Completeness).
     #[error(
-        "the sender wants to replace entry {index}, but everything up to {committed} is committed"
+        "the sender tried to replace entry {index}, but entries up to {committed} are committed"
     )]
     Conflict {
         /// The first entry that would be replaced.
@@ -71,40 +74,41 @@ pub enum Error {
         committed: u64,
     },
 
-    /// The configuration cannot be used.
+    /// The configuration is invalid.
     #[error("bad configuration: {0}")]
     Config(String),
 
-    /// The storage failed, and the node may be half way through something. Drop it, and start another
-    /// from what is durable.
+    /// The storage failed, possibly in the middle of an operation. Drop this node and create a new
+    /// one from the durable state.
     #[error(transparent)]
     Storage(#[from] StorageError),
 }
 
 impl Error {
-    /// True when the request surely had no effect, so that it may be tried again without a second
-    /// thought. Only a failure of the storage leaves that open.
+    /// Returns true if the request certainly had no effect, so that it can safely be retried. After
+    /// a storage failure, the effect is unknown.
     pub fn is_definite(&self) -> bool {
         !matches!(self, Error::Storage(_))
     }
 }
 
-/// What a [`Storage`](crate::Storage) may answer.
+/// The errors of a [`Storage`](crate::Storage).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StorageError {
-    /// The entries asked for are only in a snapshot any more. No damage: the node sends that.
+    /// The requested entries were compacted and exist only in a snapshot. This is not damage: the
+    /// node sends the snapshot instead.
     #[error("the entry is compacted")]
     Compacted,
 
-    /// The entries asked for were never there.
+    /// The requested entries are not in the log.
     #[error("the entry is not in the log")]
     Unavailable,
 
-    /// A snapshot is being made; ask again later. No damage.
+    /// A snapshot is being created; retry later. This is not damage.
     #[error("the snapshot is not ready yet")]
     SnapshotTemporarilyUnavailable,
 
-    /// Local damage.
+    /// The storage is damaged, or an operation on it failed.
     #[error("the log storage failed: {0}")]
     Other(String),
 }

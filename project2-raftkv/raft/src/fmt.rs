@@ -1,11 +1,12 @@
-//! One compact notation for messages, entries and states: logs, failure reports, traces, the viewer and the
-//! book all use it.
+//! A compact notation for messages, entries and states. Logs, failure reports, traces, the viewer
+//! and the book use it.
 //!
 //! ```text
-//! n1@3 -> n2 Append base=4@1 [5..7@3] commit=4     node 1, in term 3: entries 5 to 7 of term 3 go behind entry 4
-//! n2@3 -> n1 AppendResp ok=7                       of term 1
-//! n2@3 -> n1 AppendResp no=4 hint=2@1              refused at 4, at best we agree at 2
-//! n2@4 -> n3 Vote last=7@3                         a vote, please: my log ends with entry 7 of term 3
+//! n1@3 -> n2 Append base=4@1 [5..7@3] commit=4     node 1 in term 3: entries 5 to 7 of term 3,
+//!                                                  after entry 4 of term 1
+//! n2@3 -> n1 AppendResp ok=7                       accepted up to 7
+//! n2@3 -> n1 AppendResp no=4 hint=2@1              refused at 4; the logs agree at 2 at best
+//! n2@4 -> n3 Vote last=7@3                         asks for a vote; its last entry is 7 of term 3
 //! n3@4 -> n2 VoteResp yes
 //! n1@3 -> n2 Heartbeat commit=4 round=17
 //! n1@3 -> n2 Snapshot 40@2 {1 2 3}
@@ -20,7 +21,7 @@ use proto::eraftpb::{Entry, EntryType, HardState, Message, MessageType, Snapshot
 
 use crate::log::place_of;
 
-/// Shows what it holds in the compact notation: `println!("{}", Compact(&message))`.
+/// Displays a value in the compact notation: `println!("{}", Compact(&message))`.
 #[derive(Debug, Clone, Copy)]
 pub struct Compact<'a, T: ?Sized>(pub &'a T);
 
@@ -30,7 +31,7 @@ impl Display for Compact<'_, Entry> {
     }
 }
 
-/// What is special about an entry.
+/// Returns the suffix of a special entry: `!` for a configuration change, `()` for no data.
 fn mark(entry: &Entry) -> &'static str {
     match entry.entry_type() {
         EntryType::EntryConfChange | EntryType::EntryConfChangeV2 => "!",
@@ -121,7 +122,8 @@ impl Display for Compact<'_, Message> {
     }
 }
 
-/// A heartbeat's context, as our leaders use it; those of other makes put other things there.
+/// The context of a heartbeat. Our leaders store the round in it; other implementations store other
+/// data.
 struct Round<'a>(&'a [u8]);
 
 impl Display for Round<'_> {

@@ -1,12 +1,13 @@
-//! Heartbeats: a leader's sign of life (paper, 5.2).
+//! Heartbeats, which tell followers that their leader is alive (paper, 5.2).
 //!
-//! The paper uses empty AppendEntries for it. Here, as in etcd and raft-rs, a heartbeat is a message of its
-//! own, since it does less: it claims nothing about the log, and so it may be sent to a member whose log is not
-//! known to agree. It carries a commit index, but never one beyond what the member has acknowledged.
+//! The paper uses empty AppendEntries messages. Here, as in etcd and raft-rs, a heartbeat is a
+//! message of its own. It says nothing about the log, so a leader may send it to a member whose log
+//! may differ. It carries a commit index, but never one beyond the entries that the member has
+//! acknowledged.
 //!
-//! Each time that a leader sends heartbeats to all is a *round*, and rounds are numbered within a leadership.
-//! The number travels in `context`, and the answer brings it back. So a leader knows which of its heartbeats
-//! was heard, and that is all it needs for reads and leases ([`read`](crate::read)).
+//! Each broadcast of heartbeats is a *round*. Rounds are numbered within a leadership. The number
+//! travels in `context`, and the answer returns it, so the leader knows which heartbeat was
+//! answered. Reads and leases depend on these rounds ([`read`](crate::read)).
 
 use bytes::Bytes;
 use proto::eraftpb::{Message, MessageType};
@@ -17,7 +18,7 @@ use crate::storage::Storage;
 use crate::wire::message;
 
 impl<S: Storage> Raft<S> {
-    /// Begins a round: a heartbeat to every other member.
+    /// Starts a new round: sends a heartbeat to every other member.
     pub(crate) fn bcast_heartbeat(&mut self) {
         let round = self.reads.next_round(self.config.lease_read);
         if !self.peers.is_empty() {
@@ -27,12 +28,13 @@ impl<S: Storage> Raft<S> {
 
     /// Sends a heartbeat with this context to every other member.
     ///
-    /// You will need `peers`, `progress`, `log.committed` and `send`. The commit index must be one that the
-    /// member can believe: what does the leader know that it has?
+    /// You will need `peers`, `progress`, `log.committed` and `send`. The commit index in the
+    /// heartbeat must not exceed the last index that the member certainly has. Which field holds
+    /// that index?
     fn send_heartbeats(&mut self, context: Bytes) {
         // BEGIN SOLUTION 2AA.heartbeat
         for &to in self.peers.clone().iter() {
-            // Behind its match index a member may have entries of another leader.
+            // After its match index, a member may have entries of another leader.
             let matched = self.progress.get(&to).map_or(0, |progress| progress.match_index);
             self.send(Message {
                 commit: self.log.committed.min(matched),
@@ -43,16 +45,17 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// The leader of this term has spoken. Returns whether this node follows it now.
+    /// Records a message from the leader of this term. Returns whether this node follows that
+    /// leader.
     ///
-    /// You will need `role`, `become_follower`, `leader_id` and `election_elapsed`. What does a candidate
-    /// learn from it? And can a leader hear that?
+    /// You will need `role`, `become_follower`, `leader_id` and `election_elapsed`. What does a
+    /// candidate learn from the message? Can a leader receive one in its own term?
     pub(crate) fn follow(&mut self, leader: u64) -> bool {
         // BEGIN SOLUTION 2AA.follow
         match self.role {
-            // Election Safety: there is one leader a term, and that is this node. Somebody lies.
+            // Election Safety: a term has one leader, and it is this node. The message is wrong.
             Role::Leader => return false,
-            // 5.2: the term has been won, by someone else.
+            // 5.2: another node has won this term.
             Role::Candidate | Role::PreCandidate => self.become_follower(self.term, leader),
             Role::Follower => {
                 self.leader_id = leader;
@@ -63,13 +66,14 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// The leader of this term lives; `follow` has taken note of it.
+    /// Answers a heartbeat of this term's leader, which `follow` has already recorded.
     ///
-    /// You will need `log.commit_to` and `send`. The answer carries the heartbeat's context.
+    /// You will need `log.commit_to` and `send`. The answer carries the heartbeat's context. Ignore
+    /// a commit index beyond the end of this log, but still answer.
     pub(crate) fn handle_heartbeat(&mut self, m: Message) {
         // BEGIN SOLUTION 2AA.follow
-        // A leader that believes we have more than we have knows an earlier life of this node, one whose
-        // disk is lost. Then nothing can be said about what we hold.
+        // A leader sends at most the index that we acknowledged. If that is beyond our log, our
+        // disk has lost entries since, and we cannot tell which of ours are committed.
         if m.commit <= self.log.last_index() {
             self.log.commit_to(m.commit);
         }
@@ -81,21 +85,22 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// A member has answered a heartbeat: it lives, so whatever waits for its word may be tried again.
+    /// Handles a member's answer to a heartbeat. The member is alive, so paused appends to it may
+    /// continue.
     pub(crate) fn handle_heartbeat_response(&mut self, m: &Message) {
         let (newest, last_index) = (self.reads.round(), self.log.last_index());
         let Some(progress) = self.progress.get_mut(&m.from) else { return };
         progress.recent_active = true;
         progress.paused = false;
         if let Ok(round) = m.context.as_ref().try_into().map(u64::from_be_bytes) {
-            // No more than was asked, whatever it says.
+            // Never accept a round that was not sent yet.
             progress.acked_round = progress.acked_round.max(round.min(newest));
         }
         if progress.state == ProgressState::Replicate && progress.inflights.is_full() {
             progress.inflights.free_first();
         }
         if progress.match_index < last_index {
-            // What we sent, or its answer, may be lost: an append behind it finds out.
+            // An append or its answer may be lost. Send another append to find out.
             progress.owed = true;
         }
         self.confirm_reads();

@@ -1,19 +1,19 @@
-//! The window: which appends are under way to one follower.
+//! The window of appends that were sent to one follower and not yet answered.
 //!
-//! Without a limit, a leader would fill the memory of the machine, or of the network between, for a follower
-//! that is slow. What does not fit waits in the log, where it lies anyway.
+//! Without a limit, a slow follower would fill the memory of the leader or of the network between
+//! them. Entries that do not fit into the window wait in the log.
 
 use std::collections::VecDeque;
 
-/// Appends that were sent and not answered, oldest first.
+/// Unanswered appends, oldest first.
 ///
 /// # Invariants
 ///
 /// - `appends.len() <= window`
-/// - the last indexes rise
+/// - The last indexes of the appends rise.
 #[derive(Debug, Clone)]
 pub(crate) struct Inflights {
-    /// The last index of each, and its bytes.
+    /// The last index and the size in bytes of each append.
     appends: VecDeque<(u64, u64)>,
     bytes: u64,
     window: usize,
@@ -35,14 +35,14 @@ impl Inflights {
         self.bytes += bytes;
     }
 
-    /// Everything up to `index` has arrived.
+    /// Removes the appends that end at or before `index`, because they have arrived.
     pub(crate) fn free_to(&mut self, index: u64) {
         while self.appends.front().is_some_and(|&(last, _)| last <= index) {
             self.free_first();
         }
     }
 
-    /// Makes room for one more, since the answer to the oldest may be lost.
+    /// Removes the oldest append, whose answer may be lost, to make room for another.
     pub(crate) fn free_first(&mut self) {
         if let Some((_, bytes)) = self.appends.pop_front() {
             self.bytes -= bytes;

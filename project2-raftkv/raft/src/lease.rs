@@ -1,23 +1,26 @@
-//! Leases (thesis 6.4.1): reads without asking anybody. Extra credit, off by default.
+//! Leases (thesis 6.4.1): reads without a round of heartbeats. Extra credit, off by default.
 //!
-//! When a quorum has answered a heartbeat, each of them will not vote for anybody else for one election timeout
-//! after it *received* that heartbeat ([`check_quorum`](crate::check_quorum)). It received it after it was sent.
-//! So from the *send* time on, for a little less than the minimum election timeout, there can be no other leader,
-//! and the commit index is the group's.
+//! A node that answers a heartbeat votes for no other node for one election timeout after it
+//! *received* that heartbeat ([`check_quorum`](crate::check_quorum)). It received the heartbeat
+//! after the leader sent it. So once a quorum has answered, there is no other leader for almost one
+//! minimum election timeout after the *send* time. During that time, the leader's commit index is
+//! the group's.
 //!
-//! "A little less", since the two sides measure with different clocks: we trust that no clock runs more than
-//! a quarter faster than another. That trust is the price of a lease. Where it is broken, by a clock, or by a
-//! process that is stopped and does not notice, a read may be stale; a driver whose ticks can be late says what
-//! time it really is with `set_now` before it reads.
+//! The lease is a little shorter because the nodes measure time with different clocks. We assume
+//! that no clock runs more than a quarter faster than another. If a clock breaks that assumption, a
+//! read may be stale. The same can happen if a process is paused and does not notice. A driver
+//! whose ticks may be late must therefore call `set_now` with the real time before it reads.
 //!
-//! # What else must hold
+//! # Further conditions
 //!
-//! - Every node has CheckQuorum, or its silence was never promised.
+//! - Every node has CheckQuorum on. Otherwise, an answer to a heartbeat is not a promise to refuse
+//!   votes.
 //! - The leader has committed *and applied* an entry of its term.
-//! - A node that restarts may have promised: it neither votes nor campaigns for one election timeout
-//!   ([`Config::age`](crate::Config::age) says of others that they are older).
-//! - A leader that tells another to campaign at once (MsgTimeoutNow) suspends its lease before: that campaign
-//!   is heard.
+//! - A node may have made a promise before a restart. So after a restart, it neither votes nor
+//!   campaigns for one election timeout, unless [`Config::age`](crate::Config::age) says that the
+//!   promise is older.
+//! - A leader suspends its lease before it tells another node to campaign at once (MsgTimeoutNow),
+//!   because voters do not ignore that campaign.
 
 use std::collections::VecDeque;
 
@@ -25,18 +28,19 @@ use crate::error::Result;
 use crate::raft::Raft;
 use crate::storage::Storage;
 
-/// How many rounds may wait to be answered by a quorum. Older ones would give a shorter lease anyway.
+/// The maximum number of rounds that wait for a quorum. Older rounds would give a shorter lease
+/// anyway.
 const MAX_ROUNDS: usize = 64;
 
-/// A leader's lease, and the time that it is measured in: ticks since this node was started.
+/// A leader's lease. Times are in ticks since this node was started.
 #[derive(Debug, Default)]
 pub(crate) struct Lease {
     ticks: u64,
-    /// `ticks`, or what the driver said, whichever is later. Never falls.
+    /// The later of `ticks` and the time given by the driver. Never falls.
     now: u64,
-    /// When each unanswered round was sent, oldest first.
+    /// The number and send time of each unanswered round, oldest first.
     sent: VecDeque<(u64, u64)>,
-    /// The lease holds while `now` is before this.
+    /// The lease is valid while `now` is before this time.
     until: u64,
     suspended: bool,
 }
@@ -47,7 +51,7 @@ impl Lease {
         self.now = self.now.max(self.ticks);
     }
 
-    /// Ticks that this node has lived through.
+    /// Returns the number of ticks since this node was started.
     pub(crate) fn age(&self) -> u64 {
         self.ticks
     }
@@ -68,29 +72,30 @@ impl Lease {
 }
 
 impl<S: Storage> Raft<S> {
-    /// A quorum has answered every round up to this one.
+    /// Extends the lease after a quorum has answered every round up to `confirmed`.
     ///
-    /// You will need `reads.lease`: `sent` says when a round was sent. How long is the lease, if the election
-    /// timeout is `Config::election_tick`, a tick may come up to one tick after the clock, and a clock may run
-    /// a quarter faster than ours?
+    /// You will need `reads.lease`; its `sent` holds the send time of each round. The minimum
+    /// election timeout is `Config::election_tick`. A follower's next tick may come right after the
+    /// heartbeat, and its clock may run a quarter faster than ours. How long is the lease?
     pub(crate) fn renew_lease(&mut self, confirmed: u64) {
         // BEGIN SOLUTION 2X.lease
-        // A follower counts whole ticks, and its next one may come at once: one less.
+        // A follower counts whole ticks, and its next tick may come at once: subtract one.
         let length = (self.config.election_tick - 1) * 4 / 5;
         let lease = &mut self.reads.lease;
         while let Some(&(round, sent_at)) = lease.sent.front()
             && round <= confirmed
         {
             lease.sent.pop_front();
-            // From when it was sent, not from when it was answered.
+            // The lease starts when the round was sent, not when it was answered.
             lease.until = lease.until.max(sent_at + length);
         }
         // END SOLUTION
     }
 
-    /// Whether a read may be served without asking anybody.
+    /// Returns whether the lease allows a read without a round of heartbeats.
     ///
-    /// You will need `reads.lease`, `log.matches` and `log.applied`.
+    /// You will need `reads.lease`, `log.matches` and `log.applied`. The leader must also have
+    /// applied an entry of its own term.
     pub(crate) fn lease_holds(&self) -> Result<bool> {
         // BEGIN SOLUTION 2X.lease
         let lease = &self.reads.lease;
@@ -101,17 +106,18 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// *Seam.* What time it is, in ticks since the start of this node, fractions dropped. Only a lease looks at
-    /// it. A driver whose ticks may be late (the machine slept, the loop was stuck) says so before a read;
-    /// else a tick is a tick.
+    /// *Seam.* Sets the current time, in whole ticks since the start of this node. Only leases use
+    /// it. A driver whose ticks may be late (the machine slept, or the loop was stuck) calls this
+    /// before a read. Without it, time advances by one per tick.
     pub fn set_now(&mut self, now: u64) {
         let lease = &mut self.reads.lease;
         lease.now = lease.now.max(now);
     }
 
-    /// *Seam.* Ends the lease, and begins no other: before MsgTimeoutNow is sent, while the group sleeps, while
-    /// a split is committed and not applied. Reads ask a quorum again. Lasts until
-    /// [`resume_lease`](Self::resume_lease), or until this leadership ends.
+    /// *Seam.* Ends the lease and prevents new ones, so that reads ask a quorum again. Call this
+    /// before sending MsgTimeoutNow, while the group sleeps, and while a split is committed but not
+    /// applied. The suspension lasts until [`resume_lease`](Self::resume_lease) or the end of this
+    /// leadership.
     pub fn suspend_lease(&mut self) {
         let lease = &mut self.reads.lease;
         lease.suspended = true;
@@ -119,8 +125,8 @@ impl<S: Storage> Raft<S> {
         lease.sent.clear();
     }
 
-    /// *Seam.* Leases may be won again, from rounds that begin now. After a MsgTimeoutNow that may still be
-    /// under way, do not.
+    /// *Seam.* Allows new leases, from rounds that start after this call. Do not call it while a
+    /// MsgTimeoutNow may still be on its way.
     pub fn resume_lease(&mut self) {
         self.reads.lease.suspended = false;
     }

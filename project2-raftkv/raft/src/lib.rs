@@ -1,65 +1,78 @@
-//! Project 2A: consensus alone. One node of a Raft group as a plain struct that depends on nothing but its
-//! messages: no socket, no disk, no clock, no thread.
+//! Project 2A: the Raft core. One node of a Raft group is a plain struct whose only inputs are
+//! calls and messages. It has no socket, no disk, no clock and no thread.
 //!
 //! # The idea
 //!
-//! Several machines keep one log. Whatever is *committed* in it stays, in the same place, on all of them, as
-//! long as a majority lives. A state machine behind the log then does the same things everywhere, and the group
-//! looks like one machine that does not fail. Ongaro and Ousterhout, "In Search of an Understandable Consensus
-//! Algorithm (Extended Version)", is the paper; wherever a comment here gives a section, it is that paper's, and
-//! "thesis" is Ongaro's.
+//! Several machines keep copies of one log. Once an entry is *committed*, it keeps its place in
+//! every copy as long as a majority of the machines survives. Each machine applies the log to its
+//! own state machine, so all state machines go through the same states. To a client, the group
+//! looks like one machine that does not fail.
+//!
+//! The paper is Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm
+//! (Extended Version)". Section numbers in comments refer to the paper; "thesis" is Ongaro's
+//! dissertation.
 //!
 //! # One write
 //!
-//! [`RawNode::propose`] puts an entry at the end of the leader's log, and returns. The driver asks
-//! [`RawNode::has_ready`], and takes a [`Ready`]. It holds the entry, to be written to disk, and one append for each
-//! follower, to be sent at once. While the leader's disk writes, the followers get theirs; each checks that the
-//! entry before is one that it has, and puts the entry into a Ready of its own, together with an answer *that waits
-//! for the disk*. The answers come back, the leader's own disk is done ([`RawNode::on_persist_ready`]), and as soon
-//! as a majority has the entry durably, it is committed. The leader's next Ready gives it out to be applied, and its
-//! next append or heartbeat tells the followers, who do the same.
+//! 1. [`RawNode::propose`] appends an entry to the leader's log and returns.
+//! 2. The driver sees [`RawNode::has_ready`] and takes a [`Ready`]. It holds the entry, to be
+//!    written to disk, and one append for each follower, to be sent at once.
+//! 3. While the leader's disk writes, each follower checks that it has the entry before the new
+//!    one. The entry then goes into the follower's own Ready, with an answer *that waits for the
+//!    disk*.
+//! 4. The answers arrive, and the leader's own disk finishes ([`RawNode::on_persist_ready`]). The
+//!    entry is committed as soon as a majority has stored it durably.
+//! 5. The leader's next Ready hands out the entry to be applied. Its next append or heartbeat
+//!    carries the new commit index, and the followers apply the entry as well.
 //!
 //! # One crash
 //!
-//! The leader dies after its disk has the entry, and before any follower has. Followers hear no heartbeat; one loses
-//! its patience first, raises its term, writes that and its vote for itself to disk, and asks for votes. A majority
-//! says yes, since no log is more up to date than the candidate's. The new leader knows nothing of the entry, and puts an
-//! empty one of its own term in that place. When the old leader comes back, it is a follower of a higher term; its
-//! entry conflicts with the new leader's append, and is replaced: it was never committed, and no client was told that
-//! it was. Had *one* follower of three had it, that one alone could have won, and the entry would have stayed.
+//! The leader dies when the entry is on its own disk but on no follower. The followers hear no
+//! heartbeat. The first one to time out raises its term, stores the term and its vote for itself,
+//! and asks for votes. A majority grants them, since no other log is more up to date.
 //!
-//! # The rooms
+//! The new leader does not have the lost entry, and writes an empty entry of its own term at that
+//! index. When the old leader returns, it follows the higher term. Its entry conflicts with the new
+//! leader's append and is replaced. That is safe: the entry was never committed, and no client was
+//! told that it was.
 //!
-//! | module | what it is | stage |
-//! |---|---|---|
-//! | [`raft`] | the struct, and its roles | 2AA |
-//! | [`election`], [`step`], [`heartbeat`] | who leads; terms; signs of life | 2AA |
-//! | [`log`], [`unstable`], [`storage`], [`mem`] | the log, and where it lies | 2AB |
-//! | [`propose`], [`replication`], [`progress`] | how entries get everywhere | 2AB |
-//! | [`read`] | reads that do not go through the log | 2AB |
-//! | [`ready`], [`rawnode`] | what the driver has to do | 2AC |
-//! | [`snapshot`] | what takes the place of a log that was dropped | 2C |
-//! | [`pre_vote`], [`check_quorum`], [`lease`] | extra credit | 2X |
-//! | [`quorum`], [`members`] | the seams of a configuration change | project 3 |
-//! | [`door`] | what is refused before it can touch anything | |
-//! | [`fmt`] | the notation of logs and traces | |
+//! Suppose that one follower in a group of three had stored the entry. Then only *that* follower
+//! could have won the election, and the entry would have stayed.
+//!
+//! # Modules
+//!
+//!  | module | content | stage |
+//!  |---|---|---|
+//!  | [`raft`] | the struct and its roles | 2AA |
+//!  | [`election`], [`step`], [`heartbeat`] | elections, term rules, heartbeats | 2AA |
+//!  | [`log`], [`unstable`], [`storage`], [`mem`] | the log and its storage | 2AB |
+//!  | [`propose`], [`replication`], [`progress`] | proposals and replication | 2AB |
+//!  | [`read`] | reads that bypass the log | 2AB |
+//!  | [`ready`], [`rawnode`] | the contract with the driver | 2AC |
+//!  | `writes` | disk writes that are not finished | 2AC |
+//!  | [`snapshot`] | snapshots, which replace a compacted log | 2C |
+//!  | [`pre_vote`], [`check_quorum`], [`lease`] | extra credit | 2X |
+//!  | [`quorum`], [`members`] | the seams for membership changes | project 3 |
+//!  | [`validate`] | message validation | |
+//!  | [`fmt`] | the notation of logs and traces | |
 //!
 //! # Invariants
 //!
-//! The five properties of figure 3, and those that the modules name. [`RawNode::check_invariants`] looks at what one
-//! node can see of them; the simulator looks at all nodes.
+//! The five properties of figure 3, and those listed in the modules. [`RawNode::check_invariants`]
+//! checks the ones that are visible on one node; the simulator checks them across all nodes.
 //!
-//! - The same inputs give the same outputs: time is ticks, and random numbers come from a seed.
-//! - Whatever arrives as a message, nothing panics, and what is committed stays ([`door`]).
+//! - The same inputs give the same outputs: time is counted in ticks, and random numbers come from
+//!   a seed.
+//! - No message causes a panic or replaces a committed entry ([`validate`]).
 //!
 //! # Left out
 //!
-//! Configuration changes and leadership transfer are project 3's, on the seams marked *Seam* here. Of raft-rs: group
-//! commit, priorities, asynchronous fetching of entries, snapshots on a follower's request (such a request is ignored).
+//! Membership changes and leadership transfer belong to project 3. They use the functions marked
+//! *Seam* here. These features of raft-rs are missing: group commit, priorities, asynchronous
+//! fetching of entries, and snapshots on a follower's request (such a request is ignored).
 
 pub mod check_quorum;
 pub mod config;
-pub mod door;
 pub mod election;
 mod error;
 pub mod fmt;
@@ -84,7 +97,9 @@ pub mod status;
 pub mod step;
 pub mod storage;
 pub mod unstable;
+pub mod validate;
 mod wire;
+mod writes;
 
 pub use config::Config;
 pub use election::CampaignKind;

@@ -1,4 +1,4 @@
-//! The replicated log, as Raft sees it: one sequence of entries, wherever each of them lies.
+//! The replicated log: one sequence of entries, stored partly on disk and partly in memory.
 //!
 //! ```text
 //!   first_index          applied     persisted   committed      last_index
@@ -7,24 +7,27 @@
 //!  (snap)|<------------- the storage ------------->|<-- unstable -->|
 //! ```
 //!
-//! Three marks move over it, and never back:
+//! Three indexes move forward over the log:
 //!
-//! - `committed`: no future leader lacks anything up to here (paper, 5.3 and 5.4). It is a fact about the
-//!   group, and may be ahead of what this node has on disk.
-//! - `persisted`: this node has it on disk. It is a promise about this node alone, and the one mark that
-//!   can fall, when a new leader replaces entries that were not committed.
-//! - `applied`: the application has done it. An entry is handed out to be applied only when it is committed
-//!   *and* persisted here, so that a restart never finds a state machine which is ahead of its log.
+//! - `committed`: every future leader has the entries up to here (paper, 5.3 and 5.4). This is a
+//!   fact about the group, and may be ahead of this node's disk.
+//! - `persisted`: this node has the entries up to here on disk, and no unfinished write removes
+//!   them. It concerns this node alone. Of the three, only this index can fall: a new leader may
+//!   replace uncommitted entries.
+//! - `applied`: the application has applied the entries up to here. An entry is handed out to be
+//!   applied only when it is committed *and* persisted here. So after a restart, the state machine
+//!   is never ahead of the log.
 //!
 //! # Invariants
 //!
 //! - `first_index - 1 <= committed <= last_index`
 //! - `applied <= committed`
-//! - `persisted < unstable.offset`: what was not handed out to be written cannot be on disk
+//! - `persisted < unstable.offset`: entries that are not in the storage yet cannot be durable
 //! - Terms never fall from one entry to the next.
 //!
-//! What we left out: raft-rs can apply entries that are not persisted yet (`max_apply_unpersisted_log_limit`),
-//! which saves the latency of a slow disk and costs the rule above.
+//! Left out: raft-rs can apply entries that are not persisted yet
+//! (`max_apply_unpersisted_log_limit`). That hides the latency of a slow disk, but breaks the rule
+//! for `applied`.
 
 use proto::eraftpb::{Entry, Snapshot, SnapshotMetadata};
 
@@ -32,12 +35,15 @@ use crate::error::{Error, Result, StorageError};
 use crate::storage::Storage;
 use crate::unstable::Unstable;
 use crate::wire::fitting;
+use crate::writes::Writes;
 
 /// The replicated log.
 #[derive(Debug)]
 pub struct RaftLog<S> {
     pub(crate) store: S,
     pub(crate) unstable: Unstable,
+    /// The writes that were handed out and are not known to be durable.
+    pub(crate) writes: Writes,
     /// `first_index - 1 ..= last_index`; never falls.
     pub(crate) committed: u64,
     /// `0 .. unstable.offset`
@@ -47,19 +53,20 @@ pub struct RaftLog<S> {
 }
 
 impl<S: Storage> RaftLog<S> {
-    /// The log that a restarted node finds. All of it is durable, and at least what was applied or went into
-    /// a snapshot is committed; a commit index that is ahead of the log is not believed, the leader will
-    /// tell it again.
+    /// Opens the log of a restarted node. All its entries are durable. Entries that were applied or
+    /// are in a snapshot are committed. A stored commit index beyond the end of the log is lowered
+    /// to the last index. The leader will send it again.
     pub(crate) fn new(store: S, commit: u64, applied: u64) -> Result<Self> {
         let (truncated, last_index) = (store.first_index()? - 1, store.last_index()?);
         let applied = applied.max(truncated);
         if applied > last_index {
             return Err(Error::Config(format!(
-                "entry {applied} was applied, but the log ends at {last_index}: the disk lost a part of it"
+                "entry {applied} was applied, but the log ends at {last_index}: the disk has lost entries"
             )));
         }
         Ok(RaftLog {
             unstable: Unstable::new(last_index, store.term(last_index)?),
+            writes: Writes::default(),
             store,
             committed: commit.min(last_index).max(applied),
             persisted: last_index,
@@ -67,37 +74,38 @@ impl<S: Storage> RaftLog<S> {
         })
     }
 
-    /// The storage, to write to.
+    /// Returns the storage, to write to.
     pub fn mut_store(&mut self) -> &mut S {
         &mut self.store
     }
 
-    /// The last entry's index; what the log starts after, if it is empty.
+    /// Returns the index of the last entry. If the log is empty, returns the index of its truncated
+    /// entry.
     pub fn last_index(&self) -> u64 {
         self.unstable.last_index()
     }
 
-    /// The last entry's term.
+    /// Returns the term of the last entry.
     pub fn last_term(&self) -> u64 {
         self.unstable.last_term()
     }
 
-    /// The last index that is known to be committed.
+    /// Returns the last index that is known to be committed.
     pub fn committed(&self) -> u64 {
         self.committed
     }
 
-    /// The last index that is durable here.
+    /// Returns the last index that is durable on this node.
     pub fn persisted(&self) -> u64 {
         self.persisted
     }
 
-    /// The last index that the application has applied.
+    /// Returns the last index that the application has applied.
     pub fn applied(&self) -> u64 {
         self.applied
     }
 
-    /// The first entry that is not only in a snapshot.
+    /// Returns the index of the first entry that was not compacted.
     pub fn first_index(&self) -> Result<u64> {
         match &self.unstable.snapshot {
             Some(snapshot) => Ok(place_of(snapshot).0 + 1),
@@ -105,14 +113,17 @@ impl<S: Storage> RaftLog<S> {
         }
     }
 
-    /// The term of an entry, or `None` if this log does not know it: beyond the end, or compacted.
+    /// Returns the term of an entry. Returns `None` if this log does not know it, because the index
+    /// is beyond the end or compacted.
     ///
-    /// You will need [`Unstable::term`], [`Storage::term`] and [`StorageError::Compacted`]. Which answer of
-    /// the storage is no damage? And who is right about an index that both parts have?
+    /// You will need [`Unstable::term`], [`Storage::term`] and [`StorageError::Compacted`]. Which
+    /// error of the storage does not mean damage? If the storage and the unstable part both have an
+    /// index, which one is right? What does the storage still hold while a snapshot waits to be
+    /// installed?
     pub fn term(&self, index: u64) -> Result<Option<u64>> {
         // BEGIN SOLUTION 2AB.maybe_append
         if index > self.last_index() {
-            // The storage may still hold what a new leader has replaced.
+            // The storage may still hold entries that a new leader has replaced.
             return Ok(None);
         }
         if let Some(term) = self.unstable.term(index) {
@@ -129,14 +140,14 @@ impl<S: Storage> RaftLog<S> {
         // END SOLUTION
     }
 
-    /// Whether this log has that entry. By the Log Matching property (paper, 5.3) it then agrees with the
-    /// sender's on everything before it.
+    /// Returns whether this log has that entry. If so, it agrees with the sender's log on all
+    /// earlier entries (Log Matching property; paper, 5.3).
     pub fn matches(&self, index: u64, term: u64) -> Result<bool> {
         Ok(self.term(index)? == Some(term))
     }
 
-    /// The entries from `low` on, as many as `max_size` bytes hold (at least one, if there is one); `None`
-    /// if `low` is compacted.
+    /// Returns the entries from `low` on, as many as fit into `max_size` bytes, but at least one if
+    /// there are any. Returns `None` if `low` is compacted.
     pub fn entries(&self, low: u64, max_size: u64) -> Result<Option<Vec<Entry>>> {
         let offset = self.unstable.offset;
         if low >= offset {
@@ -154,22 +165,23 @@ impl<S: Storage> RaftLog<S> {
         Ok(Some(entries))
     }
 
-    /// Puts a leader's own entry at the end.
+    /// Appends a leader's own entry.
     pub(crate) fn append(&mut self, entry: Entry) {
-        debug_assert!(entry.index == self.last_index() + 1, "a leader appends, and nothing else");
+        debug_assert!(entry.index == self.last_index() + 1, "a leader only appends");
         self.unstable.entries.push(entry);
     }
 
-    /// A leader's entries, on a follower: takes what is new and returns the index of the last of them;
-    /// `None` if this log does not have the entry that they go behind. The entries follow each other from
-    /// `prev_index + 1` on.
+    /// Adds a leader's entries to a follower's log, and moves the commit index. Returns the index
+    /// of the last entry of the message. Returns `None` if this log lacks the entry before them
+    /// (`prev_index`, `prev_term`). The entries are consecutive and start at `prev_index + 1`.
     ///
-    /// You will need `matches`, [`Unstable::replace_after`] and `commit_to`. Messages come late and twice: an
-    /// append that holds less than this log has already, and agrees with it, must take nothing away. And
-    /// when entries are replaced, `persisted` was told too much.
+    /// You will need `matches`, [`Unstable::replace_after`] and `commit_to`. Messages may arrive
+    /// late and twice. If this log already has all entries of an append, the append must not remove
+    /// the entries after them. If entries are replaced, `persisted` may be too large. Up to which
+    /// index does this append prove that the logs agree, and which entries may it commit?
     ///
     /// # Errors
-    /// [`Error::Conflict`] if a committed entry would be replaced; nothing was changed.
+    /// [`Error::Conflict`] if a committed entry would be replaced. Nothing has changed then.
     pub(crate) fn maybe_append(
         &mut self,
         prev_index: u64,
@@ -178,13 +190,14 @@ impl<S: Storage> RaftLog<S> {
         entries: Vec<Entry>,
     ) -> Result<Option<u64>> {
         // BEGIN SOLUTION 2AB.maybe_append
-        // Figure 2, AppendEntries 2: no place to go, no success.
+        // Figure 2, AppendEntries 2: refuse if the previous entry is missing.
         if !self.matches(prev_index, prev_term)? {
             return Ok(None);
         }
         let last_new = prev_index + entries.len() as u64;
-        // AppendEntries 3 and 4: skip what is here, and start over at the first entry that is not. Without
-        // the skipping, a late short append would cut off entries that were acknowledged since.
+        // AppendEntries 3 and 4: skip the entries that this log has, and replace the log from the
+        // first one that it lacks. Without skipping, a late short append would remove entries that
+        // were acknowledged since.
         let mut known = 0;
         for entry in &entries {
             if !self.matches(entry.index, entry.term)? {
@@ -202,24 +215,27 @@ impl<S: Storage> RaftLog<S> {
                 0 => (prev_index, prev_term),
                 n => (new[n - 1].index, new[n - 1].term),
             };
-            // What the disk has from here on is not this log any more.
+            // From here on, the disk holds entries that are no longer in this log.
             self.persisted = self.persisted.min(before);
             new.drain(..known);
             self.unstable.replace_after(before, before_term, new);
         }
-        // AppendEntries 5: only up to `last_new`, for behind it may lie entries of another leader.
+        // AppendEntries 5: commit only up to `last_new`, because later entries may be another
+        // leader's.
         self.commit_to(commit.min(last_new));
         Ok(Some(last_new))
         // END SOLUTION
     }
 
-    /// The last entry at or before `index` whose term is at most `term`, and its term; at worst, `floor`.
+    /// Returns the index and the term of the last entry at or before `index` whose term is at most
+    /// `term`. Stops at `floor`.
     ///
-    /// Both sides of a refused append use it to skip whole terms at a time (paper, end of 5.3). Terms never
-    /// fall along a log, so an entry with a larger term than the other side's cannot be in the other log,
-    /// nor can anything between.
+    /// Both sides of a refused append use this to skip whole terms at a time (paper, end of 5.3).
+    /// Terms never fall along a log. So if an entry has a larger term than the other log at that
+    /// index, the other log cannot contain it.
     ///
-    /// You will need `term`. What does a compacted entry tell you?
+    /// You will need `term`. What do you know about a compacted entry? Return term 0 if the term is
+    /// unknown.
     pub(crate) fn find_conflict_by_term(
         &self,
         index: u64,
@@ -232,7 +248,7 @@ impl<S: Storage> RaftLog<S> {
             match self.term(at)? {
                 Some(ours) if ours <= term => return Ok((at, ours)),
                 Some(_) => at -= 1,
-                // Compacted: what lies before can only be told by a snapshot.
+                // Compacted: only a snapshot can tell what comes before.
                 None => return Ok((at, 0)),
             }
         }
@@ -240,8 +256,8 @@ impl<S: Storage> RaftLog<S> {
         // END SOLUTION
     }
 
-    /// Moves `committed` forward; never back, for a late message or a new leader that does not know yet
-    /// may say less. Returns whether it moved.
+    /// Moves `committed` forward. A smaller index is ignored: it comes from a late message, or from
+    /// a new leader that does not know the commit index yet. Returns whether `committed` has moved.
     pub(crate) fn commit_to(&mut self, index: u64) -> bool {
         debug_assert!(index <= self.last_index(), "a log cannot be committed beyond its end");
         let forward = index > self.committed;
@@ -249,33 +265,37 @@ impl<S: Storage> RaftLog<S> {
         forward
     }
 
-    /// What no Ready has handed out to be written yet.
+    /// Returns the entries that are not in the storage yet.
     pub fn unstable_entries(&self) -> &[Entry] {
         &self.unstable.entries
     }
 
-    /// The storage reads as written up to this entry; it may not be durable yet.
+    /// Records that the storage can read back all entries up to this one. They may not be durable
+    /// yet.
     pub fn stable_to(&mut self, index: u64, term: u64) {
+        // `offset` is a lower bound: the write starts later if entries were replaced after its
+        // Ready was taken.
+        self.writes.begin(self.unstable.offset, (index, term));
         self.unstable.stable_to(index, term);
     }
 
-    /// The storage has installed this snapshot.
+    /// Records that the storage has installed this snapshot.
     pub(crate) fn stable_snapshot(&mut self, index: u64) {
-        // Another one may have come since.
+        // Another snapshot may have arrived since.
         if self.unstable.snapshot.as_ref().is_some_and(|s| place_of(s).0 == index) {
             self.unstable.snapshot = None;
         }
     }
 
-    /// Everything up to this entry, *as it was when it was handed out*, is durable. Returns whether
-    /// `persisted` moved.
+    /// Records that all entries up to this one, *as they were when they were handed out*, are
+    /// durable. Returns whether `persisted` has moved.
     ///
-    /// You will need `matches` and `unstable.offset`. Between the write and this word, a new leader may have
-    /// put another entry at the same index (A-B-A): then the disk has something else.
+    /// You will need `matches` and `unstable.offset`. Since the write began, a new leader may have
+    /// replaced the entry at this index. Then the disk holds a different entry than this log.
     pub(crate) fn maybe_persist(&mut self, index: u64, term: u64) -> Result<bool> {
         // BEGIN SOLUTION 2AB.maybe_persist
         if index <= self.persisted || index >= self.unstable.offset {
-            // Old news; or the entry was replaced, and its successor is still to be written.
+            // Already known, or the entry was replaced and the new one is not yet written.
             return Ok(false);
         }
         if !self.matches(index, term)? {
@@ -286,13 +306,14 @@ impl<S: Storage> RaftLog<S> {
         // END SOLUTION
     }
 
-    /// The snapshot at this index is durable.
+    /// Records that the snapshot at this index is durable.
     pub(crate) fn persist_snapshot(&mut self, index: u64) {
-        // It was committed, so nothing can have replaced it.
+        // The snapshot was committed, so no leader can have replaced it.
         self.persisted = self.persisted.max(index);
     }
 
-    /// Entries that may be applied: committed and durable, behind `since`; as many as `max_size` bytes hold.
+    /// Returns the next entries to apply: those after `since` that are committed and durable, as
+    /// many as fit into `max_size` bytes.
     pub fn next_entries(&self, since: u64, max_size: u64) -> Result<Vec<Entry>> {
         if !self.has_next_entries(since) {
             return Ok(Vec::new());
@@ -301,46 +322,48 @@ impl<S: Storage> RaftLog<S> {
         Ok(self.store.entries(since + 1, high, max_size)?)
     }
 
-    /// Whether there are entries to apply behind `since`.
+    /// Returns whether there are entries to apply after `since`.
     pub fn has_next_entries(&self, since: u64) -> bool {
         self.committed.min(self.persisted) > since
     }
 
-    /// The application has applied everything up to `index`.
+    /// Records that the application has applied all entries up to `index`.
     pub fn applied_to(&mut self, index: u64) {
         assert!(
             index <= self.committed,
-            "entry {index} cannot be applied, only {} is committed",
+            "entry {index} cannot be applied: the commit index is {}",
             self.committed
         );
         self.applied = self.applied.max(index);
     }
 
-    /// A snapshot takes the place of the whole log (paper, section 7).
+    /// Replaces the whole log with a snapshot (paper, section 7).
     ///
-    /// You will need [`place_of`] and [`Unstable::restore`]. What is committed now? And what of this log is
-    /// still on disk and true, until the snapshot is?
+    /// You will need [`place_of`] and [`Unstable::restore`]. What is committed now? Until the
+    /// snapshot is durable, which entries on this disk certainly agree with the leader's log?
     pub(crate) fn restore(&mut self, snapshot: Snapshot) {
         // BEGIN SOLUTION 2CA.log_restore
         let (index, term) = place_of(&snapshot);
-        // Entries beyond the commit index were never certain, and are gone.
+        // After the commit index, the entries on disk may differ from the leader's, so they no
+        // longer count.
         self.persisted = self.persisted.min(self.committed);
         self.committed = index;
         self.unstable.restore(index, term, snapshot);
         // END SOLUTION
     }
 
-    /// A snapshot of at least `at_least` for node `to`, or `None` while there is none.
+    /// Returns a snapshot at index `at_least` or later for node `to`, or `None` if there is none
+    /// yet.
     pub(crate) fn snapshot(&self, at_least: u64, to: u64) -> Result<Option<Snapshot>> {
         match self.store.snapshot(at_least, to) {
-            // One that was made before the last compaction would leave a gap behind it.
+            // A snapshot from before the last compaction would leave a gap before the log.
             Ok(snapshot) if place_of(&snapshot).0 >= at_least => Ok(Some(snapshot)),
             Ok(_) | Err(StorageError::SnapshotTemporarilyUnavailable) => Ok(None),
             Err(damage) => Err(damage.into()),
         }
     }
 
-    /// Panics if an invariant of the log does not hold. Tests call it after each step.
+    /// Panics if an invariant of the log is broken. Tests call this after each step.
     pub fn check_invariants(&self) {
         let (first, last) = (self.first_index().unwrap_or(u64::MAX), self.last_index());
         let (committed, persisted, applied) = (self.committed, self.persisted, self.applied);
@@ -349,19 +372,19 @@ impl<S: Storage> RaftLog<S> {
         assert!(applied <= committed, "applied {applied}, but only {committed} is committed");
         assert!(
             persisted < self.unstable.offset,
-            "{persisted} is held for durable, but {} was not even handed out to be written",
+            "{persisted} counts as durable, but {} was not yet handed out to be written",
             self.unstable.offset
         );
         let (mut index, mut term) = (self.unstable.offset, self.unstable.base_term);
         for entry in &self.unstable.entries {
-            assert!(entry.index == index, "entry {} stands at place {index}", entry.index);
+            assert!(entry.index == index, "entry {} is at the place of entry {index}", entry.index);
             assert!(entry.term >= term, "the term falls from {term} to {} at {index}", entry.term);
             (index, term) = (index + 1, entry.term);
         }
     }
 }
 
-/// Index and term of the last entry that a snapshot contains.
+/// Returns index and term of the last entry that a snapshot contains.
 pub fn place_of(snapshot: &Snapshot) -> (u64, u64) {
     snapshot
         .metadata

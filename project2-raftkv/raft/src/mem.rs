@@ -1,5 +1,5 @@
-//! A [`Storage`] in memory: what the tests and the example use, and the shortest complete description of
-//! what a storage has to do. The durable one is project 2B's.
+//! A [`Storage`] in memory, for the tests and the example. It is also a short, complete example of
+//! a storage. Project 2B has the durable one.
 
 use proto::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 
@@ -12,25 +12,26 @@ use crate::wire::fitting;
 /// # Invariants
 ///
 /// - `entries[i].index == truncated.0 + 1 + i`.
-/// - `snapshot`, if there is one to send, is at or beyond the truncated place.
+/// - If there is a snapshot to send, its index is at least `truncated.0`.
 #[derive(Debug, Clone, Default)]
 pub struct MemStorage {
     state: RaftState,
-    /// Index and term of the last entry that is not in `entries` any more.
+    /// Index and term of the last entry that was removed from the front of `entries`.
     truncated: (u64, u64),
     entries: Vec<Entry>,
     snapshot: Option<Snapshot>,
 }
 
 impl MemStorage {
-    /// A log that nobody has written to, in a group of these voters.
+    /// Creates an empty log in a group of these voters.
     pub fn new(voters: &[u64]) -> Self {
         let conf_state = ConfState { voters: voters.to_vec(), ..Default::default() };
         let state = RaftState { conf_state, ..Default::default() };
         MemStorage { state, ..Default::default() }
     }
 
-    /// What a node left behind: its state, the place its log starts after, and the entries from there on.
+    /// Creates the storage of a restarted node from its stored state, the index and term of its
+    /// truncated entry, and the entries after that.
     pub fn restored(state: RaftState, truncated: (u64, u64), entries: Vec<Entry>) -> Self {
         MemStorage { state, truncated, entries, snapshot: None }
     }
@@ -40,15 +41,16 @@ impl MemStorage {
         self.state.hard_state = hard_state;
     }
 
-    /// Stores the members, after a change of them was applied. Snapshots made from then on carry them.
+    /// Stores the members after a membership change was applied. Later snapshots contain them.
     pub fn set_conf_state(&mut self, conf_state: ConfState) {
         self.state.conf_state = conf_state;
     }
 
-    /// Stores the entries of a Ready: they replace what is there from the first one's index on.
+    /// Stores the entries of a Ready. They replace the log from the index of the first one on.
     ///
     /// # Errors
-    /// `Unavailable` if they leave a gap behind the log, `Compacted` if they begin before it.
+    /// `Unavailable` if there is a gap between the log and the entries, `Compacted` if they begin
+    /// before the log.
     pub fn append(&mut self, entries: Vec<Entry>) -> Result<(), StorageError> {
         let Some(first) = entries.first() else { return Ok(()) };
         let keep = self.position(first.index)?;
@@ -60,7 +62,7 @@ impl MemStorage {
         Ok(())
     }
 
-    /// Installs the snapshot of a Ready: the log is empty after it.
+    /// Installs the snapshot of a Ready. The log is empty afterwards.
     pub fn apply_snapshot(&mut self, snapshot: Snapshot) {
         let meta = snapshot.metadata.clone().unwrap_or_default();
         self.truncated = (meta.index, meta.term);
@@ -70,8 +72,8 @@ impl MemStorage {
         self.snapshot = Some(snapshot);
     }
 
-    /// Keeps a snapshot to be sent: `data` is the state machine after entry `index`, which is applied.
-    /// It serves until the log is compacted beyond it.
+    /// Stores a snapshot to send: `data` is the state machine after entry `index`, which is
+    /// applied. The snapshot can be used until the log is compacted beyond it.
     ///
     /// # Errors
     /// `Compacted` or `Unavailable` if the log does not know the entry's term.
@@ -85,21 +87,21 @@ impl MemStorage {
         Ok(())
     }
 
-    /// Forgets the entries up to `index`, which is applied. Forgetting what is forgotten already does
-    /// nothing.
+    /// Removes the entries up to `index`, which is applied. Does nothing if they were already
+    /// removed.
     ///
-    /// You will need the term of entry `index`: it is what an append that starts right behind the
-    /// truncated place has to name. What is `first_index` afterwards?
+    /// You will need the term of entry `index`, because an append that starts at the next entry
+    /// must name it. What does `first_index` return afterwards?
     ///
     /// # Errors
-    /// `Unavailable` if the log does not reach that far.
+    /// `Unavailable` if the log ends before `index`.
     pub fn compact(&mut self, index: u64) -> Result<(), StorageError> {
         // BEGIN SOLUTION 2CA.compact
         if index <= self.truncated.0 {
             return Ok(());
         }
         let term = self.term(index)?;
-        // Entry `index` goes too: what stays starts at `index + 1`.
+        // Remove entry `index`, too. The remaining log starts at `index + 1`.
         let gone = self.position(index + 1)?;
         self.entries.drain(..gone);
         self.truncated = (index, term);
@@ -107,7 +109,7 @@ impl MemStorage {
         // END SOLUTION
     }
 
-    /// Where the entry of this index is, or would be.
+    /// Returns the position in `entries` of the entry with this index, which may be beyond the end.
     fn position(&self, index: u64) -> Result<usize, StorageError> {
         let offset = index.checked_sub(self.truncated.0 + 1).ok_or(StorageError::Compacted)?;
         usize::try_from(offset).map_err(|_| StorageError::Unavailable)

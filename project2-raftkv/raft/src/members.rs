@@ -1,5 +1,6 @@
-//! Who belongs to the group. This crate does not know how a configuration *changes*: that is project 3. It
-//! offers what a change needs, and uses the same door itself, at the start and when a snapshot is restored.
+//! The members of the group. This crate does not know how a configuration *changes*: that is
+//! project 3. It provides [`Raft::set_conf`], which a change needs, and also calls it at the start
+//! and for a restored snapshot.
 
 use std::collections::BTreeSet;
 
@@ -13,24 +14,26 @@ use crate::storage::Storage;
 use crate::wire::NOBODY;
 
 impl<S: Storage> Raft<S> {
-    /// *Seam.* From now on, these are the members. May be called at any time, in any role.
+    /// *Seam.* Sets the members of the group. May be called at any time and in any role.
     ///
-    /// Members that stay keep their [`Progress`]; a new one starts with nothing known of it. A leader looks
-    /// again at what is committed and at the reads that wait, for the quorum may be a smaller one now, and
-    /// sends to who is new. A leader that is not a member any more goes on serving the others, is not
-    /// counted, and proposes nothing; whoever removed it makes it step down.
+    /// Members that stay keep their [`Progress`]; new members start with an empty one. A leader
+    /// then checks its commit index and the waiting reads again, because the new quorum may be
+    /// smaller. It also starts to send to new members.
+    ///
+    /// A leader that is no longer a member continues to serve the others, but it does not count
+    /// itself and accepts no proposals. The caller that removed it must make it step down.
     ///
     /// # Errors
-    /// [`Error::Config`] if the configuration makes no sense, or none that `Config::quorum` understands;
-    /// nothing has changed then.
+    /// [`Error::Config`] if the configuration is invalid, or if `Config::quorum` does not support
+    /// it. Nothing has changed then. [`Error::Storage`] if the storage failed.
     pub fn set_conf(&mut self, conf: &ConfState) -> Result<()> {
         let quorum = (self.config.quorum)(conf)?;
         let members = members_of(conf);
         if members.contains(&NOBODY) {
-            return Err(Error::Config("0 is the id of no node".into()));
+            return Err(Error::Config("0 is not a valid node id".into()));
         }
         if !quorum.voters().is_subset(&members) {
-            return Err(Error::Config("a voter that is no member".into()));
+            return Err(Error::Config("a voter is not a member".into()));
         }
         self.progress.retain(|id, _| members.contains(id));
         let next_index = self.log.last_index() + 1;
@@ -39,7 +42,8 @@ impl<S: Storage> Raft<S> {
             self.progress.entry(id).or_insert_with(|| {
                 let window = Inflights::new(config.max_inflight_msgs, config.max_inflight_bytes);
                 let mut progress = Progress::new(next_index, window);
-                // Else CheckQuorum would blame it for its silence before it was there.
+                // Without this, the next CheckQuorum would count the time before the member was
+                // added as silence.
                 progress.recent_active = true;
                 if id == config.id {
                     progress.match_index = self.log.persisted;

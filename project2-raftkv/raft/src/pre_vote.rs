@@ -1,13 +1,17 @@
-//! PreVote (thesis 9.6): ask before disturbing. Extra credit, off by default.
+//! PreVote (thesis 9.6): a node asks whether it could win before it disturbs the group. Extra
+//! credit, off by default.
 //!
-//! A node that was cut off raises its term with each campaign that nobody hears. When it comes back, its term
-//! throws down a leader with which nothing was wrong. So it asks first: "would you vote for me, in the next
-//! term?" Neither side changes its term or its vote for that. Only who would win really runs.
+//! A node that is cut off raises its term with each campaign. When it returns, its high term
+//! deposes a healthy leader. With PreVote, it first asks: "would you vote for me in the next term?"
+//! Neither side changes its term or its vote for that. Only a node that could win starts a real
+//! campaign.
 //!
-//! A voter says yes if the log is up to date and the term would be a new one. (The thesis also wants it to
-//! hear from no leader: here, as in raft-rs, that is CheckQuorum's part, in
-//! [`check_quorum`](crate::check_quorum).) A yes carries the term that was asked about, a no the voter's own:
-//! a candidate that is behind learns of it.
+//! A voter says yes if the candidate's log is up to date and the voter could still vote in that
+//! term. The thesis adds that the voter must not hear from a leader. Here, as in raft-rs,
+//! CheckQuorum does that ([`check_quorum`](crate::check_quorum)).
+//!
+//! A yes carries the term of the request. A no carries the voter's own term, so a candidate that is
+//! behind learns it.
 
 use bytes::Bytes;
 use proto::eraftpb::{Message, MessageType};
@@ -20,8 +24,10 @@ use crate::wire::{NOBODY, message};
 impl<S: Storage> Raft<S> {
     /// Asks all voters whether they would vote for this node.
     ///
-    /// You will need `record_vote`, `ask_for_votes` and `request_votes`. The term does not change, nor does
-    /// the vote; a leader, if there is one, is not believed in any more.
+    /// You will need `record_vote`, `ask_for_votes` and `request_votes`. The role becomes
+    /// `PreCandidate`, and the node no longer follows a leader. Its term and its vote do not
+    /// change. Start with an empty set of votes and a new election timeout. In a group of one, the
+    /// node's own vote is enough.
     pub(crate) fn pre_campaign(&mut self) {
         // BEGIN SOLUTION 2X.pre_vote
         self.role = Role::PreCandidate;
@@ -36,28 +42,30 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// A node asks whether this one would vote for it in `m.term`, which is at least this node's term.
+    /// Answers a node that asks whether this one would vote for it in `m.term`, which is at least
+    /// this node's term. Send exactly one answer.
     ///
-    /// You will need what `handle_request_vote` needs. Which promise does a yes make? Set the answer's term
-    /// yourself.
+    /// You will need the same fields and functions as in `handle_request_vote`. Does a yes promise
+    /// anything, and does it change this node? Set the answer's term yourself, as the top of this
+    /// module says.
     pub(crate) fn handle_request_pre_vote(&mut self, m: &Message) {
         // BEGIN SOLUTION 2X.pre_vote
         let free = m.term > self.term
             || self.vote == m.from
             || (self.vote == NOBODY && self.leader_id == NOBODY);
         let granted = free && self.is_up_to_date(m.index, m.log_term);
-        // A yes is about the term of the question: with our own, which may be lower, it would be dropped as
-        // out of date.
+        // A yes carries the term of the request. Our own term may be lower, and the answer would be
+        // ignored as out of date.
         let term = if granted { m.term } else { self.term };
         let answer = message(MessageType::MsgRequestPreVoteResponse, m.from);
         self.send(Message { reject: !granted, term, ..answer });
         // END SOLUTION
     }
 
-    /// A voter has said whether it would vote for this node.
+    /// Handles a voter's answer to the question of `pre_campaign`.
     ///
-    /// You will need `record_vote`, `ask_for_votes` and `become_follower`. What term does a yes to *this*
-    /// question carry?
+    /// You will need `record_vote`, `ask_for_votes` and `become_follower`. Which term does a yes to
+    /// *this* question carry? Ignore any other yes.
     pub(crate) fn handle_pre_vote_response(&mut self, m: &Message) {
         // BEGIN SOLUTION 2X.pre_vote
         let stale = !m.reject && m.term != self.term + 1;

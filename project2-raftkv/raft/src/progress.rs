@@ -1,7 +1,8 @@
-//! What a leader knows of one member, and how it sends to it.
+//! The leader's view of one member, and how it sends to that member.
 //!
-//! The paper has two numbers a member, `matchIndex` and `nextIndex`. A third thing makes them fast without
-//! making them wrong, the *state* (etcd's and raft-rs's design):
+//! The paper has two numbers per member, `matchIndex` and `nextIndex`. Here, a member also has a
+//! *state*, which makes replication fast without making it unsafe. The design is etcd's and
+//! raft-rs's:
 //!
 //! ```text
 //!            refused, or unreachable                 the entries it needs are compacted
@@ -12,18 +13,19 @@
 //!   +---------------------- the entries it needs are compacted -----------------------^
 //! ```
 //!
-//! - **Probe**: where the logs agree is a guess. One append at a time, and the next when it is answered, or
-//!   when the member answers a heartbeat (the append, or its answer, may be lost).
-//! - **Replicate**: the guess was right. Appends follow each other without waiting (paper, 10.2.1 of the
-//!   thesis calls it pipelining), `next_index` runs ahead, a window bounds how far.
-//! - **Snapshot**: a snapshot is on its way, and an append would be of no use. Ends when the member
-//!   acknowledges it, or the transport reports.
+//! - **Probe**: the leader guesses where the logs agree. It sends one append at a time. The next
+//!   one follows when the member answers the append or a heartbeat. The heartbeat is needed because
+//!   the append or its answer may be lost.
+//! - **Replicate**: the logs agree. Appends follow each other without waiting: this is pipelining
+//!   (thesis 10.2.1). `next_index` runs ahead, limited by a window.
+//! - **Snapshot**: a snapshot is on its way, and appends would be useless. This state ends when the
+//!   member acknowledges the snapshot, or when the transport reports the outcome.
 //!
 //! # Invariants
 //!
-//! - `match_index < next_index`, and `match_index` never falls while one leadership lasts: late and
-//!   reordered answers change nothing.
-//! - `match_index` is never ahead of what the member has durably; `next_index` is only a guess.
+//! - `match_index < next_index`. `match_index` never falls within a leadership: late and reordered
+//!   answers change nothing.
+//! - The member has all entries up to `match_index` durably. `next_index` is only a guess.
 
 use crate::inflights::Inflights;
 
@@ -32,34 +34,37 @@ use crate::inflights::Inflights;
 pub enum ProgressState {
     /// One append at a time, to find out where the logs agree.
     Probe,
-    /// Appends in a stream.
+    /// Appends in a stream, without waiting for answers.
     Replicate,
-    /// Nothing but heartbeats, until the snapshot at this index has arrived.
+    /// Only heartbeats, until the snapshot at this index has arrived.
     Snapshot(u64),
 }
 
-/// What a leader knows of one member.
+/// The leader's view of one member.
 #[derive(Debug, Clone)]
 pub struct Progress {
-    /// The member has everything up to here, durably. `0 .. next_index`; never falls within a leadership.
+    /// The last index up to which the member has all entries durably. `0 .. next_index`; never
+    /// falls within a leadership.
     pub match_index: u64,
-    /// What to send next. `match_index + 1 ..= last_index + 1`
+    /// The index of the next entry to send. `match_index + 1 ..= last_index + 1`
     pub next_index: u64,
-    /// How to send it.
+    /// How to send appends.
     pub state: ProgressState,
-    /// In `Probe`: an append was sent, wait for an answer.
+    /// In `Probe`: an append was sent, and the leader waits for an answer.
     pub paused: bool,
-    /// An append is owed even if it holds no entry: it carries a new commit index, or it probes.
+    /// True if an append must be sent even without entries, as a probe or to carry a new commit
+    /// index.
     pub owed: bool,
-    /// It has answered since the last time that the leader looked (CheckQuorum).
+    /// True if the member has answered since the last CheckQuorum check.
     pub recent_active: bool,
-    /// The newest heartbeat round that it answered.
+    /// The newest heartbeat round that the member has answered.
     pub acked_round: u64,
     pub(crate) inflights: Inflights,
 }
 
 impl Progress {
-    /// A member of whom nothing is known, but the guess that its log ends where the leader's does.
+    /// Creates the state of a member about which nothing is known. The first guess is that its log
+    /// is as long as the leader's.
     pub(crate) fn new(next_index: u64, inflights: Inflights) -> Self {
         Progress {
             match_index: 0,
@@ -73,13 +78,13 @@ impl Progress {
         }
     }
 
-    /// Forgets everything, for another leadership begins.
+    /// Clears all state at the start of another leadership.
     pub(crate) fn reset(&mut self, next_index: u64) {
         self.inflights.clear();
         *self = Progress::new(next_index, self.inflights.clone());
     }
 
-    /// Whether nothing may be sent now.
+    /// Returns whether no append may be sent now.
     pub fn is_paused(&self) -> bool {
         match self.state {
             ProgressState::Probe => self.paused,
@@ -88,18 +93,18 @@ impl Progress {
         }
     }
 
-    /// Whether an append should go out, if the leader's log ends at `last_index`.
+    /// Returns whether to send an append now. `last_index` is the end of the leader's log.
     pub(crate) fn wants_append(&self, last_index: u64) -> bool {
         (self.owed || self.next_index <= last_index) && !self.is_paused()
     }
 
-    /// An append was sent; it ends with `last_index` and holds so many bytes.
+    /// Records a sent append that ends with `last_index` and holds `bytes` bytes.
     pub(crate) fn sent(&mut self, last_index: u64, bytes: u64) {
         self.owed = false;
         match self.state {
             ProgressState::Probe => self.paused = true,
             ProgressState::Replicate if last_index >= self.next_index => {
-                // Optimistic: a refusal takes it back.
+                // Optimistic: a refusal undoes this.
                 self.next_index = last_index + 1;
                 self.inflights.add(last_index, bytes);
             }
@@ -107,23 +112,24 @@ impl Progress {
         }
     }
 
-    /// Where the logs agree is a guess from now on.
+    /// Enters `Probe`: from now on, the leader only guesses where the logs agree.
     pub(crate) fn become_probe(&mut self) {
         self.next_index = match self.state {
-            // If the snapshot arrived, this is right; if not, the member says so, and the next one goes.
+            // This is right if the snapshot arrived. If not, the member refuses, and gets another
+            // snapshot.
             ProgressState::Snapshot(index) => self.match_index.max(index) + 1,
             ProgressState::Probe | ProgressState::Replicate => self.match_index + 1,
         };
         self.enter(ProgressState::Probe);
     }
 
-    /// The logs agree up to `match_index`: stream from there.
+    /// Enters `Replicate`: the logs agree up to `match_index`, and appends continue from there.
     pub(crate) fn become_replicate(&mut self) {
         self.next_index = self.match_index + 1;
         self.enter(ProgressState::Replicate);
     }
 
-    /// A snapshot at this index was sent.
+    /// Enters `Snapshot`, after a snapshot at this index was sent.
     pub(crate) fn become_snapshot(&mut self, index: u64) {
         self.enter(ProgressState::Snapshot(index));
     }
@@ -135,7 +141,7 @@ impl Progress {
         self.inflights.clear();
     }
 
-    /// Nothing can be sent now. Try again when the member answers a heartbeat.
+    /// Stops sending until the member answers a heartbeat.
     pub(crate) fn pause(&mut self) {
         if self.state == ProgressState::Replicate {
             self.become_probe();

@@ -1,12 +1,14 @@
-//! Proposals: how an entry gets into the log (paper, 5.3).
+//! Proposals: how entries get into the leader's log (paper, 5.3).
 //!
-//! A proposal only *appends*: it returns when the entry stands in the leader's log, long before it is
-//! committed. Whether it ever is, the proposer learns when an entry is applied at its index: if that is of
-//! another term, the proposal is gone. Nothing is sent at once; the next Ready sends what has come together,
-//! one append a follower, however many proposals came.
+//! A proposal returns as soon as its entry is in the leader's log, long before the entry is
+//! committed. The proposer learns the outcome when an entry is applied at that index. If that entry
+//! has another term, the proposal was lost.
 //!
-//! Back-pressure: what a leader has proposed and not committed yet lies in its memory and on its way to
-//! others. Beyond `Config::max_uncommitted_size`, proposals are dropped, and the proposer tries later.
+//! A proposal sends nothing by itself. The next Ready sends one append per follower, with
+//! everything that was proposed since the last one.
+//!
+//! Back-pressure: uncommitted entries take up memory on the leader and on their way to followers.
+//! Beyond `Config::max_uncommitted_size`, proposals are dropped, and the proposer retries later.
 
 use std::mem;
 
@@ -19,12 +21,12 @@ use crate::storage::Storage;
 use crate::wire::{NOBODY, message, size_of};
 
 impl<S: Storage> Raft<S> {
-    /// *Seam.* Proposes an entry of any type. On a follower, passes it on to the leader: then `Ok` says no
-    /// more than that it was sent.
+    /// *Seam.* Proposes an entry of any type. A follower forwards it to the leader; `Ok` then means
+    /// only that the message was sent.
     ///
     /// # Errors
-    /// [`Error::NoLeader`], [`Error::NotAMember`] or [`Error::ProposalDropped`]; surely nothing was
-    /// appended.
+    /// [`Error::NoLeader`], [`Error::NotAMember`] or [`Error::ProposalDropped`]. In each case,
+    /// nothing was appended.
     pub fn propose_entry(&mut self, kind: EntryType, context: Bytes, data: Bytes) -> Result<()> {
         let entry = Entry { entry_type: kind.into(), context, data, ..Default::default() };
         if self.role == Role::Leader {
@@ -38,7 +40,8 @@ impl<S: Storage> Raft<S> {
         Ok(())
     }
 
-    /// A follower has passed proposals on. They are not passed on again, so that nothing goes in circles.
+    /// Handles proposals that a follower forwards. They are not forwarded again, so they cannot
+    /// travel in circles.
     pub(crate) fn handle_forwarded_proposal(&mut self, mut m: Message) -> Result<()> {
         if self.role != Role::Leader {
             return Err(Error::NoLeader { term: self.term });
@@ -46,10 +49,13 @@ impl<S: Storage> Raft<S> {
         self.append_proposals(&mut m.entries)
     }
 
-    /// Appends proposals to this leader's log: all of them, or none. The entries are taken out of the slice.
+    /// Appends proposals to this leader's log: all of them or none. Takes the entries out of the
+    /// slice.
     ///
-    /// You will need `append_own`, `size_of` and `uncommitted_size`. A leader that is no member any more
-    /// proposes nothing. One proposal always finds room, however large; else it could never be made.
+    /// You will need `append_own`, `size_of` and `uncommitted_size`, which counts the proposed
+    /// bytes. A leader that is not a member of its group accepts no proposal. If no bytes are
+    /// waiting, accept a proposal of any size; otherwise, a large one would never be accepted.
+    /// Proposals without data are never dropped for their size.
     pub(crate) fn append_proposals(&mut self, entries: &mut [Entry]) -> Result<()> {
         // BEGIN SOLUTION 2AB.propose
         if !self.progress.contains_key(&self.id) {
@@ -68,32 +74,34 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Puts an entry at the end of this leader's log, as its own.
+    /// Appends an entry to this leader's log, with the current term and the next index.
     fn append_own(&mut self, entry: Entry) {
         let index = self.log.last_index() + 1;
         self.log.append(Entry { term: self.term, index, ..entry });
     }
 
-    /// A leader that was elected just now opens its term. A driver calls it after whatever may have happened.
+    /// Writes the first entry of a new leader's term, if it is not written yet. A driver calls this
+    /// after every input.
     pub fn settle(&mut self) {
         if self.opening {
             self.open_term();
         }
     }
 
-    /// Writes the first entry of this leader's term: an empty one.
+    /// Writes the first entry of this leader's term, which is empty.
     ///
-    /// You will need `append_own`, and `opening`, which says that it is still to be done.
+    /// You will need `append_own`, and `opening`, which is true until the entry is written.
     fn open_term(&mut self) {
         // BEGIN SOLUTION 2AB.open_term
         self.opening = false;
-        // 5.4.2 and 8: entries of earlier terms are committed only by way of one of this term. Without it
-        // they would wait for the next client, and so would every read.
+        // 5.4.2 and 8: entries of earlier terms are committed only together with an entry of this
+        // term. Without this entry, they would wait for the next proposal, and so would every read.
         self.append_own(Entry::default());
         // END SOLUTION
     }
 
-    /// How much of these committed entries this leader has counted as waiting.
+    /// Returns how many bytes of these committed entries this leader has counted in its uncommitted
+    /// size. 0 on other nodes.
     pub fn own_size(&self, entries: &[Entry]) -> u64 {
         if self.role != Role::Leader {
             return 0;
@@ -102,7 +110,7 @@ impl<S: Storage> Raft<S> {
         size_of(&entries[own..])
     }
 
-    /// That much waits no more: it was handed out to be applied.
+    /// Subtracts bytes that were handed out to be applied from the uncommitted size.
     pub fn release(&mut self, size: u64) {
         self.uncommitted_size = self.uncommitted_size.saturating_sub(size);
     }

@@ -1,13 +1,16 @@
-//! What counts as a majority, as a seam.
+//! The definition of a majority, as a seam.
 //!
-//! Raft asks its configuration four questions: who has a vote, what is stored on enough of them, has this
-//! candidate won, and are these enough? [`Majority`] answers for one set of voters. While a group changes its
-//! members there are two sets at a time (paper, section 6), and each question needs both to agree: that
-//! [`Quorum`] comes from outside, in project 3, and nothing else in this crate notices.
+//! Raft asks its configuration four questions. Which nodes are voters? Which index has a quorum
+//! reached? Has this candidate won? Does this set of nodes contain a quorum? [`Majority`] answers
+//! them for one set of voters.
 //!
-//! The same `committed` serves two purposes. Over match indexes it is the commit rule (paper, 5.3); over
-//! the heartbeat rounds that members have answered it is the newest round in which a quorum still knew
-//! this leader, which is what linearizable reads and leases stand on ([`read`](crate::read)).
+//! While a group changes its members, there are two sets at a time (paper, section 6), and both
+//! must agree. Project 3 provides that [`Quorum`]; the rest of this crate does not change.
+//!
+//! `committed` serves two purposes. Over match indexes, it is the commit rule (paper, 5.3). Over
+//! the heartbeat rounds that members have answered, it is the newest round in which a quorum still
+//! followed this leader. Linearizable reads and leases depend on that round
+//! ([`read`](crate::read)).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -16,53 +19,55 @@ use proto::eraftpb::ConfState;
 
 use crate::error::{Error, Result};
 
-/// How far an election is.
+/// The state of an election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VoteResult {
-    /// Neither is sure yet.
+    /// The candidate may still win or lose.
     Pending,
-    /// A quorum can no longer be had.
+    /// The candidate can no longer win a quorum.
     Lost,
-    /// A quorum said yes.
+    /// A quorum has granted its votes.
     Won,
 }
 
-/// What a configuration means by "enough". Any two quorums must share a node: all of Raft's safety rests
+/// The quorums of a configuration. Any two quorums must share a node: all of Raft's safety depends
 /// on that overlap.
 pub trait Quorum: Debug + Send {
-    /// Who has a vote, in any part of the configuration.
+    /// Returns the voters in all parts of the configuration.
     fn voters(&self) -> BTreeSet<u64>;
 
-    /// The largest number that a quorum of voters has reached, if `reached` says how far each one is.
+    /// Returns the largest number that a quorum of voters has reached. `reached` returns the number
+    /// of each voter.
     fn committed(&self, reached: &dyn Fn(u64) -> u64) -> u64;
 
-    /// How far the election is. Votes of nodes that have none do not count; a voter without an entry has
-    /// not answered yet.
+    /// Returns the state of the election. Only votes of voters count. A voter that is not in
+    /// `votes` has not answered yet.
     fn won(&self, votes: &BTreeMap<u64, bool>) -> VoteResult;
 
-    /// Whether this set holds a quorum.
+    /// Returns whether this set contains a quorum.
     fn active(&self, set: &BTreeSet<u64>) -> bool;
 }
 
-/// More than half of one set of voters.
+/// Quorums that are more than half of one set of voters.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Majority {
-    /// In rising order, each once.
+    /// Sorted, without duplicates.
     voters: Vec<u64>,
 }
 
 impl Majority {
-    /// The majority of these voters. Of no voters there is none: nothing commits, nobody wins.
+    /// Creates the majority of these voters. An empty set has no majority: no entry commits and no
+    /// candidate wins.
     pub fn new(voters: impl IntoIterator<Item = u64>) -> Self {
         let set: BTreeSet<u64> = voters.into_iter().collect();
         Majority { voters: set.into_iter().collect() }
     }
 
-    /// What `Config::quorum` is unless told otherwise.
+    /// Creates the majority of a configuration's voters. This is the default of `Config::quorum`.
     ///
     /// # Errors
-    /// [`Error::Config`] for a joint configuration, which needs two majorities: to look at one of them
-    /// would be unsafe.
+    /// [`Error::Config`] for a joint configuration, which needs two majorities. Checking only one
+    /// of them would be unsafe.
     pub fn of(conf: &ConfState) -> Result<Box<dyn Quorum>> {
         if conf.voters_outgoing.is_empty() {
             Ok(Box::new(Majority::new(conf.voters.iter().copied())))
@@ -71,7 +76,7 @@ impl Majority {
         }
     }
 
-    /// How many voters are enough.
+    /// Returns the number of voters in a majority.
     fn needed(&self) -> usize {
         self.voters.len() / 2 + 1
     }
@@ -84,7 +89,8 @@ impl Quorum for Majority {
 
     fn committed(&self, reached: &dyn Fn(u64) -> u64) -> u64 {
         let mut numbers: Vec<u64> = self.voters.iter().map(|&id| reached(id)).collect();
-        // From the largest down: the last one of a majority is what all of that majority has reached.
+        // Sort from the largest down. The first `needed` numbers belong to a majority, and all of
+        // its voters have reached the last of these numbers.
         numbers.sort_unstable_by(|a, b| b.cmp(a));
         numbers.get(self.needed() - 1).copied().unwrap_or(0)
     }

@@ -1,8 +1,9 @@
-//! One node of a Raft group: what it knows, and the roles that it plays.
+//! The state of one Raft node, and its roles.
 //!
-//! [`Raft`] is a plain struct. Something happens to it (a tick, a message, a proposal), it changes itself,
-//! and leaves in its outbox what others should hear. It reads its log, and never writes to a disk, a socket
-//! or a clock; [`RawNode`](crate::RawNode) hands the effects out as a [`Ready`](crate::Ready).
+//! [`Raft`] is a plain struct. A tick, a message or a proposal changes it, and messages to other
+//! nodes go into its outbox. It reads its log, but does no other I/O and reads no clock.
+//! [`RawNode`](crate::RawNode) collects the node's outputs for the driver in a
+//! [`Ready`](crate::Ready).
 //!
 //! ```text
 //!                    times out              times out, new term
@@ -10,20 +11,24 @@
 //!                  |           v              |      v
 //!   start --> Follower       Candidate -------+------+-- wins a quorum --> Leader
 //!                  ^           |                                            |
-//!                  |           |  someone else leads this term              |
+//!                  |           |  another node leads this term              |
 //!                  +-----------+------------- a higher term is seen --------+
 //! ```
 //!
-//! (Paper, figure 4. With PreVote there is a `PreCandidate` between the first two.)
+//! This is figure 4 of the paper. With PreVote, there is a `PreCandidate` between the first two
+//! roles.
 //!
-//! The other modules are the chapters of the same struct: `election` (2AA), `step` (the door and the term
-//! rules), `heartbeat`, `propose` and `replication` (2AB), `snapshot` (2C), `read` (linearizable reads),
-//! `members` (the seams of a configuration change), `pre_vote` and `check_quorum` (extra credit).
+//! The other modules add methods to the same struct: `election` (2AA), `step` (message dispatch and
+//! term rules), `heartbeat`, `propose` and `replication` (2AB), `snapshot` (2C), `read`
+//! (linearizable reads), `members` (the seams for membership changes), `pre_vote` and
+//! `check_quorum` (extra credit).
 //!
 //! # Invariants
 //!
-//! - `term` never falls, and in one term at most one `vote` is given (paper, figure 3: Election Safety).
-//! - What is sent under a term and a vote leaves only when both are durable; see [`ready`](crate::ready).
+//! - `term` never falls, and a node grants at most one `vote` per term (paper, figure 3: Election
+//!   Safety).
+//! - A message leaves only when the node's current term and vote are durable; see
+//!   [`ready`](crate::ready).
 //! - A leader never replaces entries of its own log (Leader Append-Only).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,13 +48,13 @@ use crate::status::Status;
 use crate::storage::Storage;
 use crate::wire::NOBODY;
 
-/// What a node is in its term.
+/// The role of a node in its term.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Role {
-    /// Follows a leader, or waits for one. Learners are followers.
+    /// Follows a leader or waits for one. Learners are followers.
     #[default]
     Follower,
-    /// Asks whether it would win, before it disturbs anybody (PreVote).
+    /// Asks whether it could win an election, without disturbing the current leader (PreVote).
     PreCandidate,
     /// Asks for votes.
     Candidate,
@@ -57,12 +62,12 @@ pub enum Role {
     Leader,
 }
 
-/// What a node knows that need not survive a restart, and that others like to know.
+/// The state that is useful to callers and need not survive a restart.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SoftState {
-    /// Whom it takes for the leader of its term; 0: nobody.
+    /// The known leader of the current term, or 0.
     pub leader_id: u64,
-    /// Its role.
+    /// The node's role.
     pub role: Role,
 }
 
@@ -73,61 +78,64 @@ pub struct Raft<S: Storage> {
     pub(crate) config: Config,
     pub(crate) rng: Rng,
 
-    /// Figure 2, persistent state. A change of it is in the next Ready.
+    /// The current term (figure 2, persistent state). The next Ready contains any change.
     pub(crate) term: u64,
-    /// Who got this node's vote in `term`; 0: nobody yet.
+    /// The candidate that received this node's vote in `term`, or 0.
     pub(crate) vote: u64,
-    /// The log, with its marks.
+    /// The log and its commit, persisted and applied indexes.
     pub log: RaftLog<S>,
 
     pub(crate) role: Role,
-    /// The leader of `term`, as far as known; 0: nobody.
+    /// The known leader of `term`, or 0.
     pub(crate) leader_id: u64,
-    /// Ticks since a leader or a candidate gave a reason to wait; on a leader, since it last looked for its
-    /// quorum.
+    /// Ticks since a leader or a candidate last reset the election timer. On a leader: ticks since
+    /// its last CheckQuorum check.
     pub(crate) election_elapsed: u64,
-    /// Ticks since a leader's last heartbeat. `0 .. heartbeat_tick`
+    /// Ticks since the leader's last heartbeat. `0 .. heartbeat_tick`
     pub(crate) heartbeat_elapsed: u64,
-    /// When this node loses its patience. `election_tick .. 2 * election_tick`, drawn at each change of role
-    /// or term.
+    /// The election timeout of this node. `election_tick .. 2 * election_tick`, drawn again at each
+    /// change of role or term.
     pub(crate) randomized_election_timeout: u64,
-    /// Who has answered this campaign, and what.
+    /// The answers to this campaign, by node; `true` is a granted vote.
     pub(crate) votes: BTreeMap<u64, bool>,
 
-    /// The members, voters and learners.
+    /// The members: voters and learners.
     pub(crate) conf: ConfState,
     pub(crate) quorum: Box<dyn Quorum>,
-    /// What is known of each member, this node included. Means something on a leader only.
+    /// The replication state of each member, including this node. Valid on a leader only.
     pub(crate) progress: BTreeMap<u64, Progress>,
-    /// All members but this node.
+    /// All members except this node.
     pub(crate) peers: Arc<[u64]>,
-    /// Whether this node has a vote, and so may campaign.
+    /// True if this node is a voter and may campaign.
     pub(crate) promotable: bool,
 
-    /// A leader that has not written the first entry of its term.
+    /// True if this leader has not yet written the first entry of its term.
     pub(crate) opening: bool,
-    /// Bytes of data that this leader has proposed, and that were not handed out to be applied.
+    /// Bytes of this leader's proposals that have not been handed out to be applied.
     pub(crate) uncommitted_size: u64,
-    /// What this leader found in its log when it was elected; entries behind it count as proposed by it.
+    /// The last index of the log at this leader's election. Later entries count as its own
+    /// proposals.
     pub(crate) inherited: u64,
-    /// Everybody is to hear at once when this entry is committed; 0: none.
+    /// When the entry at this index is committed, the leader sends the commit index to all members
+    /// at once. 0 if there is no such entry.
     pub(crate) announced: u64,
     pub(crate) reads: Reads,
 
-    /// What others should hear, as soon as term and vote are durable.
+    /// Messages that may leave as soon as term and vote are durable.
     pub(crate) messages: Vec<Message>,
-    /// What others should hear once the log is durable, too.
+    /// Messages that may leave only when the log is durable as well.
     pub(crate) persisted_messages: Vec<Message>,
-    /// Reads that may be served at an index.
+    /// Reads that may be served once their index is applied.
     pub(crate) read_states: Vec<ReadState>,
 }
 
 impl<S: Storage> Raft<S> {
-    /// A node that starts, or starts again, from what its storage holds. Always as a follower, whatever it
-    /// was before.
+    /// Creates a node from the state in its storage. It starts as a follower, whatever its role was
+    /// before the restart.
     ///
     /// # Errors
-    /// A [`Config`](crate::Error::Config) that cannot be used, or a storage that failed.
+    /// [`Error::Config`](crate::Error::Config) if the configuration is invalid, or the error of a
+    /// storage that failed.
     pub fn new(config: Config, store: S) -> Result<Self> {
         config.validate()?;
         let state = store.initial_state()?;
@@ -164,15 +172,16 @@ impl<S: Storage> Raft<S> {
         Ok(raft)
     }
 
-    /// Starts over in `term`: whatever belonged to a campaign or a leadership is void.
+    /// Enters `term` and clears all state of an earlier campaign or leadership.
     ///
-    /// You will need: term and vote (when is a vote still good?), the leader, both timers and a new
-    /// election timeout from `draw_election_timeout`, the votes, [`Progress::reset`] for each member (next
-    /// is one behind the log's end), `reads`, and `uncommitted_size`. What this node has durably
-    /// (`log.persisted`) is its own match index.
+    /// Set these fields: the term and the vote (when does an old vote stay valid?), the leader,
+    /// both timers, the votes, `opening`, `reads` and `uncommitted_size`. Draw a new election
+    /// timeout with `draw_election_timeout`. Call [`Progress::reset`] for each member; its next
+    /// index is one after the end of the log. This node's own match index is its durable part of
+    /// the log, `log.persisted`.
     pub(crate) fn reset(&mut self, term: u64) {
         // BEGIN SOLUTION 2AA.become_follower
-        // 5.2: one vote a term. A vote that was given in this term stays given.
+        // 5.2: one vote per term. A vote given in this term stays valid.
         if self.term != term {
             self.term = term;
             self.vote = NOBODY;
@@ -180,12 +189,12 @@ impl<S: Storage> Raft<S> {
         self.leader_id = NOBODY;
         self.election_elapsed = 0;
         self.heartbeat_elapsed = 0;
-        // 5.2: drawn anew each time, so that a split vote is not split again.
+        // 5.2: a new random timeout each time, so that a split vote does not repeat.
         self.draw_election_timeout();
         self.votes.clear();
         let next_index = self.log.last_index() + 1;
         for (&id, progress) in &mut self.progress {
-            // What was acknowledged in an earlier leadership may have been replaced since.
+            // Entries acknowledged to an earlier leader may have been replaced since.
             progress.reset(next_index);
             if id == self.id {
                 progress.match_index = self.log.persisted;
@@ -202,7 +211,7 @@ impl<S: Storage> Raft<S> {
         self.randomized_election_timeout = least + self.rng.below(least);
     }
 
-    /// Follows `leader_id` in `term`, or waits for a leader if that is 0.
+    /// Becomes a follower of `leader_id` in `term`. If `leader_id` is 0, waits for a leader.
     ///
     /// You will need `reset`.
     pub(crate) fn become_follower(&mut self, term: u64, leader_id: u64) {
@@ -213,26 +222,27 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Leads its term.
+    /// Becomes the leader of the current term.
     ///
-    /// You will need `reset` and `bcast_heartbeat`. The first entry of the term is written by
-    /// `open_term` (stage 2AB), which is called for every node that has `opening` set: set it, and remember
-    /// in `inherited` where the log ended.
+    /// You will need `reset` and `bcast_heartbeat`. Do not write the first entry of the term here:
+    /// `open_term` (stage 2AB) does that for every node whose `opening` is set. Set `opening`, and
+    /// store the last index of the log in `inherited`.
     pub(crate) fn become_leader(&mut self) {
         // BEGIN SOLUTION 2AA.become_leader
-        debug_assert!(self.role != Role::Follower, "a leader is elected");
+        debug_assert!(self.role != Role::Follower, "a leader was a candidate before");
         self.reset(self.term);
         self.role = Role::Leader;
         self.leader_id = self.id;
         self.opening = true;
         self.inherited = self.log.last_index();
-        // 5.2: a word to everybody at once, so that nobody else runs.
+        // 5.2: heartbeats at once, so that no other node starts a campaign.
         self.bcast_heartbeat();
         // END SOLUTION
     }
 
-    /// *Seam.* Puts a message into the outbox, with this node as sender and its term, unless these are set.
-    /// Forwarded proposals and reads carry no term: their sender speaks for a client.
+    /// *Seam.* Puts a message into the outbox. Sets the sender and the term to this node's, unless
+    /// they are already set. Forwarded proposals and reads carry no term, because they come from a
+    /// client.
     pub fn send(&mut self, mut m: Message) {
         if m.from == NOBODY {
             m.from = self.id;
@@ -242,17 +252,18 @@ impl<S: Storage> Raft<S> {
             m.term = self.term;
         }
         if kind == MessageType::MsgAppendResponse {
-            // 5.3: "I have it" is a promise that the leader counts. It waits for the disk.
+            // 5.3: the leader counts this acknowledgement, so it waits for the disk.
             self.persisted_messages.push(m);
         } else {
             self.messages.push(m);
         }
     }
 
-    /// Empties the outbox: what may leave as soon as term and vote are durable, and what waits for the log.
+    /// Empties the outbox. Returns the messages that wait only for term and vote to be durable,
+    /// then those that also wait for the log.
     pub fn take_messages(&mut self) -> (Vec<Message>, Vec<Message>) {
         self.reads.outbox_taken();
-        // The next one will be about as full: room for that, and no more.
+        // Reserve as much room as this batch took: the next one is usually as large.
         let take = |outbox: &mut Vec<Message>| {
             let room = Vec::with_capacity(outbox.len());
             mem::replace(outbox, room)
@@ -260,72 +271,74 @@ impl<S: Storage> Raft<S> {
         (take(&mut self.messages), take(&mut self.persisted_messages))
     }
 
-    /// The reads that may be served, each at its index.
+    /// Takes the reads that may be served, each once its index is applied.
     pub fn take_read_states(&mut self) -> Vec<ReadState> {
         mem::take(&mut self.read_states)
     }
 
-    /// What the node says of itself.
+    /// Returns a summary of the node's state.
     pub fn status(&self) -> Status<'_> {
         Status::new(self)
     }
 
-    /// This node's id.
+    /// Returns this node's id.
     pub fn id(&self) -> u64 {
         self.id
     }
 
-    /// Its role.
+    /// Returns the node's role.
     pub fn role(&self) -> Role {
         self.role
     }
 
-    /// Its term.
+    /// Returns the current term.
     pub fn term(&self) -> u64 {
         self.term
     }
 
-    /// Whom it takes for the leader of its term; 0: nobody.
+    /// Returns the known leader of the current term, or 0.
     pub fn leader_id(&self) -> u64 {
         self.leader_id
     }
 
-    /// Role and leader.
+    /// Returns the role and the known leader.
     pub fn soft_state(&self) -> SoftState {
         SoftState { leader_id: self.leader_id, role: self.role }
     }
 
-    /// What must be durable before this node speaks (paper, figure 2: persistent state), and the commit
-    /// index, which need not be.
+    /// Returns the term, the vote and the commit index. Term and vote must be durable before this
+    /// node sends messages that depend on them (paper, figure 2: persistent state). The commit
+    /// index need not be.
     pub fn hard_state(&self) -> HardState {
         HardState { term: self.term, vote: self.vote, commit: self.log.committed }
     }
 
-    /// How the node was set up.
+    /// Returns the node's configuration.
     pub fn config(&self) -> &Config {
         &self.config
     }
 
-    /// The members, as of the last [`set_conf`](Self::set_conf).
+    /// Returns the members as of the last [`set_conf`](Self::set_conf).
     pub fn conf_state(&self) -> &ConfState {
         &self.conf
     }
 
-    /// Whether this node has a vote in its own configuration; others never campaign.
+    /// Returns whether this node is a voter in its own configuration. Other nodes never campaign.
     pub fn promotable(&self) -> bool {
         self.promotable
     }
 
-    /// What a leader knows of each member, itself included; means nothing on others.
+    /// Returns the replication state of each member, including this node. Valid on a leader only.
     pub fn progress(&self) -> &BTreeMap<u64, Progress> {
         &self.progress
     }
 
-    /// Panics if an invariant does not hold, with a sentence that says which. Tests call it after each step.
+    /// Panics with a message that names the broken invariant, if there is one. Tests call this
+    /// after each step.
     pub fn check_invariants(&self) {
         self.log.check_invariants();
         let (id, term, last) = (self.id, self.term, self.log.last_index());
-        assert!(self.log.last_term() <= term, "node {id} has an entry from after its term {term}");
+        assert!(self.log.last_term() <= term, "node {id} has an entry newer than its term {term}");
         let timeouts = self.config.election_tick..2 * self.config.election_tick;
         assert!(
             timeouts.contains(&self.randomized_election_timeout),
@@ -334,10 +347,10 @@ impl<S: Storage> Raft<S> {
         );
         match self.role {
             Role::Follower => assert!(self.leader_id != id, "follower {id} follows itself"),
-            Role::PreCandidate => assert!(self.leader_id == NOBODY, "{id} runs, and has a leader"),
+            Role::PreCandidate => assert!(self.leader_id == NOBODY, "candidate {id} has a leader"),
             Role::Candidate => {
                 assert!(self.vote == id, "candidate {id} did not vote for itself in term {term}");
-                assert!(self.leader_id == NOBODY, "{id} runs, and has a leader");
+                assert!(self.leader_id == NOBODY, "candidate {id} has a leader");
             }
             Role::Leader => {
                 assert!(self.leader_id == id, "leader {id} follows {}", self.leader_id);
@@ -365,7 +378,7 @@ impl<S: Storage> Raft<S> {
                 let (sent, window) = (p.inflights.len(), p.inflights.window());
                 assert!(
                     sent <= window,
-                    "member {member}: {sent} appends under way, {window} allowed"
+                    "member {member}: {sent} appends are unanswered, and the limit is {window}"
                 );
             }
         }

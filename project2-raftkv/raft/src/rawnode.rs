@@ -1,20 +1,20 @@
-//! A node as its driver sees it: what may happen to it, and the Readys that come out.
+//! The driver's interface to a node: its inputs, and the Readys with its outputs.
 //!
-//! [`Raft`] decides; this module remembers what the driver was told and what it has done about it. The
-//! contract is in [`ready`](crate::ready). For each Ready there is a record, from the time that it is taken to
-//! the time that it is durable:
+//! [`Raft`] makes the decisions. This module records which outputs the driver has received, and
+//! which of them are stored and durable. [`ready`](crate::ready) describes the contract. There is a
+//! record for each Ready until it is durable:
 //!
 //! ```text
 //!   ready()              advance_append_async()            on_persist_ready(n)
-//!      |  taken                  |  in flight: 1 or many           |
+//!      |  taken                  |  in flight: any number          |
 //!      +---- the storage is -----+---- the disk is still ----------+---- forgotten
 //!            not written               writing
 //! ```
 //!
 //! # Invariants
 //!
-//! - A Ready is advanced before the next one is advanced, and the one that was taken last.
-//! - `handed_out` never falls, and is what the driver was given to apply.
+//! - Only the Ready that was taken last can be advanced, and only once.
+//! - `handed_out` never falls. It is the last index that the driver has received to apply.
 
 use std::collections::VecDeque;
 
@@ -30,7 +30,7 @@ use crate::ready::Ready;
 use crate::status::Status;
 use crate::storage::Storage;
 
-/// What is remembered of a Ready.
+/// The record of a Ready that is not yet durable.
 #[derive(Debug)]
 struct Record {
     number: u64,
@@ -38,11 +38,11 @@ struct Record {
     hard_state: HardState,
     /// Index and term of its last entry.
     last_entry: Option<(u64, u64)>,
-    /// The place of its snapshot.
+    /// The index of its snapshot.
     snapshot: Option<u64>,
-    /// What it and those before it gave out to be applied.
+    /// The last index that this Ready and those before it have handed out to be applied.
     handed_out: u64,
-    /// Bytes of this leader's own proposals among that.
+    /// Bytes of this leader's own proposals among the entries to apply.
     released: u64,
 }
 
@@ -50,26 +50,26 @@ struct Record {
 #[derive(Debug)]
 pub struct RawNode<S: Storage> {
     raft: Raft<S>,
-    /// The number of the Ready taken last.
+    /// The number of the Ready that was taken last.
     number: u64,
-    /// What the driver knows, as of the Ready advanced last.
+    /// The states that the driver knows, as of the Ready that was advanced last.
     soft_state: SoftState,
     hard_state: HardState,
-    /// The Ready that was taken, and not advanced.
+    /// The Ready that was taken but not advanced.
     taken: Option<Record>,
-    /// Advanced, and not durable, in the order of numbers.
+    /// Readys that were advanced but are not durable, in the order of their numbers.
     in_flight: VecDeque<Record>,
     /// The term and the vote that are durable.
     durable: (u64, u64),
-    /// The last entry that was given out to be applied.
+    /// The index of the last entry that was handed out to be applied.
     handed_out: u64,
 }
 
 impl<S: Storage> RawNode<S> {
-    /// A node that starts from what its storage holds.
+    /// Creates a node from the state in its storage.
     ///
     /// # Errors
-    /// [`Error::Config`](crate::Error::Config) or a storage that failed.
+    /// [`Error::Config`](crate::Error::Config), or the error of a storage that failed.
     pub fn new(config: Config, store: S) -> Result<Self> {
         let raft = Raft::new(config, store)?;
         let (soft_state, hard_state) = (raft.soft_state(), raft.hard_state());
@@ -85,7 +85,7 @@ impl<S: Storage> RawNode<S> {
         })
     }
 
-    /// One tick of the logical clock.
+    /// Advances the logical clock by one tick.
     ///
     /// # Errors
     /// The storage failed.
@@ -95,18 +95,19 @@ impl<S: Storage> RawNode<S> {
         Ok(())
     }
 
-    /// A message from another node has arrived.
+    /// Handles a message from another node.
     ///
     /// # Errors
-    /// The message was refused, and nothing has changed; or the storage failed.
+    /// [`Error::Storage`](crate::Error::Storage) if the storage failed. With any other error, the
+    /// message was refused and nothing has changed.
     pub fn step(&mut self, m: Message) -> Result<()> {
         self.raft.step(m)?;
         self.raft.settle();
         Ok(())
     }
 
-    /// Campaigns now, if nothing speaks against it (a leader, a node without a vote, and one whose gate is
-    /// closed do not).
+    /// Starts a campaign now. Does nothing if [`Raft::hup`] forbids it, for example on a leader or
+    /// on a node that is not a voter.
     ///
     /// # Errors
     /// The storage failed.
@@ -114,7 +115,7 @@ impl<S: Storage> RawNode<S> {
         self.campaign_as(self.raft.usual_campaign())
     }
 
-    /// *Seam.* As [`campaign`](Self::campaign), of this kind.
+    /// *Seam.* Like [`campaign`](Self::campaign), with a campaign of this kind.
     ///
     /// # Errors
     /// The storage failed.
@@ -124,15 +125,15 @@ impl<S: Storage> RawNode<S> {
         Ok(())
     }
 
-    /// Proposes a command. `context` goes along with the entry, untouched.
+    /// Proposes a command. `context` is stored in the entry unchanged.
     ///
     /// # Errors
-    /// As [`propose_entry`](Self::propose_entry).
+    /// See [`propose_entry`](Self::propose_entry).
     pub fn propose(&mut self, context: Bytes, data: Bytes) -> Result<()> {
         self.propose_entry(EntryType::EntryNormal, context, data)
     }
 
-    /// As [`Raft::announce_last`].
+    /// See [`Raft::announce_last`].
     pub fn announce_last(&mut self) {
         self.raft.announce_last();
     }
@@ -140,34 +141,36 @@ impl<S: Storage> RawNode<S> {
     /// *Seam.* Proposes an entry of any type.
     ///
     /// # Errors
-    /// As [`Raft::propose_entry`].
+    /// See [`Raft::propose_entry`].
     pub fn propose_entry(&mut self, kind: EntryType, context: Bytes, data: Bytes) -> Result<()> {
         self.raft.propose_entry(kind, context, data)
     }
 
-    /// Asks for an index at which a read is linearizable; see [`Raft::read_index`].
+    /// Requests an index at which a read is linearizable; see [`Raft::read_index`].
     ///
     /// # Errors
-    /// No answer will come.
+    /// See [`Raft::read_index`]. No answer will come.
     pub fn read_index(&mut self, context: Bytes) -> Result<()> {
         self.raft.read_index(context)
     }
 
-    /// The transport has brought the snapshot to this node, or has lost it. Each one must be reported.
+    /// Records that the transport has delivered a snapshot to node `id`, or has lost it. The
+    /// transport must report each snapshot.
     pub fn report_snapshot(&mut self, id: u64, arrived: bool) {
         self.raft.report_snapshot(id, arrived);
     }
 
-    /// A message to this node could not be delivered.
+    /// Records that a message to node `id` could not be delivered.
     pub fn report_unreachable(&mut self, id: u64) {
         self.raft.report_unreachable(id);
     }
 
-    /// Whether there is anything to do. False after a Ready was advanced and nothing has happened since.
+    /// Returns whether the next Ready has any content. The contents of an advanced Ready no longer
+    /// count.
     ///
-    /// You will need everything that `ready` collects: messages of both kinds, appends that are owed
-    /// (`owes_appends`), states that the driver does not know, read states, a snapshot, entries to write,
-    /// entries to apply.
+    /// You will need everything that `ready` collects: messages of both kinds, owed appends
+    /// (`owes_appends`), a soft or hard state that the driver does not know, read states, a
+    /// snapshot, entries to write, and entries to apply.
     pub fn has_ready(&self) -> bool {
         // BEGIN SOLUTION 2AC.has_ready
         let raft = &self.raft;
@@ -183,17 +186,19 @@ impl<S: Storage> RawNode<S> {
         // END SOLUTION
     }
 
-    /// Whether a snapshot is on its way in: the next Ready holds it.
+    /// Returns whether the next Ready contains a snapshot to install.
     pub fn has_snapshot(&self) -> bool {
         self.raft.log.unstable.snapshot.is_some()
     }
 
-    /// Takes a Ready. Advance it before you take the next; a Ready that is dropped comes again, but for its
-    /// messages and read states.
+    /// Takes a Ready. Advance it before you take the next one. If you drop it instead, the next one
+    /// has the same contents, except for the messages and read states.
     ///
-    /// You will need `raft.send_appends`, `raft.take_messages`, the log's `unstable` part and `next_entries`.
-    /// The cursors do not move: keep a `Record` of what this Ready holds. A pending snapshot replaces the log, so
-    /// what is to be applied afterwards starts behind it.
+    /// You will need `raft.send_appends`, `raft.take_messages`, the log's `unstable` part and
+    /// `next_entries`. Do not change `handed_out`, `soft_state` or `hard_state` yet: store a
+    /// `Record` of this Ready's contents in `taken`. A pending snapshot replaces the log, so
+    /// entries to apply start after it. Set `must_sync` if the Ready holds entries, a snapshot, a
+    /// new term or a new vote. Ready numbers rise by one.
     ///
     /// # Errors
     /// The storage failed.
@@ -220,7 +225,7 @@ impl<S: Storage> RawNode<S> {
             handed_out = last.index;
         }
 
-        // Figure 2: term, vote and log are what a restart must find.
+        // Figure 2: a restart must find the term, the vote and the log.
         let promised = |state: &HardState| (state.term, state.vote);
         ready.must_sync = !ready.entries.is_empty()
             || snapshot.is_some()
@@ -239,10 +244,11 @@ impl<S: Storage> RawNode<S> {
         // END SOLUTION
     }
 
-    /// The outbox: what may leave at once, and what waits for the disk.
+    /// Takes the messages from the outbox. Returns two lists: the messages that may leave at once,
+    /// and those that wait for the disk.
     ///
-    /// You will need `raft.take_messages` and `durable`. What does a message promise that is sent under a new
-    /// term or a new vote?
+    /// You will need `raft.take_messages` and `durable`. What does a message promise if the term or
+    /// the vote has just changed?
     fn messages(&mut self) -> (Vec<Message>, Vec<Message>) {
         // BEGIN SOLUTION 2AC.ready
         let (at_once, mut after) = self.raft.take_messages();
@@ -255,15 +261,17 @@ impl<S: Storage> RawNode<S> {
         // END SOLUTION
     }
 
-    /// What this Ready asked to be stored can be read from the storage. It need not be durable.
+    /// Tells the node that the storage can read back everything that this Ready asked to store. It
+    /// need not be durable yet.
     pub fn advance_append_async(&mut self, ready: Ready) {
         self.stored(ready.number);
     }
 
-    /// The Ready of this number, which was taken last, is stored.
+    /// Records that the Ready with this number, which was taken last, is stored.
     ///
-    /// You will need its record, and the log's `stable_snapshot` and `stable_to`. Things may have happened since
-    /// the Ready was taken: move each cursor by what the Ready held, not by how things are now.
+    /// You will need its record, the log's `stable_snapshot` and `stable_to`, and `raft.release`,
+    /// which makes room for proposals. The node may have changed since the Ready was taken. So use
+    /// the record for every update here, not the node's current state.
     fn stored(&mut self, number: u64) {
         // BEGIN SOLUTION 2AC.ready
         let record = self.taken.take().filter(|record| record.number == number);
@@ -282,10 +290,10 @@ impl<S: Storage> RawNode<S> {
         // END SOLUTION
     }
 
-    /// Readys up to this number are durable.
+    /// Records that all Readys up to this number are durable.
     ///
     /// You will need the records in flight, `durable`, the log's `persist_snapshot`, and
-    /// `raft.on_persist_entries`.
+    /// `raft.on_persist_entries`, once for each record with entries.
     ///
     /// # Errors
     /// The storage failed.
@@ -307,7 +315,7 @@ impl<S: Storage> RawNode<S> {
         // END SOLUTION
     }
 
-    /// This Ready is stored and durable.
+    /// Tells the node that this Ready is stored and durable.
     ///
     /// # Errors
     /// The storage failed.
@@ -316,7 +324,7 @@ impl<S: Storage> RawNode<S> {
         self.on_persist_ready(ready.number)
     }
 
-    /// This Ready is stored, durable and applied.
+    /// Tells the node that this Ready is stored, durable and applied.
     ///
     /// # Errors
     /// The storage failed.
@@ -327,35 +335,36 @@ impl<S: Storage> RawNode<S> {
         Ok(())
     }
 
-    /// Everything up to this index is applied; it was given out to be.
+    /// Tells the node that all entries up to this index are applied. A Ready must have handed them
+    /// out before.
     pub fn advance_apply_to(&mut self, index: u64) {
         self.raft.log.applied_to(index);
     }
 
-    /// What the node says of itself.
+    /// Returns a summary of the node's state.
     pub fn status(&self) -> Status<'_> {
         self.raft.status()
     }
 
-    /// The node itself, to look at.
+    /// Returns the Raft state, read-only.
     pub fn raft(&self) -> &Raft<S> {
         &self.raft
     }
 
-    /// The storage, to read from.
+    /// Returns the storage, to read from.
     pub fn store(&self) -> &S {
         &self.raft.log.store
     }
 
-    /// The storage, to write what a Ready asks for.
+    /// Returns the storage, to write the contents of a Ready to.
     pub fn mut_store(&mut self) -> &mut S {
         &mut self.raft.log.store
     }
 
-    /// *Seam.* From now on, these are the members; see [`Raft::set_conf`].
+    /// *Seam.* Sets the members of the group; see [`Raft::set_conf`].
     ///
     /// # Errors
-    /// The configuration makes no sense, and nothing has changed; or the storage failed.
+    /// See [`Raft::set_conf`].
     pub fn set_conf(&mut self, conf: &ConfState) -> Result<()> {
         self.raft.set_conf(conf)
     }
@@ -365,7 +374,7 @@ impl<S: Storage> RawNode<S> {
         self.raft.send(m);
     }
 
-    /// *Seam.* What time it is; see [`Raft::set_now`].
+    /// *Seam.* Sets the current time; see [`Raft::set_now`].
     pub fn set_now(&mut self, now: u64) {
         self.raft.set_now(now);
     }
@@ -375,16 +384,16 @@ impl<S: Storage> RawNode<S> {
         self.raft.suspend_lease();
     }
 
-    /// *Seam.* Leases may be won again; see [`Raft::resume_lease`].
+    /// *Seam.* Allows new leases; see [`Raft::resume_lease`].
     pub fn resume_lease(&mut self) {
         self.raft.resume_lease();
     }
 
-    /// Panics if an invariant does not hold. Tests call it after each step.
+    /// Panics if an invariant is broken. Tests call this after each step.
     pub fn check_invariants(&self) {
         self.raft.check_invariants();
         let (out, committed) = (self.handed_out, self.raft.log.committed());
-        assert!(out <= committed, "{out} was given out to be applied, {committed} is committed");
+        assert!(out <= committed, "{out} was handed out, but only {committed} is committed");
         let numbers: Vec<u64> = self.in_flight.iter().map(|record| record.number).collect();
         assert!(numbers.is_sorted(), "Readys in flight are out of order: {numbers:?}");
     }

@@ -1,27 +1,30 @@
 //! Linearizable reads that do not go through the log (thesis 6.4).
 //!
-//! A read must see every write that was acknowledged before the read began. A leader's state machine has them
-//! all, *if it is still the leader*: a deposed one, cut off from the others, does not know that it is. So
-//! before it answers, a leader makes sure:
+//! A read must see every write that was acknowledged before the read began. The leader's state
+//! machine has them all, but only *if it is still the leader*. A deposed leader that is cut off
+//! does not know that it was replaced. So a leader does the following before it answers:
 //!
-//! 1. It has committed an entry of its own term. Until then it does not know how far the log is committed
-//!    (6.4, step 1): drop the read.
-//! 2. It notes its commit index, and the read waits for a heartbeat round that is sent *after* the read came.
-//! 3. When a quorum has answered that round, no other leader can have existed when the read came: any new one
-//!    would have needed a vote of that quorum, and whoever has given it does not answer an older term.
-//! 4. The read may be served once the noted index is applied. That is the caller's: a
-//!    [`ReadState`] in the next Ready says which index.
+//! 1. It checks that it has committed an entry of its own term. Before that, it does not know the
+//!    group's commit index (6.4, step 1), and drops the read.
+//! 2. It stores its commit index with the read. The read waits for a heartbeat round that is sent
+//!    *after* the read arrived.
+//! 3. It waits until a quorum has answered that round. That proves that there was no newer leader
+//!    when the read arrived. A new leader would have needed a vote from that quorum, and a node
+//!    that has voted in a newer term does not confirm an older one.
+//! 4. It returns the index in a [`ReadState`] of the next Ready. The caller serves the read once
+//!    that index is applied.
 //!
-//! A round is a number that heartbeats carry and answers bring back ([`heartbeat`](crate::heartbeat)); "the
-//! newest round that a quorum has answered" is the same question as "the largest index that a quorum has", and
-//! [`Quorum::committed`](crate::Quorum::committed) answers both. Reads that come between two Readys share a round.
+//! A round is a number that heartbeats carry and answers return ([`heartbeat`](crate::heartbeat)).
+//! The newest round that a quorum has answered is computed like the largest index that a quorum
+//! has, by [`Quorum::committed`](crate::Quorum::committed). Reads that arrive between two Readys
+//! share a round.
 //!
-//! With a *lease* the round is skipped: see [`lease`](crate::lease).
+//! With a *lease*, a read needs no round: see [`lease`](crate::lease).
 //!
 //! # Invariants
 //!
-//! - A read waits for a round that left this node after the read came in.
-//! - Reads that wait are dropped when the role changes: their callers ask again.
+//! - A read waits for a round that left this node after the read arrived.
+//! - Waiting reads are dropped when the role or the term changes. Their callers ask again.
 //! - At most [`MAX_WAITING`] reads wait; more are dropped.
 
 use std::collections::VecDeque;
@@ -36,15 +39,15 @@ use crate::raft::{Raft, Role};
 use crate::storage::Storage;
 use crate::wire::{NOBODY, message};
 
-/// How many reads may wait for a round.
+/// The maximum number of reads that wait for a round.
 pub(crate) const MAX_WAITING: usize = 1 << 16;
 
 /// A read that may be served once `index` is applied.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReadState {
-    /// What must be applied here first.
+    /// The index that must be applied on this node first.
     pub index: u64,
-    /// What the caller gave to `read_index`, so that it knows its read again.
+    /// The context that the caller gave to `read_index`, to identify its read.
     pub request_ctx: Bytes,
 }
 
@@ -53,7 +56,7 @@ pub struct ReadState {
 struct Waiting {
     round: u64,
     index: u64,
-    /// Who asked: this node, or a follower.
+    /// The node that asked: this node or a follower.
     from: u64,
     context: Bytes,
 }
@@ -61,17 +64,17 @@ struct Waiting {
 /// The reads of one leadership, and the rounds that they wait for.
 #[derive(Debug, Default)]
 pub(crate) struct Reads {
-    /// The newest heartbeat round of this leadership.
+    /// The number of the newest heartbeat round in this leadership.
     round: u64,
-    /// Its heartbeats have not left the outbox.
+    /// True if the heartbeats of round `round` are still in the outbox.
     round_unsent: bool,
-    /// In rising order of rounds.
+    /// The waiting reads, in rising order of rounds.
     waiting: VecDeque<Waiting>,
     pub(crate) lease: Lease,
 }
 
 impl Reads {
-    /// Another role, or another term: whoever waits asks again.
+    /// Drops all waiting reads after a change of role or term. Their callers ask again.
     pub(crate) fn reset(&mut self) {
         self.round = 0;
         self.round_unsent = false;
@@ -87,7 +90,7 @@ impl Reads {
         self.round
     }
 
-    /// Begins a round; its number is the heartbeats' context.
+    /// Starts a round and returns its number as the context of the heartbeats.
     pub(crate) fn next_round(&mut self, with_lease: bool) -> Bytes {
         self.round += 1;
         self.round_unsent = true;
@@ -97,20 +100,22 @@ impl Reads {
         Bytes::copy_from_slice(&self.round.to_be_bytes())
     }
 
-    /// What was in the outbox is on its way.
+    /// Records that the messages in the outbox were taken to be sent.
     pub(crate) fn outbox_taken(&mut self) {
         self.round_unsent = false;
     }
 
-    /// Whether this node may have promised its silence in a life that it does not remember.
+    /// Returns whether a promise from before a restart may still forbid this node to vote or
+    /// campaign.
     pub(crate) fn may_have_promised(&self, config: &Config) -> bool {
         config.lease_read && config.age + self.lease.age() < config.election_tick
     }
 }
 
 impl<S: Storage> Raft<S> {
-    /// Asks for an index that a read must wait for; the answer is a [`ReadState`] with this context in a later
-    /// Ready, or there is none: ask again after a while. On a follower, the leader is asked.
+    /// Requests the index that a read must wait for. The answer is a [`ReadState`] with this
+    /// context in a later Ready. The answer may be lost, so ask again after a while. A follower
+    /// forwards the request to the leader.
     ///
     /// # Errors
     /// [`Error::NoLeader`] or [`Error::ReadDropped`]: no answer will come.
@@ -127,7 +132,7 @@ impl<S: Storage> Raft<S> {
         Ok(())
     }
 
-    /// A follower asks for a client.
+    /// Handles a read request that a follower forwards for a client.
     pub(crate) fn handle_forwarded_read(&mut self, m: Message) -> Result<()> {
         if self.role != Role::Leader {
             return Err(Error::NoLeader { term: self.term });
@@ -136,16 +141,18 @@ impl<S: Storage> Raft<S> {
         self.serve_read(m.from, context)
     }
 
-    /// This leader is asked for a read index, by itself or by a follower.
+    /// Handles a request for a read index, from this leader itself or from a follower.
     ///
     /// You will need `log.matches`, `lease_holds` (if `Config::lease_read` is set), `answer_read`,
-    /// `bcast_heartbeat`, `reads.waiting` and `confirm_reads`. Before what is a leader's commit index worth
-    /// nothing? A round whose heartbeats are still in the outbox (`reads.round_unsent`) will leave after the
-    /// read came, and serves it, too.
+    /// `bcast_heartbeat`, `reads.waiting` and `confirm_reads`. When does a leader learn the group's
+    /// commit index? Until then, return [`Error::ReadDropped`]. Also return it if `MAX_WAITING`
+    /// reads are waiting. If the heartbeats of the newest round are still in the outbox
+    /// (`reads.round_unsent`), the read can wait for that round: they leave after the read arrived.
     fn serve_read(&mut self, from: u64, context: Bytes) -> Result<()> {
         // BEGIN SOLUTION 2AB.read_index
         let index = self.log.committed;
-        // Thesis 6.4, step 1. The log may be committed further than we know, until an entry of our own is.
+        // Thesis 6.4, step 1. Until an entry of our own term is committed, the group's commit index
+        // may be higher than ours.
         if !self.log.matches(index, self.term)? {
             return Err(Error::ReadDropped("the leader has not committed an entry of its term"));
         }
@@ -154,20 +161,20 @@ impl<S: Storage> Raft<S> {
             return Ok(());
         }
         if self.reads.waiting.len() >= MAX_WAITING {
-            return Err(Error::ReadDropped("too many reads wait"));
+            return Err(Error::ReadDropped("too many reads are waiting"));
         }
         if !self.reads.round_unsent {
             self.bcast_heartbeat();
         }
         let round = self.reads.round;
         self.reads.waiting.push_back(Waiting { round, index, from, context });
-        // In a group of one, nobody else has to be asked.
+        // In a group of one, no other node has to answer.
         self.confirm_reads();
         Ok(())
         // END SOLUTION
     }
 
-    /// Looks again at what a quorum has answered.
+    /// Answers the reads whose round a quorum has answered, and extends the lease.
     pub(crate) fn confirm_reads(&mut self) {
         if self.reads.waiting.is_empty() && !self.config.lease_read {
             return;
@@ -179,7 +186,7 @@ impl<S: Storage> Raft<S> {
         self.answer_confirmed(confirmed);
     }
 
-    /// The newest round that a quorum has answered. This node hears itself.
+    /// Returns the newest round that a quorum has answered. This node counts itself.
     fn confirmed_round(&self) -> u64 {
         let answered = |id| match self.progress.get(&id) {
             _ if id == self.id => self.reads.round,
@@ -189,7 +196,7 @@ impl<S: Storage> Raft<S> {
         self.quorum.committed(&answered)
     }
 
-    /// Answers all reads that waited for a round up to this one.
+    /// Answers all reads that wait for a round up to `confirmed`.
     fn answer_confirmed(&mut self, confirmed: u64) {
         while let Some(first) = self.reads.waiting.front()
             && first.round <= confirmed
@@ -199,7 +206,7 @@ impl<S: Storage> Raft<S> {
         }
     }
 
-    /// The read may be served at `index`: tells whoever asked.
+    /// Tells the node that asked that the read may be served at `index`.
     fn answer_read(&mut self, to: u64, index: u64, context: Bytes) {
         if to == self.id {
             self.read_states.push(ReadState { index, request_ctx: context });

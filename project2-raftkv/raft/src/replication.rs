@@ -1,11 +1,13 @@
 //! Replication (paper, 5.3 and 5.4.2).
 //!
-//! A leader sends each follower the entries that it lacks, together with index and term of the entry just
-//! before them. A follower takes them only if it has that one; so, by induction, logs that agree in one entry
-//! agree in all before it. If it has not, it refuses with a hint, and the leader goes back.
+//! A leader sends each follower the entries that it lacks, with the index and the term of the entry
+//! just before them, the *base*. A follower accepts them only if it has the base. By induction, two
+//! logs that share an entry are equal up to that entry. A follower that lacks the base refuses with
+//! a hint, and the leader goes back.
 //!
-//! An entry that a majority has durably is committed, *if it is of the leader's term*; with it, everything
-//! before it is. Counting an entry of an earlier term is figure 8: it can be on a majority, and still be replaced.
+//! An entry is committed when a majority has stored it durably *and it has the leader's term*. That
+//! also commits all entries before it. Copies of entries from earlier terms do not count: such an
+//! entry can be replaced even if a majority has it (figure 8).
 //!
 //! ```text
 //!   propose         Ready                          Ready                            Ready
@@ -13,13 +15,14 @@
 //!      |  to its log |         write, then answer  |         hand out to apply       |         apply
 //! ```
 //!
-//! Nothing is sent when something happens; the next Ready asks each member's [`Progress`]
-//! whether it wants an append, and so one message carries everything that came together.
+//! Inputs do not send appends directly. The next Ready checks each member's [`Progress`] and sends
+//! the appends that are needed, so one message carries everything that has changed.
 //!
 //! # Invariants
 //!
-//! - A follower cuts its log only at an entry that conflicts, never at the end of a message.
-//! - `committed` counts durable copies only: the leader's own log is one of them when *its* disk has it.
+//! - A follower truncates its log only at an entry that conflicts, never at the end of a message.
+//! - `committed` counts only durable copies. The leader's own log counts when *its* disk has
+//!   written it.
 
 use proto::eraftpb::{Message, MessageType};
 
@@ -30,7 +33,8 @@ use crate::storage::Storage;
 use crate::wire::{message, size_of};
 
 impl<S: Storage> Raft<S> {
-    /// Sends whatever members want and may get. A driver calls it before it looks into the outbox.
+    /// Sends the appends that members need and can receive. A driver calls this before it takes the
+    /// messages from the outbox.
     ///
     /// # Errors
     /// The storage failed.
@@ -43,20 +47,19 @@ impl<S: Storage> Raft<S> {
         Ok(())
     }
 
-    /// Whether the next Ready will send appends.
+    /// Returns whether the next Ready will send appends.
     pub(crate) fn owes_appends(&self) -> bool {
         let last_index = self.log.last_index();
         self.role == Role::Leader
             && self.progress.iter().any(|(&id, p)| id != self.id && p.wants_append(last_index))
     }
 
-    /// Sends one append to a member, if it wants one: entries from `next_index` on, as many as
-    /// `Config::max_size_per_msg` allows, or none if it is only to hear of the commit index. Returns whether
-    /// a message went out.
+    /// Sends one append to a member, if it needs one. The append holds the entries from
+    /// `next_index` on, as many as `Config::max_size_per_msg` allows. It is empty if the member
+    /// only needs the commit index. Returns whether a message was sent.
     ///
-    /// You will need `wants_append`, `log.term`, `log.entries`,
-    /// `Progress::sent` and `send`. If the log does not know the entry before `next_index` any more, what can
-    /// still help is `send_snapshot`.
+    /// You will need `wants_append`, `log.term`, `log.entries`, `Progress::sent` and `send`. If the
+    /// log no longer has the entry before `next_index`, call `send_snapshot` instead.
     pub(crate) fn maybe_send_append(&mut self, to: u64) -> Result<bool> {
         // BEGIN SOLUTION 2AB.send_append
         let Some(progress) = self.progress.get_mut(&to) else { return Ok(false) };
@@ -80,19 +83,20 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// The leader of this term sends entries. Exactly one answer goes out.
+    /// Handles an append of this term's leader. Send exactly one answer.
     ///
-    /// You will need `log.maybe_append`, `log.find_conflict_by_term` and `send`. An accepted append is
-    /// answered with the index of its last entry; a refused one with `reject`, the refused `index`, and in
-    /// `reject_hint` and `log_term` the last entry that may be in both logs. Everything up to `committed` is
-    /// in the leader's log, for certain.
+    /// You will need `log.maybe_append`, `log.find_conflict_by_term` and `send`. Answer an accepted
+    /// append with the index of its last entry. Answer a refused one with `reject`, the refused
+    /// `index`, and in `reject_hint` and `log_term` the last entry that may be in both logs. All
+    /// entries up to `committed` are certainly in the leader's log. So what is the answer to a late
+    /// append that starts before that index?
     pub(crate) fn handle_append_entries(&mut self, m: Message) -> Result<()> {
         // BEGIN SOLUTION 2AB.handle_append
         let committed = self.log.committed;
         let answer =
             Message { commit: committed, ..message(MessageType::MsgAppendResponse, m.from) };
         if m.index < committed {
-            // A late one. What the leader wants to know is how far we are.
+            // A late append. Tell the leader how far this log certainly agrees.
             self.send(Message { index: committed, ..answer });
             return Ok(());
         }
@@ -114,7 +118,7 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// A member has answered an append, or a snapshot, in this leadership.
+    /// Handles a member's answer to an append or a snapshot of this leadership.
     pub(crate) fn handle_append_response(&mut self, m: &Message) -> Result<()> {
         let Some(progress) = self.progress.get_mut(&m.from) else { return Ok(()) };
         progress.recent_active = true;
@@ -122,17 +126,19 @@ impl<S: Storage> Raft<S> {
             return self.handle_refused(m);
         }
         if m.index > self.log.last_index() {
-            // Nobody can have from us what we do not have ourselves.
+            // A member cannot have entries from us that we do not have.
             return Ok(());
         }
         self.handle_accepted(m)
     }
 
-    /// A member has everything up to `m.index`, which is in this leader's log.
+    /// Handles an acknowledgement: the member has all entries up to `m.index`, which is in this
+    /// leader's log.
     ///
-    /// You will need `maybe_update`, below, and `maybe_commit`. An acceptance makes a probed member a streamed
-    /// one ([`Progress::become_replicate`]), frees the window of a streamed one (`inflights.free_to`), or ends
-    /// the wait for a snapshot that it covers.
+    /// You will need `maybe_update`, below, and `maybe_commit`. The next step depends on the
+    /// member's state. In `Probe`, it changes to `Replicate` ([`Progress::become_replicate`]). In
+    /// `Replicate`, the acknowledged appends leave the window (`inflights.free_to`). In `Snapshot`,
+    /// the wait ends once the member has the snapshot's index.
     fn handle_accepted(&mut self, m: &Message) -> Result<()> {
         // BEGIN SOLUTION 2AB.accepted
         let Some(progress) = self.progress.get_mut(&m.from) else { return Ok(()) };
@@ -152,11 +158,12 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// A member has refused an append that went behind `m.index`; at best, the logs agree at `m.reject_hint`,
-    /// where it has an entry of term `m.log_term` (0: it does not say).
+    /// Handles a refusal of an append whose base was entry `m.index`. At best, the logs agree up to
+    /// `m.reject_hint`, where the member has an entry of term `m.log_term` (0: unknown).
     ///
-    /// You will need `log.find_conflict_by_term`, and `maybe_decrease`, below. The hint comes from a stranger:
-    /// it may be beyond this log. Which entries of ours cannot be in a log that has *that* term at that place?
+    /// You will need `log.find_conflict_by_term`, and `maybe_decrease`, below. Do not trust the
+    /// hint: it may be beyond this log. Which of our entries cannot be in a log that has *that*
+    /// term at that index?
     fn handle_refused(&mut self, m: &Message) -> Result<()> {
         // BEGIN SOLUTION 2AB.refused
         let Some(progress) = self.progress.get_mut(&m.from) else { return Ok(()) };
@@ -171,7 +178,7 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Moves the commit index to what a quorum has, and lets everybody know.
+    /// Moves the commit index to the last entry that a quorum has, and tells the members.
     ///
     /// You will need [`Quorum::committed`](crate::Quorum::committed), the members' `match_index`,
     /// `log.matches`, `log.commit_to` and `tell_commit`, below. Which entries may be counted?
@@ -190,8 +197,9 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// The commit index was `before`, and has moved: all members are owed an append that says so, or hear of it with the next
-    /// one or a heartbeat if that is soon enough ([`Config::skip_bcast_commit`](crate::Config::skip_bcast_commit)).
+    /// Marks an append with the new commit index as owed to all members. `before` is the old commit
+    /// index. With [`Config::skip_bcast_commit`](crate::Config::skip_bcast_commit), members learn
+    /// it from the next append or heartbeat instead, unless an announced entry was committed.
     fn tell_commit(&mut self, before: u64) {
         let announced = before < self.announced && self.announced <= self.log.committed;
         if self.config.skip_bcast_commit && !announced {
@@ -202,21 +210,24 @@ impl<S: Storage> Raft<S> {
         }
     }
 
-    /// All members are to hear at once when the last entry of this leader's log is committed, whatever
-    /// [`Config::skip_bcast_commit`](crate::Config::skip_bcast_commit) says: it changes what they are.
+    /// Makes the leader tell all members at once when the last entry of its log is committed, even
+    /// with [`Config::skip_bcast_commit`](crate::Config::skip_bcast_commit). Use it for entries
+    /// that change the members.
     pub fn announce_last(&mut self) {
         self.announced = self.log.last_index();
     }
 
-    /// This node's own disk has everything up to this entry, as it was when it was handed out to be written.
+    /// Records that this node's disk has all entries up to this one, as they were when they were
+    /// handed out to be written. They count as durable only if no later write removes them.
     ///
     /// # Errors
     /// The storage failed.
     pub fn on_persist_entries(&mut self, index: u64, term: u64) -> Result<()> {
-        if !self.log.maybe_persist(index, term)? || self.role != Role::Leader {
+        let stays = self.log.writes.finish((index, term));
+        if !stays || !self.log.maybe_persist(index, term)? || self.role != Role::Leader {
             return Ok(());
         }
-        // The leader's own copy counts like any other's.
+        // The leader's own copy counts like any other.
         let persisted = self.log.persisted;
         if let Some(own) = self.progress.get_mut(&self.id) {
             (own.match_index, own.next_index) = (persisted, persisted + 1);
@@ -224,9 +235,10 @@ impl<S: Storage> Raft<S> {
         self.maybe_commit()
     }
 
-    /// A message to this member could not be delivered.
+    /// Records that a message to this member could not be delivered.
     pub fn report_unreachable(&mut self, id: u64) {
-        // Appends under way are lost, probably. Go back, and go slowly until it answers.
+        // Unanswered appends are probably lost. Go back, and send one append at a time until the
+        // member answers.
         if let Some(progress) = self.progress.get_mut(&id)
             && progress.state == ProgressState::Replicate
         {
@@ -235,12 +247,13 @@ impl<S: Storage> Raft<S> {
     }
 }
 
-/// What answers mean for the two numbers of figure 2, `matchIndex` and `nextIndex`.
+/// How answers change the two numbers of figure 2, `matchIndex` and `nextIndex`.
 impl Progress {
-    /// The member has accepted an append that ended at `index`. Returns whether that was news.
+    /// Records that the member has accepted an append that ended at `index`. Returns whether
+    /// `match_index` has grown.
     ///
-    /// Answers may come late, twice and in any order. And an accepted append says nothing about those sent
-    /// after it: is `next_index - 1` what the member has?
+    /// Answers may arrive late, twice and in any order. An accepted append says nothing about the
+    /// appends sent after it. So does the member have all entries before `next_index`?
     fn maybe_update(&mut self, index: u64) -> bool {
         // BEGIN SOLUTION 2AB.accepted
         let news = index > self.match_index;
@@ -253,11 +266,13 @@ impl Progress {
         // END SOLUTION
     }
 
-    /// The member has refused an append that went behind `rejected`, and the logs agree at `hint` at best.
-    /// Returns whether that was news; then there is an append to send.
+    /// Records that the member has refused an append whose base was entry `rejected`. At best, the
+    /// logs agree up to `hint`. Returns whether this was new information. If so, another append is
+    /// owed.
     ///
-    /// `next_index` never falls to what the member has for certain (`match_index`), and so never to 0. A
-    /// refusal that answers nothing which was just asked is a late one.
+    /// `next_index` always stays above `match_index`, because the member certainly has the entry at
+    /// `match_index`. Ignore a refusal that does not answer the latest probe: it is late. Also
+    /// ignore every refusal while a snapshot is on its way to the member.
     fn maybe_decrease(&mut self, rejected: u64, hint: u64) -> bool {
         // BEGIN SOLUTION 2AB.refused
         match self.state {
@@ -266,7 +281,7 @@ impl Progress {
                 if rejected <= self.match_index {
                     return false;
                 }
-                // An append on the way was lost. Go back to what is certain.
+                // An earlier append was lost. Go back to the last acknowledged entry.
                 self.become_probe();
                 true
             }

@@ -1,22 +1,24 @@
 //! Snapshots (paper, section 7).
 //!
-//! A log cannot grow for ever. What is applied may be dropped from its front; who needs it after that gets the
-//! state machine itself. Raft does not look into a snapshot: it knows the place in the log that it stands for
-//! (index and term of the last entry in it) and the members at that place.
+//! A log cannot grow forever, so applied entries may be dropped from its front. A member that still
+//! needs them receives the state machine instead. Raft does not read a snapshot's data. It knows
+//! only the index and the term of the last entry that the snapshot contains, and the members at
+//! that index.
 //!
-//! A leader sends one when a member needs an entry that is compacted, and to a member that it hears from:
-//! snapshots are large, and the silent may be dead. While it is under way nothing else is sent but heartbeats.
-//! The end comes from the member (it acknowledges an index that covers it) or from the transport
-//! ([`report_snapshot`](Raft::report_snapshot)), which must report each one that it loses: a message that is
-//! lost without a word would leave the member waiting for ever.
+//! A leader sends a snapshot when a member needs a compacted entry. Snapshots are large, so it
+//! sends them only to members that answer. Until the snapshot has arrived, the member gets only
+//! heartbeats. The wait ends when the member acknowledges an index that covers the snapshot, or
+//! when the transport calls [`report_snapshot`](Raft::report_snapshot). The transport must report
+//! each lost snapshot; otherwise the member would wait forever.
 //!
-//! A follower that takes one drops its whole log. It hands the snapshot out in the next Ready, for the
-//! application to install, and acknowledges when that is durable.
+//! A follower that accepts a snapshot drops its whole log. The next Ready hands out the snapshot,
+//! and the application installs it. The acknowledgement leaves when the snapshot is durable.
 //!
 //! # Invariants
 //!
-//! - A snapshot never takes back what is committed here.
-//! - Every snapshot that arrives is answered with what this node has, or the leader would send it for ever.
+//! - A snapshot never undoes a committed entry.
+//! - A node answers every snapshot with the index up to which it has the log. Otherwise, the leader
+//!   would send the snapshot again and again.
 
 use proto::eraftpb::{Message, MessageType, Snapshot};
 
@@ -28,20 +30,22 @@ use crate::storage::Storage;
 use crate::wire::message;
 
 impl<S: Storage> Raft<S> {
-    /// Sends a snapshot to a member that needs compacted entries. Returns whether a message went out.
+    /// Sends a snapshot to a member that needs compacted entries. Returns whether a message was
+    /// sent.
     ///
-    /// You will need `log.snapshot`, `log.first_index`, [`place_of`], and of the member's
-    /// [`Progress`](crate::Progress): `recent_active`, `become_snapshot`, and `pause` when nothing can be sent
-    /// now. From which index on would a snapshot help?
+    /// You will need `log.snapshot`, `log.first_index`, [`place_of`], and these parts of the
+    /// member's [`Progress`](crate::Progress): `recent_active`, `become_snapshot`, and `pause` if
+    /// nothing can be sent now. Send nothing to a member that has not answered lately. What is the
+    /// lowest index at which a snapshot is useful?
     pub(crate) fn send_snapshot(&mut self, to: u64) -> Result<bool> {
         // BEGIN SOLUTION 2CA.send_snapshot
         let Some(progress) = self.progress.get_mut(&to) else { return Ok(false) };
         if !progress.recent_active {
-            // It may be dead. Its first answer to a heartbeat brings us back here.
+            // The member may be dead. Try again after its next answer to a heartbeat.
             progress.pause();
             return Ok(false);
         }
-        // An older one would leave a gap between itself and our log.
+        // An older snapshot would leave a gap before our log.
         let at_least = self.log.first_index()? - 1;
         let Some(snapshot) = self.log.snapshot(at_least, to)? else {
             progress.pause();
@@ -54,10 +58,10 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// The leader of this term sends a snapshot. Exactly one answer goes out: a MsgAppendResponse with the
-    /// index up to which this node's log now agrees with the leader's, for certain.
+    /// Handles a snapshot of this term's leader. Send exactly one answer: a MsgAppendResponse with
+    /// the index up to which this node's log now certainly agrees with the leader's.
     ///
-    /// You will need `restore` and `send`. How far is that when the snapshot was of no use?
+    /// You will need `restore` and `send`. Which index is that if the snapshot was not used?
     pub(crate) fn handle_snapshot(&mut self, m: Message) -> Result<()> {
         // BEGIN SOLUTION 2CA.restore
         let restored = match m.snapshot {
@@ -71,15 +75,18 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Puts a snapshot in the place of the log, if it is of use. Returns whether it was.
+    /// Replaces the log with a snapshot, if the snapshot is useful. Returns whether the log was
+    /// replaced.
     ///
-    /// You will need [`place_of`], `log.matches`, `log.restore` and `set_conf`. Three kinds are of no use:
-    /// one of what is committed here anyway; one whose last entry is in this log (then all before it is, too,
-    /// and it is enough to know that it is committed); one of a group that this node does not belong to.
+    /// You will need [`place_of`], `log.matches`, `log.restore` and `set_conf`. Three kinds of
+    /// snapshots are not useful. The first is one whose entries are all committed here. The second
+    /// is one whose last entry is in this log: then all entries before it are, too, and it is
+    /// enough to commit them. The third is a snapshot of a group that this node does not belong to;
+    /// learners do belong to it.
     pub(crate) fn restore(&mut self, snapshot: Snapshot) -> Result<bool> {
         // BEGIN SOLUTION 2CA.restore
         let (index, term) = place_of(&snapshot);
-        // Late, or a second time: what is committed here is never taken back.
+        // A late or repeated snapshot. It must not undo committed entries.
         if index <= self.log.committed {
             return Ok(false);
         }
@@ -87,10 +94,11 @@ impl<S: Storage> Raft<S> {
         let conf = conf.unwrap_or_default();
         let lists = [&conf.voters, &conf.learners, &conf.voters_outgoing];
         if !lists.iter().any(|ids| ids.contains(&self.id)) {
-            // It is from before this node was added. The next one will know it.
+            // The snapshot is older than this node's membership. A later one will include this
+            // node.
             return Ok(false);
         }
-        // Section 7, InstallSnapshot 6: the log goes on behind it, keep that.
+        // Section 7, InstallSnapshot 6: the log continues after the snapshot, so keep it.
         if self.log.matches(index, term)? {
             self.log.commit_to(index);
             return Ok(false);
@@ -101,7 +109,7 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// The transport has brought a snapshot to this member, or has lost it.
+    /// Records that the transport has delivered a snapshot to this member, or has lost it.
     pub fn report_snapshot(&mut self, id: u64, arrived: bool) {
         let Some(progress) = self.progress.get_mut(&id) else { return };
         let ProgressState::Snapshot(_) = progress.state else { return };
@@ -112,7 +120,8 @@ impl<S: Storage> Raft<S> {
             progress.state = ProgressState::Probe;
         }
         progress.become_probe();
-        // Give it the time to install it, or the network to recover: until its next sign of life.
+        // Wait for the member's next answer, so that it can install the snapshot or the network can
+        // recover.
         progress.pause();
     }
 }

@@ -1,4 +1,4 @@
-//! What a node says of itself.
+//! A summary of a node's state.
 
 use std::collections::BTreeMap;
 
@@ -8,22 +8,22 @@ use crate::progress::Progress;
 use crate::raft::{Raft, Role, SoftState};
 use crate::storage::Storage;
 
-/// A look at a node.
+/// A summary of a node's state.
 #[derive(Debug, Clone)]
 pub struct Status<'a> {
-    /// Which node.
+    /// The node's id.
     pub id: u64,
-    /// Role and leader.
+    /// The role and the known leader.
     pub soft_state: SoftState,
     /// Term, vote and commit index.
     pub hard_state: HardState,
-    /// What is applied.
+    /// The last applied index.
     pub applied: u64,
-    /// Where its log ends.
+    /// The index of the last entry in the log.
     pub last_index: u64,
     /// The term of that entry.
     pub last_term: u64,
-    /// On a leader: what it knows of each member, itself included.
+    /// On a leader: the replication state of each member, including this node.
     pub progress: Option<&'a BTreeMap<u64, Progress>>,
 }
 

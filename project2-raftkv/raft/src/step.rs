@@ -1,9 +1,9 @@
-//! A message arrives: the term rules, and who handles what (paper, figure 2: Rules for Servers).
+//! Message dispatch and the term rules (paper, figure 2: Rules for Servers).
 //!
-//! Every message carries its sender's term. That single number keeps the past out: who is ahead is followed,
-//! who is behind is told so, and only what is of this very term is acted upon. All the chapters behind this
-//! door therefore deal with messages of the node's own term (but for PreVote, which is about a term that does
-//! not exist yet).
+//! Every message carries its sender's term. A higher term makes this node catch up. A lower term
+//! means that the sender is behind, and the answer tells it so. Only messages of this node's own
+//! term reach the handlers in the other modules. PreVote is the exception: its messages are about a
+//! term that has not begun.
 
 use std::cmp::Ordering;
 
@@ -17,11 +17,11 @@ use crate::storage::Storage;
 use crate::wire::{NOBODY, message};
 
 impl<S: Storage> Raft<S> {
-    /// Takes a message from another node.
+    /// Handles a message from another node. No message makes this panic.
     ///
     /// # Errors
-    /// The message is refused, and has changed nothing; or the storage failed
-    /// ([`Error::Storage`]). Nothing that a message may hold makes this panic.
+    /// [`Error::Storage`] if the storage failed. With any other error, the message was refused and
+    /// nothing has changed.
     pub fn step(&mut self, m: Message) -> Result<()> {
         use MessageType as T;
         let kind = self.check_message(&m)?;
@@ -38,7 +38,7 @@ impl<S: Storage> Raft<S> {
             T::MsgRequestVoteResponse => self.handle_vote_response(&m),
             T::MsgRequestPreVoteResponse => self.handle_pre_vote_response(&m),
 
-            // A leader speaks.
+            // Messages from a leader.
             T::MsgAppend | T::MsgHeartbeat | T::MsgSnapshot => {
                 if self.follow(m.from) {
                     match kind {
@@ -49,25 +49,26 @@ impl<S: Storage> Raft<S> {
                 }
             }
 
-            // A follower answers. If this node leads no more, nobody waits for it.
+            // Answers from followers. A node that is no longer the leader ignores them.
             T::MsgAppendResponse if self.role == Role::Leader => self.handle_append_response(&m)?,
             T::MsgHeartbeatResponse if self.role == Role::Leader => {
                 self.handle_heartbeat_response(&m);
             }
             T::MsgAppendResponse | T::MsgHeartbeatResponse => {}
 
-            // A follower speaks for a client.
+            // Requests that a follower forwards for a client.
             T::MsgPropose => self.handle_forwarded_proposal(m)?,
             T::MsgReadIndex => self.handle_forwarded_read(m)?,
-            // The leader has confirmed a read that this node passed on.
+            // The leader's answer to a read that this node forwarded.
             T::MsgReadIndexResp => self.handle_read_answer(m),
 
-            // The leader hands over: run at once. Only if it leads this very term, see `meet_term`.
+            // The leader transfers its leadership: campaign at once. `meet_term` has checked the
+            // term, and only the leader of this term sends this message.
             T::MsgTimeoutNow => self.hup(CampaignKind::Transfer)?,
-            // Who may be handed what is decided where members are (project 3).
-            T::MsgTransferLeader => return Err(Error::Malformed("nobody here hands over")),
+            // Leadership transfer belongs to project 3.
+            T::MsgTransferLeader => return Err(Error::Malformed("transfer is not supported")),
 
-            // Local kinds do not pass the door.
+            // `check_message` refuses the local kinds.
             T::MsgHup | T::MsgBeat | T::MsgUnreachable | T::MsgSnapStatus | T::MsgCheckQuorum => {
                 return Err(Error::LocalMessage(kind));
             }
@@ -75,15 +76,17 @@ impl<S: Storage> Raft<S> {
         Ok(())
     }
 
-    /// The term rules. Returns whether the message is to be acted upon: only one of this node's term is,
-    /// after this node has caught up, if it was behind.
+    /// Applies the term rules. Returns whether to handle the message: only messages of this node's
+    /// term are handled, after this node has caught up if it was behind.
     ///
-    /// - `m.term` is 0: a forwarded proposal or read. It comes from a client, and has no term.
-    /// - Larger: follow it, and if the sender leads that term, follow the sender. Two kinds are about a term
-    ///   that nobody is in yet, and change nothing: a request to pre-vote, and a granted one's answer.
-    /// - Smaller: the sender is behind. Answer the requests among these so that it learns of this term: a
-    ///   heartbeat with a MsgHeartbeatResponse, an append or a snapshot with a MsgAppendResponse, and a vote
-    ///   request with a refusal; ignore the rest.
+    /// - `m.term` is 0: a forwarded proposal or read. It comes from a client and has no term.
+    ///   Handle it.
+    /// - `m.term` is larger: adopt that term. If only the leader of a term can send this kind of
+    ///   message, follow the sender as well. Two kinds are about a term that has not begun, and
+    ///   change nothing: a request to pre-vote, and the answer that grants one.
+    /// - `m.term` is smaller: the sender is behind. Answer requests, so that it learns this node's
+    ///   term. Answer a heartbeat with a MsgHeartbeatResponse, and an append or a snapshot with a
+    ///   MsgAppendResponse. Refuse both kinds of vote requests. Ignore the other kinds.
     ///
     /// You will need `become_follower`, `send` and [`message`].
     pub(crate) fn meet_term(&mut self, kind: MessageType, m: &Message) -> bool {
@@ -94,7 +97,7 @@ impl<S: Storage> Raft<S> {
         }
         match m.term.cmp(&self.term) {
             Ordering::Equal => true,
-            // 5.1: whoever finds out that it is behind updates itself, and leads or runs no more.
+            // 5.1: a node that sees a higher term adopts it and stops leading or campaigning.
             Ordering::Greater => {
                 match kind {
                     T::MsgRequestPreVote => {}
@@ -106,9 +109,9 @@ impl<S: Storage> Raft<S> {
                 }
                 true
             }
-            // 5.1: a request of the past is refused. The answer carries our term. (With PreVote and
-            // CheckQuorum, where nobody raises terms by force, a node that is ahead would be stuck without
-            // it: thesis 9.6.)
+            // 5.1: refuse requests from an earlier term. The answer carries our term. With PreVote
+            // and CheckQuorum, terms rarely rise, and a node with a higher term would be stuck
+            // without this answer (thesis 9.6).
             Ordering::Less => {
                 let refuse = |kind| Message { reject: true, ..message(kind, m.from) };
                 match kind {
@@ -126,7 +129,7 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// A read that this node passed on may be served when `m.index` is applied here.
+    /// Handles the answer to a forwarded read: it may be served once `m.index` is applied here.
     fn handle_read_answer(&mut self, m: Message) {
         if m.from == self.leader_id {
             let context = m.entries.into_iter().next().map(|entry| entry.data).unwrap_or_default();

@@ -1,12 +1,13 @@
-//! The end of the log that no Ready has handed out to be written yet, and a snapshot on its way in.
+//! The part of the log that is not in the storage yet, and a snapshot that waits to be installed.
 //!
 //! ```text
 //!      storage ...  7@2  8@2 | 9@3  10@3        offset = 9, base_term = 2
 //!                            | unstable
 //! ```
 //!
-//! `base_term` is the term of the entry just before. With it, the log knows its last index and last term
-//! without asking the storage: those two decide elections, and a disk should not.
+//! `base_term` is the term of the entry before `offset`. With it, the log knows its last index and
+//! last term without reading the storage. Elections depend on these two values and should not wait
+//! for a disk.
 
 use proto::eraftpb::{Entry, Snapshot};
 
@@ -15,21 +16,21 @@ use proto::eraftpb::{Entry, Snapshot};
 /// # Invariants
 ///
 /// - `entries[i].index == offset + i`, and terms never fall.
-/// - While there is a snapshot, nothing of the old log counts: `offset > snapshot.index`.
+/// - While there is a snapshot, the old log no longer counts: `offset > snapshot.index`.
 #[derive(Debug)]
 pub(crate) struct Unstable {
     /// A snapshot from the leader that waits to be installed.
     pub(crate) snapshot: Option<Snapshot>,
-    /// The index of `entries[0]`, or of the entry that comes next.
+    /// The index of `entries[0]`, or of the next entry if there is none.
     pub(crate) offset: u64,
     /// The term of the entry at `offset - 1`.
     pub(crate) base_term: u64,
-    /// What is not handed out yet.
+    /// The entries that are not in the storage yet.
     pub(crate) entries: Vec<Entry>,
 }
 
 impl Unstable {
-    /// Nothing, after a storage that ends with this entry.
+    /// Creates an empty part after a storage that ends with this entry.
     pub(crate) fn new(last_index: u64, last_term: u64) -> Self {
         Unstable {
             snapshot: None,
@@ -47,7 +48,7 @@ impl Unstable {
         self.entries.last().map_or(self.base_term, |entry| entry.term)
     }
 
-    /// The term of an entry, as far as this part knows it.
+    /// Returns the term of an entry, if this part knows it.
     pub(crate) fn term(&self, index: u64) -> Option<u64> {
         if index + 1 == self.offset {
             return Some(self.base_term);
@@ -56,21 +57,24 @@ impl Unstable {
         self.entries.get(at).map(|entry| entry.term)
     }
 
-    /// The entries from this index on, which is at least `offset`.
+    /// Returns the entries from `low` on. `low` is at least `offset`.
     pub(crate) fn from(&self, low: u64) -> &[Entry] {
         let at = usize::try_from(low - self.offset).unwrap_or(usize::MAX);
         self.entries.get(at..).unwrap_or(&[])
     }
 
-    /// Puts entries behind the one at `prev_index`, whose term is `prev_term`, and drops whatever was
-    /// there. The log reaches at least to `prev_index`, and the entries follow each other from there.
+    /// Puts entries after the one at `prev_index`, whose term is `prev_term`, and removes the old
+    /// entries from there on. The log reaches at least to `prev_index`, and the entries are
+    /// consecutive and start at `prev_index + 1`.
     ///
-    /// You will need three cases: they go behind what is here; they replace all of it, and reach back into
-    /// what the storage has; they replace a part of it. Which fields change in the second?
+    /// There are three cases: the new entries go after the end; they replace some entries of this
+    /// part; or they replace all of it and also entries in the storage. Which fields change in the
+    /// last case?
     pub(crate) fn replace_after(&mut self, prev_index: u64, prev_term: u64, entries: Vec<Entry>) {
         // BEGIN SOLUTION 2AB.replace_after
         if prev_index < self.offset {
-            // From before our part on: the storage's end is void too, until a Ready overwrites it.
+            // The new entries start before this part. The end of the storage is invalid, too, until
+            // a Ready overwrites it.
             self.offset = prev_index + 1;
             self.base_term = prev_term;
             self.entries = entries;
@@ -82,15 +86,15 @@ impl Unstable {
         // END SOLUTION
     }
 
-    /// The storage has everything up to this entry now. If another entry has taken its place since it was
-    /// handed out, the storage has something else, and nothing changes.
+    /// Removes the entries up to this one, because the storage has them now. Does nothing if this
+    /// entry was replaced since it was handed out, because then the storage has a different one.
     pub(crate) fn stable_to(&mut self, index: u64, term: u64) {
         if index < self.offset || self.term(index) != Some(term) {
             return;
         }
         let written = usize::try_from(index + 1 - self.offset).unwrap_or(usize::MAX);
         if written == self.entries.len() {
-            // The vector keeps its room for the next batch.
+            // The vector keeps its capacity for the next batch.
             self.entries.clear();
         } else {
             self.entries.drain(..written);
@@ -99,7 +103,7 @@ impl Unstable {
         self.base_term = term;
     }
 
-    /// A snapshot takes the place of everything.
+    /// Replaces everything with a snapshot.
     pub(crate) fn restore(&mut self, index: u64, term: u64, snapshot: Snapshot) {
         *self = Unstable::new(index, term);
         self.snapshot = Some(snapshot);

@@ -1,23 +1,25 @@
-//! Small things about `eraftpb` messages that several modules need.
+//! Small helpers for `eraftpb` messages that several modules need.
 
 use prost::Message as _;
 use proto::eraftpb::{Entry, Message, MessageType};
 
-/// Nobody: the id of no node.
+/// The id that means "no node".
 pub const NOBODY: u64 = 0;
 
-/// Terms and indexes beyond this are refused at the door, so that adding to one never overflows.
+/// The largest valid term and index. Messages with larger ones are refused, so that adding to a
+/// term or an index never overflows.
 pub(crate) const LIMIT: u64 = u64::MAX >> 1;
 
-/// A vote request that carries this comes from a node which the leader itself has told to campaign.
+/// The context of a vote request from a node that its leader has told to campaign.
 pub(crate) const CAMPAIGN_TRANSFER: &[u8] = b"CampaignTransfer";
 
-/// A message to fill in; `Raft::send` adds the sender and the term.
+/// Creates a message of this kind. `Raft::send` adds the sender and the term.
 pub(crate) fn message(kind: MessageType, to: u64) -> Message {
     Message { msg_type: kind.into(), to, ..Default::default() }
 }
 
-/// How many of the entries, from the first on, fit into `max_size` bytes; at least one if there is one.
+/// Returns how many entries, from the first on, fit into `max_size` bytes. Returns at least 1 if
+/// there are any entries.
 pub(crate) fn fitting(entries: &[Entry], max_size: u64) -> usize {
     if entries.len() <= 1 {
         return entries.len();
@@ -30,7 +32,7 @@ pub(crate) fn fitting(entries: &[Entry], max_size: u64) -> usize {
     over.map_or(entries.len(), |at| at.max(1))
 }
 
-/// Bytes that a message with these entries brings to the network, roughly.
+/// Returns the approximate size of these entries in a message, in bytes: their data and contexts.
 pub(crate) fn size_of(entries: &[Entry]) -> u64 {
     entries.iter().map(|entry| (entry.data.len() + entry.context.len()) as u64).sum()
 }

@@ -1,7 +1,7 @@
-//! The test program of project 2A: the suites of `raft-suite`, run against this crate.
+//! The test program of project 2A: it runs the suites of `raft-suite` against this crate.
 //!
-//! `cargo test -p raftcore` runs it as any test binary; `cargo grade` runs one test at a time; the judge runs it
-//! as a subject. There is nothing to change here.
+//! `cargo test -p raftcore` runs it like any test binary. `cargo grade` runs one test at a time.
+//! The judge runs it as the program under test. You need not change anything here.
 
 mod support;
 

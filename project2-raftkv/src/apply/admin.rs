@@ -1,4 +1,4 @@
-//! Admin commands: the hook, and the one command of this project.
+//! Admin commands: the trait for them, and the one admin command of this project.
 
 use proto::eraftpb::Entry;
 use proto::metapb::Region;
@@ -10,62 +10,65 @@ use standalone::engine::WriteBatch;
 
 use crate::error::Refusal;
 
-/// What an admin command may look at and change.
+/// The state that an admin command can read and change.
 pub struct AdminScope<'a> {
     /// The region.
     pub region: &'a mut Region,
-    /// How far the data is: up to the entry before this one.
+    /// The apply state. It covers all entries before this one.
     pub state: &'a mut RaftApplyState,
-    /// The entry that holds the command.
+    /// The entry with the command.
     pub entry: &'a Entry,
-    /// Where its writes go: the same transaction as everything around it.
+    /// The command's writes. They are in the same transaction as the writes of the neighbouring
+    /// entries.
     pub batch: &'a mut WriteBatch,
 }
 
-/// Knows admin commands. Every method must answer alike on every replica.
+/// Checks and executes admin commands. Every method must return the same result on every replica.
 pub trait AdminExec: Send {
-    /// What a command means for the peer that has applied it.
+    /// The effect of a command on the peer that has applied it.
     type Outcome: Send;
 
-    /// May this be proposed by a peer that is in this state? A no costs nothing yet.
+    /// Checks whether a peer with this region can propose the command. A refused command was not
+    /// proposed and has no effect.
     ///
     /// # Errors
-    /// What the proposer is told.
+    /// The refusal for the proposer.
     fn check(&self, region: &Region, request: &AdminRequest) -> Result<(), Refusal>;
 
-    /// Executes a committed command. The outcome is `None` if the command has come too late to change anything.
+    /// Executes a committed command. The outcome is `None` if the command is too late to change
+    /// anything.
     ///
     /// # Errors
-    /// What the proposer is told; the command then has no effect.
+    /// The refusal for the proposer. The command then has no effect.
     fn execute(
         &mut self,
         scope: &mut AdminScope<'_>,
         request: &AdminRequest,
     ) -> Result<(AdminResponse, Option<Self::Outcome>), Refusal>;
 
-    /// Executes a committed entry that changes the members. Nobody proposes one here.
+    /// Executes a committed membership change. No peer of this project proposes one.
     ///
     /// # Errors
-    /// As [`AdminExec::execute`].
+    /// See [`AdminExec::execute`].
     fn conf_change(
         &mut self,
         scope: &mut AdminScope<'_>,
     ) -> Result<(AdminResponse, Option<Self::Outcome>), Refusal> {
         let index = scope.entry.index;
-        Err(Refusal::Invalid(format!("entry {index} changes members, and ours never change")))
+        Err(Refusal::Invalid(format!("entry {index} changes members, which is not supported")))
     }
 }
 
-/// The log starts behind this entry from now on.
+/// The outcome of [`CompactLog`]: the log now starts after this entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Compacted(pub RaftTruncatedState);
 
-/// The one admin command of this project: drop the log up to an entry.
+/// The only admin command of this project. It truncates the log up to an entry.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct CompactLog;
 
 impl CompactLog {
-    /// The command.
+    /// Creates the command that truncates the log up to entry `index` of term `term`.
     pub fn request(index: u64, term: u64) -> AdminRequest {
         AdminRequest {
             cmd_type: AdminCmdType::CompactLog.into(),
@@ -77,7 +80,7 @@ impl CompactLog {
     fn command(request: &AdminRequest) -> Result<CompactLogRequest, Refusal> {
         match (request.cmd_type(), request.compact_log) {
             (AdminCmdType::CompactLog, Some(compact)) if compact.compact_term > 0 => Ok(compact),
-            (kind, _) => Err(Refusal::Invalid(format!("{kind:?} is no command of this store"))),
+            (kind, _) => Err(Refusal::Invalid(format!("{kind:?} is not a command of this store"))),
         }
     }
 }
@@ -89,10 +92,13 @@ impl AdminExec for CompactLog {
         Self::command(request).map(drop)
     }
 
-    /// Moves the truncated state forward. The entries themselves go later, when this is durable (R4).
+    /// Moves the truncated state forward. The entries themselves are removed later, when this
+    /// change is durable (R4).
     ///
-    /// You will need `Self::command`. May the log be cut behind this very entry, or behind one that is not applied? What
-    /// if it was cut further already, by a command that overtook this one?
+    /// You will need `Self::command` and `scope.state`. A command that goes beyond the applied
+    /// entries is refused with [`Refusal::Invalid`]. The entry that contains the command does not
+    /// count as applied yet. Another command may already have truncated the log at the same place
+    /// or later. Then this one changes nothing: it returns a normal response, and no outcome.
     fn execute(
         &mut self,
         scope: &mut AdminScope<'_>,
@@ -108,7 +114,7 @@ impl AdminExec for CompactLog {
         if compact.compact_index > scope.state.applied_index {
             let (index, applied) = (compact.compact_index, scope.state.applied_index);
             return Err(Refusal::Invalid(format!(
-                "the log cannot be cut behind entry {index}: only {applied} is applied"
+                "the log cannot be truncated at entry {index}: only {applied} is applied"
             )));
         }
         let before = scope.state.truncated_state.unwrap_or_default();

@@ -1,25 +1,28 @@
-//! Apply: committed entries become data.
+//! Apply: turns committed entries into data.
 //!
-//! All replicas apply the same entries in the same order, and must come to the same data. So nothing here may depend on
-//! anything but the entry and what earlier entries left: no clock, no configuration, no mood of the disk. An entry
-//! that cannot be applied (an unknown column family, bytes that do not decode, an epoch that is over) is refused, and
-//! refused alike everywhere; its place in the log still counts as applied.
+//! All replicas apply the same entries in the same order, and must get the same data. So the result
+//! may depend only on the entry and on the effects of earlier entries. It must not depend on a
+//! clock, the configuration, or a disk error. An entry that cannot be applied is refused. Examples
+//! are an unknown column family, bytes that do not decode, and an old epoch. Every replica refuses
+//! it in the same way, and its index still counts as applied.
 //!
-//! [`Apply`] writes into a batch that it is given and owns nothing but the region's apply state. That state goes into
-//! the *same* batch as the data: after a crash the two agree, whatever the engine fell back to. (In two batches, an
-//! entry would be applied twice or never, depending on which of them comes first.)
+//! [`Apply`] writes into a batch that its caller owns. It keeps only the region and its apply
+//! state. The apply state goes into the *same* batch as the data, so the two always agree after a
+//! crash. With two batches, a crash between them would make a replica apply an entry twice or
+//! never.
 //!
-//! An admin command changes the region instead of its data. Which ones there are is the business of an [`AdminExec`]:
-//! it is asked when a command is proposed, and again, for its effect, when it is applied. What a command means for the
-//! peer comes out as a typed result. Ours is [`CompactLog`]; project 3 wraps it and adds its own.
+//! An admin command changes the region's state and not its data. An [`AdminExec`] defines the
+//! commands. It checks a command when it is proposed, and executes it when it is applied. The
+//! effect on the peer is a typed outcome. This project has [`CompactLog`]. Project 3 wraps it and
+//! adds more commands.
 //!
 //! # Invariants
 //!
-//! - Entries come without a gap: each is one behind the last that was applied.
+//! - Entries have no gaps: each one follows the last applied entry.
 //! - `truncated.index <= applied_index`
-//! - `commit_index == applied_index` after each task: what is applied is what is worth knowing to be committed, and its
-//!   term is what a snapshot's label needs. (TiKV may note a later commit index. Ours is learnt again from the
-//!   leader.)
+//! - `commit_index == applied_index` after each task. An applied entry is committed, and a
+//!   snapshot's label needs its term. (TiKV may record a later commit index. Here a peer learns it
+//!   again from the leader.)
 
 mod admin;
 
@@ -43,25 +46,25 @@ use crate::{Result, cmd, keys, region};
 pub struct ApplyTask {
     /// The region.
     pub region: u64,
-    /// The entries. Each is durable in this store's log (R1).
+    /// The entries. All of them are durable in this store's log (R1).
     pub entries: Vec<Entry>,
 }
 
-/// What an entry's proposer is told.
+/// The result of an entry, for its proposer.
 pub type Applied = Result<Box<RaftCmdResponse>, Refusal>;
 
-/// What became of a task.
+/// The result of a task.
 #[derive(Debug)]
 pub struct ApplyResult<O> {
     /// The region.
     pub region: u64,
-    /// Everything up to here is applied, once the batch is committed.
+    /// The last applied index. It is valid once the batch is committed.
     pub applied_index: u64,
-    /// Index and term of each entry, and what its proposer is told.
+    /// The index and term of each entry, and the result for its proposer.
     pub entries: Vec<(u64, u64, Applied)>,
-    /// What admin commands mean for the peer, in their order.
+    /// The outcomes of admin commands, in their order.
     pub outcomes: Vec<O>,
-    /// Bytes of keys and values written: a measure of how the region grows.
+    /// The total length of written keys and values in bytes, which shows how fast the region grows.
     pub written: u64,
 }
 
@@ -73,45 +76,49 @@ pub struct Apply<A: AdminExec> {
 }
 
 impl<A: AdminExec> Apply<A> {
-    /// Goes on from this state.
+    /// Continues from this state.
     pub fn new(region: Region, state: RaftApplyState, admin: A) -> Self {
         Apply { region, state, admin }
     }
 
-    /// The region as the last applied entry left it.
+    /// Returns the region as of the last applied entry.
     pub fn region(&self) -> &Region {
         &self.region
     }
 
-    /// How far the data is, once all batches are committed.
+    /// Returns the apply state. It is valid once all batches are committed.
     pub fn state(&self) -> &RaftApplyState {
         &self.state
     }
 
-    /// What is asked about admin commands before they are proposed.
+    /// Returns the implementation of the admin commands, which also checks proposals.
     pub fn admin(&self) -> &A {
         &self.admin
     }
 
-    /// A snapshot was installed: go on from there.
+    /// Continues from the state of an installed snapshot.
     pub fn reset(&mut self, region: Region, state: RaftApplyState) {
         (self.region, self.state) = (region, state);
     }
 
-    /// Writes the apply state as it is: for a flush that needs something to commit durably.
+    /// Writes the unchanged apply state, for a flush that has nothing else to commit.
     pub fn save(&self, batch: &mut WriteBatch) {
         let key = keys::apply_state_key(self.region.id);
         batch.put(CF_DEFAULT, key, self.state.encode_to_vec());
     }
 
-    /// Applies a task into `batch`.
+    /// Applies all entries of a task, and writes their effects into `batch`.
     ///
-    /// You will need `apply_entry` for each entry, and [`Apply::save`]. Where must the apply state go, and what does
-    /// it say when the task is done? An entry without data is the mark of a new leader: nobody waits for it, and it
-    /// has no command, but it has its place in the log.
+    /// You will need `apply_entry` for each entry, and [`Apply::save`]. The apply state must be in
+    /// the same batch as the data. At the end of the task, it has the last entry's index as
+    /// `applied_index` and as `commit_index`, and that entry's term as `commit_term`. A new leader
+    /// starts its term with an entry without data. `apply_entry` accepts such an entry, and it
+    /// counts like every other. The same is true for a refused entry: the refusal is its result,
+    /// and the next entries are applied.
     ///
     /// # Errors
-    /// [`Error::Corrupt`] for a gap between entries: this store has lost something, and must not go on.
+    /// [`Error::Corrupt`] if an entry does not follow the last applied one. This store has then
+    /// lost a part of its state and must stop.
     pub fn apply(
         &mut self,
         task: ApplyTask,
@@ -130,14 +137,14 @@ impl<A: AdminExec> Apply<A> {
             self.state.commit_term = entry.term;
             entries.push((entry.index, entry.term, answer));
         }
-        // In the same batch as the data: they are durable together, or not at all.
+        // Use the same batch as for the data, so that both are durable or neither is.
         self.save(batch);
         let applied_index = self.state.applied_index;
         Ok(ApplyResult { region: task.region, applied_index, entries, outcomes, written })
         // END SOLUTION
     }
 
-    /// Applies one entry, as a whole or not at all.
+    /// Applies one entry as a whole, or refuses it as a whole.
     fn apply_entry(
         &mut self,
         entry: &Entry,
@@ -156,9 +163,10 @@ impl<A: AdminExec> Apply<A> {
             return Ok(respond(entry, Vec::new(), None));
         }
         let request = RaftCmdRequest::decode(entry.data.clone())
-            .map_err(|error| Refusal::Invalid(format!("the entry is no command: {error}")))?;
+            .map_err(|error| Refusal::Invalid(format!("the entry is not a command: {error}")))?;
         let header = request.header.unwrap_or_default();
-        // Once more, after the check at the proposal: an entry before this one may have changed the region.
+        // The epoch was already checked at the proposal, but an earlier entry may have changed the
+        // region since.
         region::check_epoch(&self.region, header.region_epoch.as_ref())?;
         if let Some(admin) = &request.admin_request {
             let mut scope =
@@ -167,7 +175,7 @@ impl<A: AdminExec> Apply<A> {
             outcomes.extend(outcome);
             return Ok(respond(entry, Vec::new(), Some(response)));
         }
-        // All commands are understood before the first is written.
+        // Decode all commands before the first write.
         for modify in cmd::batch(&request.requests)? {
             *written += write(batch, modify);
         }

@@ -1,21 +1,26 @@
-//! Where the Raft log is durable: one file for all peers of a store.
+//! The durable Raft log: one file for all peers of a store.
 //!
-//! The consensus core knows entries by index; the disk knows fsyncs, and each costs milliseconds however little it
-//! carries. So everything that peers want to have on disk in one round of the store's loop goes into one
-//! [`LogBatch`], and one commit makes it durable: entries, hard states, and what must go. The batch is a list of
-//! plain [`LogOp`]s. Whoever commits it (a log-writer thread in the server, a job in the simulator) needs nothing
-//! but the list and a [`LogStore`].
+//! Consensus addresses entries by index. A disk needs an fsync, which takes milliseconds even for
+//! little data. So everything that the peers write in one round of the store's loop goes into one
+//! [`LogBatch`], and one commit makes it durable: entries, hard states, and removals. The batch is
+//! a list of plain [`LogOp`]s. A log-writer thread commits it in the server, and a job does so in
+//! the simulator. Both need only the list and a [`LogStore`].
 //!
 //! # Contract of a [`LogStore`]
 //!
-//! - [`LogStore::commit`] is atomic: all of a batch, or after a crash nothing of it. With `batch.sync` it is durable
-//!   on return, and so is every earlier commit; without, it becomes durable with the next one that syncs.
-//! - Operations take effect in their order, and are readable at once.
-//! - After `Append` of entries `from..=to` the log ends with `to`: an old, longer tail is gone, whatever it held.
-//!   Otherwise a restart would find entries of two histories, and vote by the older one.
+//! - [`LogStore::commit`] is atomic: after a crash, the whole batch is there or none of it. With
+//!   `batch.sync`, this commit and all earlier ones are durable on return. Without it, the commit
+//!   becomes durable with the next one that syncs.
+//! - Operations take effect in their order, and can be read at once.
+//! - After `Append` of entries `from..=to`, the log ends with `to`. An old, longer tail is removed,
+//!   whatever it contains. Otherwise a restart would find entries of two histories, and vote by the
+//!   older one.
 //!
-//! [`RedbLog`] keeps them in a B-tree, which is all that a log needs; [`WalLog`] puts a journal before it, for speed.
+//! [`RedbLog`] keeps the log in a B-tree, which is sufficient. [`WalLog`] adds a journal, which is
+//! faster.
 
+mod journal;
+mod recent;
 mod redb;
 mod wal;
 
@@ -28,31 +33,33 @@ pub use wal::WalLog;
 
 use crate::Result;
 
-/// One change of a region's log.
+/// A change of a region's log.
 #[derive(Debug, Clone, PartialEq)]
 pub enum LogOp {
-    /// These entries replace what is there from the first one's index on. Consecutive, not empty.
+    /// Replaces all entries from the first new index on. The entries are consecutive, and there is
+    /// at least one.
     Append {
         /// The region.
         region: u64,
         /// The entries.
         entries: Vec<Entry>,
     },
-    /// Term, vote, commit and last index.
+    /// Sets the term, vote, commit index and last index.
     State {
         /// The region.
         region: u64,
         /// Its state.
         state: RaftLocalState,
     },
-    /// Entries up to this index may go. Some of them may stay for a while; nobody asks for them.
+    /// Allows the removal of entries up to this index. Some of them may stay for a while, but no
+    /// peer reads them.
     Compact {
         /// The region.
         region: u64,
         /// The last index that is no longer needed.
         index: u64,
     },
-    /// All entries and the state go.
+    /// Removes all entries and the state.
     Clear {
         /// The region.
         region: u64,
@@ -62,47 +69,50 @@ pub enum LogOp {
 /// Changes that become durable together.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct LogBatch {
-    /// In the order in which they take effect.
+    /// The operations, in the order in which they take effect.
     pub ops: Vec<LogOp>,
-    /// Whether somebody waits for these to be durable: one fsync.
+    /// True if a peer waits until the batch is durable. The commit then includes an fsync.
     pub sync: bool,
 }
 
 impl LogBatch {
-    /// Whether there is nothing to commit.
+    /// Returns true if there is nothing to commit.
     pub fn is_empty(&self) -> bool {
         self.ops.is_empty()
     }
 
-    /// Adds all of `later` behind this.
+    /// Appends the operations of `later`.
     pub fn merge(&mut self, later: LogBatch) {
         self.ops.extend(later.ops);
         self.sync |= later.sync;
     }
 }
 
-/// Logs on a disk. See the module for the contract.
+/// A durable store of Raft logs. The module's documentation has the contract.
 pub trait LogStore: Send + Sync + 'static {
-    /// Commits a batch; an empty one does nothing.
+    /// Commits a batch. An empty batch does nothing.
     ///
     /// # Errors
-    /// The disk's. It is unknown then what of the batch is durable: the store must stop.
+    /// Any error of the disk. It is then unknown which part of the batch is durable, so the store
+    /// must stop.
     fn commit(&self, batch: &LogBatch) -> Result<()>;
 
-    /// The state of a region's peer; `None` if there never was one.
+    /// Returns the state of a region's peer, or `None` if there never was one.
     ///
     /// # Errors
-    /// The disk's, and damage.
+    /// Any error of the disk, and damage.
     fn state(&self, region: u64) -> Result<Option<RaftLocalState>>;
 
-    /// The entries `low..high`, as many from `low` on as `max_size` bytes hold, but at least one.
+    /// Returns the entries `low..high`, limited to `max_size` bytes from `low` on, but at least
+    /// one.
     ///
     /// # Errors
-    /// The disk's, and damage: the caller asks only for what it knows to be there.
+    /// Any error of the disk, and damage. A missing entry is damage, because callers ask only for
+    /// entries that exist.
     fn entries(&self, region: u64, low: u64, high: u64, max_size: u64) -> Result<Vec<Entry>>;
 }
 
-/// How many of the entries fit into `max_size` bytes; at least one if there is one.
+/// Returns how many of the entries fit into `max_size` bytes. At least one does, if there is one.
 pub(crate) fn fitting(entries: &[Entry], max_size: u64) -> usize {
     let mut size = 0;
     let over = entries.iter().position(|entry| {

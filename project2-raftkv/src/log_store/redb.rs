@@ -1,20 +1,25 @@
-//! The log in redb: one value for the entries of a region and round.
+//! The log in redb. The entries that a region writes in one round are one value.
 //!
 //! ```text
 //!   round of   1..4        5..6      7..9       then entries 6..7 arrive and replace 6..9:
 //!   keys       log/1       log/5     log/7
 //!              [1 2 3 4]   [5 6]     [7 8 9]
-//!   after      log/1       log/5     log/6      log/7 is removed; of log/5 only 5 is still true
+//!   after      log/1       log/5     log/6      log/7 is removed; of log/5 only entry 5 is valid
 //!              [1 2 3 4]   [5 6]     [6 7]
 //! ```
 //!
-//! One value a round, because a B-tree pays for a key about as much as for a page: sixty-four small entries under
-//! one key cost what one costs. The price is that a value may hold more than is true, so that reading *clips* it:
+//! There is one value per round, because a B-tree needs about as much time for a key as for a page.
+//! So sixty-four small entries under one key cost as much as one entry. In return, a value may
+//! contain entries that are no longer valid, and readers must *clip* it:
 //!
-//! - from above, by the next key: what comes later in the file came later in time;
-//! - from below, by the caller, who does not ask for what is compacted.
+//! - at its end, by the next key: a later round replaces the entries of an earlier one;
+//! - at its start, by the caller, which does not ask for compacted entries.
 //!
-//! A key is the first index of its value, hence a look-up starts at the last key at or below the index it wants.
+//! A round of more than [`VALUE_BYTES`] becomes several values. Otherwise, reading one entry of a
+//! large round would mean reading all of them.
+//!
+//! The key of a value is its first index. So a look-up starts at the last key at or before the
+//! wanted index.
 
 use prost::Message as _;
 use proto::eraftpb::Entry;
@@ -25,36 +30,43 @@ use super::{LogBatch, LogOp, LogStore, fitting};
 use crate::error::Error;
 use crate::{Result, keys};
 
-/// A [`LogStore`] on an engine of its own.
+/// The maximum size of a value with more than one entry, in bytes.
+const VALUE_BYTES: u64 = 64 << 10;
+
+/// A [`LogStore`] with a separate engine.
 #[derive(Clone)]
 pub struct RedbLog {
     pub(super) engine: Engine,
 }
 
 impl RedbLog {
-    /// The logs in this engine, which needs the column family `default`.
+    /// Creates a log store in this engine, which needs the column family `default`.
     pub fn new(engine: Engine) -> Self {
         RedbLog { engine }
     }
 
-    /// Puts `entries` under one key, and removes what they replace.
+    /// Puts `entries` under one key, and removes the entries that they replace. Without entries, it
+    /// changes nothing.
     ///
-    /// You will need [`keys::log_key`], [`keys::log_range`] and [`encode`]. Which of the keys that are there now
-    /// must go, so that a reader who clips finds nothing of the old tail? And which may stay?
+    /// You will need [`keys::log_key`], [`keys::log_range`] and [`encode`]. Afterwards the log ends
+    /// with the last new entry, and no replaced entry may ever appear again, even if the log grows
+    /// later. Readers clip a value at the next key, so some of the old keys can stay. Decide which
+    /// ones must go. The logs of other regions are in the same table and must not change.
     fn append(batch: &mut WriteBatch, region: u64, entries: &[Entry]) {
         // BEGIN SOLUTION 2B.log_append
         let Some(first) = entries.first() else { return };
-        // Every round that starts at or behind the first new entry is of a history that did not win. One that
-        // starts before it may hold replaced entries, too; the new key clips them.
+        // Every round that starts at or after the first new entry has only replaced entries. A
+        // round that starts before it may have some, too, but the new key clips them.
         batch.delete_range(CF_DEFAULT, keys::log_range(region, first.index, None));
         batch.put(CF_DEFAULT, keys::log_key(region, first.index), encode(entries));
         // END SOLUTION
     }
 
-    /// Removes the rounds that hold nothing behind `index`.
+    /// Removes the rounds that have no entry after `index`.
     ///
-    /// You will need to find the round that holds entry `index + 1`: it must stay, and is the first that does. It
-    /// may hold older entries as well.
+    /// You will need `round_of` to find the round with entry `index + 1`. It must stay as a whole,
+    /// although it may also have older entries. If there is no such round, nothing is removed. The
+    /// logs of other regions must not change.
     fn compact(&self, batch: &mut WriteBatch, region: u64, index: u64) -> Result<()> {
         // BEGIN SOLUTION 2CB.log_compact
         let snapshot = self.engine.snapshot()?;
@@ -66,12 +78,33 @@ impl RedbLog {
         // END SOLUTION
     }
 
-    /// What these operations write.
-    pub(super) fn writes(&self, ops: &[LogOp]) -> Result<WriteBatch> {
+    /// Prepares a commit of these operations: writes all but the last ones, not durably, and returns
+    /// the writes for the rest. Together, they become durable with the caller's commit.
+    ///
+    /// This is necessary because [`LogOp::Compact`] looks up entries in the table. So the table must
+    /// have the entries of the operations before it.
+    pub(super) fn prepare(&self, ops: &[LogOp]) -> Result<WriteBatch> {
+        let compacts = |op: &LogOp| matches!(op, LogOp::Compact { .. });
+        let mut rest = ops;
+        while let Some(at) = rest.windows(2).position(|ops| !compacts(&ops[0]) && compacts(&ops[1]))
+        {
+            let (before, behind) = rest.split_at(at + 1);
+            self.engine.write(&self.writes(before)?, Durability::None)?;
+            rest = behind;
+        }
+        self.writes(rest)
+    }
+
+    /// Returns the writes for these operations.
+    fn writes(&self, ops: &[LogOp]) -> Result<WriteBatch> {
         let mut writes = WriteBatch::new();
         for op in ops {
             match op {
-                LogOp::Append { region, entries } => Self::append(&mut writes, *region, entries),
+                LogOp::Append { region, entries } => {
+                    for part in parts(entries) {
+                        Self::append(&mut writes, *region, part);
+                    }
+                }
                 LogOp::State { region, state } => {
                     writes.put(CF_DEFAULT, keys::raft_state_key(*region), state.encode_to_vec());
                 }
@@ -88,7 +121,7 @@ impl RedbLog {
 impl LogStore for RedbLog {
     fn commit(&self, batch: &LogBatch) -> Result<()> {
         let durability = if batch.sync { Durability::Immediate } else { Durability::None };
-        Ok(self.engine.write(&self.writes(&batch.ops)?, durability)?)
+        Ok(self.engine.write(&self.prepare(&batch.ops)?, durability)?)
     }
 
     fn state(&self, region: u64) -> Result<Option<RaftLocalState>> {
@@ -113,9 +146,10 @@ impl LogStore for RedbLog {
         let mut cursor = snapshot.cursor(CF_DEFAULT, range, Direction::Forward)?;
         while cursor.advance()? {
             let Some(first) = keys::log_index(region, cursor.key()) else { continue };
-            // What comes later in the file came later in time: this round clips those before it.
+            // Later rounds replace the entries of earlier ones, so this round clips those before
+            // it.
             found.truncate(found.partition_point(|entry| entry.index < first));
-            // Nothing that is left can be clipped any more.
+            // The remaining entries cannot be clipped by later rounds.
             if total_len(&found) > max_size {
                 break;
             }
@@ -137,18 +171,28 @@ impl LogStore for RedbLog {
     }
 }
 
+/// Splits the entries of a round into parts that become one value each. A part with more than one
+/// entry has at most [`VALUE_BYTES`].
+fn parts(mut entries: &[Entry]) -> impl Iterator<Item = &[Entry]> {
+    std::iter::from_fn(move || {
+        let (part, rest) = entries.split_at(fitting(entries, VALUE_BYTES));
+        entries = rest;
+        (!part.is_empty()).then_some(part)
+    })
+}
+
 fn total_len(entries: &[Entry]) -> u64 {
     entries.iter().map(|entry| entry.encoded_len() as u64).sum()
 }
 
-/// The first index of the round that holds entry `index`.
+/// Returns the first index of the round that contains entry `index`.
 fn round_of(snapshot: &Snapshot, region: u64, index: u64) -> Result<Option<u64>> {
     let range = keys::log_range(region, 0, index.checked_add(1));
     let mut cursor = snapshot.cursor(CF_DEFAULT, range, Direction::Reverse)?;
     Ok(if cursor.advance()? { keys::log_index(region, cursor.key()) } else { None })
 }
 
-/// The entries of a round: each with its length before it.
+/// Encodes the entries of a round, each with its length before it.
 pub(super) fn encode(entries: &[Entry]) -> Vec<u8> {
     let len = |entry: &Entry| entry.encoded_len() + 5;
     let mut bytes = Vec::with_capacity(entries.iter().map(len).sum());
@@ -169,9 +213,9 @@ pub(super) fn decode(region: u64, mut bytes: &[u8]) -> Result<Vec<Entry>> {
         entries.push(Entry::decode(entry).map_err(|e| damaged(region, &e.to_string()))?);
         bytes = rest;
     }
-    if bytes.is_empty() { Ok(entries) } else { Err(damaged(region, "a round ends in rubbish")) }
+    if bytes.is_empty() { Ok(entries) } else { Err(damaged(region, "a round has extra bytes")) }
 }
 
-fn damaged(region: u64, what: &str) -> Error {
+pub(super) fn damaged(region: u64, what: &str) -> Error {
     Error::Corrupt(format!("the log of region {region}: {what}"))
 }

@@ -1,103 +1,95 @@
-//! The log in redb, behind a short journal: an fsync costs what an fsync costs.
+//! The log in redb, with a journal in front of it that makes commits fast.
 //!
-//! A durable commit of a B-tree writes seven or eight pages all over its file, for a hundred bytes of entries. So they go to
-//! a journal first, one write at its end and one fsync; the table gets them later, thousands in one commit. The journal
-//! has a fixed size, written in place over and over, so that an fsync of it never waits for the file system's own notes.
+//! A durable commit of a B-tree writes seven or eight pages at different places of its file, even
+//! for a hundred bytes of entries. So batches first go to a journal, with one write at its end and
+//! one fsync. The table gets them later, thousands in one commit. The journal has a fixed size and
+//! is written in place again and again. So its fsync never waits for the file system's metadata.
 //!
 //! ```text
-//!   commit:  raft.wal  | epoch 7: [..] [..] [..] [new] | what is left of epoch 6 ...
-//!            memory      the same batches, for whoever reads: they are folded into the table before
-//!   full:    raft.redb <- all of it, and "the journal begins with epoch 8", in one durable commit
-//!            raft.wal  | epoch 8: [new] | what is left of epoch 7 ...
+//!   commit:  raft.wal  | epoch 7: [..] [..] [..] [new] | remains of epoch 6 ...
+//!            memory      the same changes, merged for each region ([`Recent`])
+//!   full:    raft.redb <- these changes, and "the journal has epoch 8", in one durable commit
+//!            raft.wal  | epoch 8: [new] | remains of epoch 7 ...
 //! ```
 //!
-//! Which records count is said by the table alone: those at the journal's start with its epoch and a right checksum. So
-//! there is no moment at which a batch counts twice or not at all, and nothing has to be erased. Folding twice would
-//! not matter: a log is the same after its last changes are made again, in their order.
+//! The table decides which records are valid: those at the start of the journal that have its
+//! epoch. So at every moment a batch counts exactly once, and old records need not be erased.
+//! Folding a batch twice would do no harm, because repeating a log's last changes in their order
+//! gives the same log. [`journal`](super::journal) distinguishes a torn end from damage.
+//!
+//! A read takes the newest entries from memory, and older ones from the table. It never waits for a
+//! commit, because the store's loop reads entries for followers that are behind, and must send
+//! heartbeats in the meantime.
 //!
 //! # Invariants
 //!
-//! - Everything that was committed is in the table, or in the journal *and* in `pending`.
-//! - An epoch that was read is never written to again: a record that a crash has kept behind a torn one must not follow a
-//!   new one. So opening ends with a fold.
+//! - Every committed batch is in the table, or in the journal *and* in `recent`.
+//! - After a restart, the old epoch gets no new records. A crash may have kept an old record after
+//!   a torn one, and this record must not follow a new one. So opening ends with a fold.
 //!
-//! Left out: folding on a thread of its own. Every few seconds of full load a commit waits for one of some megabytes.
-//! TiKV's raft-engine never folds at all: its journal is the log, with an index in memory.
+//! Left out: folding on a separate thread. Under full load, a commit has to wait for a fold of some
+//! megabytes every few seconds. TiKV's raft-engine never folds, because its journal is the log,
+//! with an index in memory.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use prost::Message as _;
 use proto::eraftpb::Entry;
 use proto::raft_serverpb::RaftLocalState;
 use redb::StorageBackend;
 use standalone::engine::{CF_DEFAULT, Durability};
 
-use super::redb::{RedbLog, decode, encode};
-use super::{LogBatch, LogOp, LogStore};
+use super::journal::{Epoch, Journal, failed};
+use super::recent::Recent;
+use super::redb::{RedbLog, damaged};
+use super::{LogBatch, LogStore, fitting};
 use crate::error::Error;
 use crate::{Result, keys};
 
-/// `len u32 | crc32 u32 | epoch u64`, then `len` bytes of operations. The checksum is of all behind it.
-const HEADER: usize = 16;
-
-/// A [`LogStore`]: a table behind a journal.
+/// A [`LogStore`] that has a table behind a journal.
 pub struct WalLog {
     table: RedbLog,
-    // Held for a write and its fsync: the journal has one end.
+    // Locked during a write and its fsync, because records are appended one after the other.
     journal: Mutex<Journal>,
-    /// What the table lacks, in order. A lock of its own, so that no reader waits for an fsync.
-    pending: Mutex<LogBatch>,
-}
-
-struct Journal {
-    file: Box<dyn StorageBackend>,
-    len: usize,
-    epoch: u64,
-    end: usize,
+    /// The changes that the table does not have yet. They have a separate lock, which is never held
+    /// during a write. Only the holder of the journal's lock replaces them.
+    recent: Mutex<Arc<Recent>>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn failed(doing: &'static str) -> impl Fn(std::io::Error) -> Error {
-    move |error| Error::System { doing, what: error.to_string() }
-}
-
 impl WalLog {
-    /// Opens a table with its journal in `file`, which is made `len` bytes long if it is new. Takes over what the last
-    /// life left there.
+    /// Opens a table with its journal in `file`. If the table is new, creates the journal with
+    /// space for `len` bytes of records. Otherwise folds the journal's records into the table.
     ///
     /// # Errors
-    /// The disk's, and damage of the table. (A damaged record is one that was never promised, and ends the journal.)
+    /// Any error of the disk, and [`Error::Corrupt`] if the table or the journal is damaged, or one
+    /// of them is an older copy.
     pub fn open(table: RedbLog, file: impl StorageBackend, len: usize) -> Result<Self> {
-        let mut journal = Journal { file: Box::new(file), len, epoch: table.epoch()?, end: 0 };
-        journal.lengthen().map_err(failed("make the log's journal"))?;
-        let left = journal.read().map_err(failed("read the log's journal"))?;
-        let log = WalLog { table, journal: Mutex::new(journal), pending: Mutex::new(left) };
+        let (journal, left) = if let Some(epoch) = table.epoch()? {
+            Journal::open(file, len, epoch)?
+        } else {
+            let created = Journal::create(file, len);
+            (created.map_err(failed("make the log's journal"))?, LogBatch::default())
+        };
+        let mut recent = Recent::default();
+        recent.add(&left.ops);
+        let log =
+            WalLog { table, journal: Mutex::new(journal), recent: Mutex::new(Arc::new(recent)) };
         log.fold(&mut lock(&log.journal))?;
         Ok(log)
     }
 
-    /// Everything goes into the table, and the journal begins anew.
+    /// Writes all recent changes to the table, and starts a new epoch of the journal.
     fn fold(&self, journal: &mut Journal) -> Result<()> {
-        let mut pending = lock(&self.pending);
-        let ops = std::mem::take(&mut pending.ops);
-        self.table.fold(&ops, Some(journal.epoch + 1))?;
-        journal.epoch += 1;
-        journal.end = 0;
+        journal.prepare_next().map_err(failed("write the log's journal"))?;
+        // Readers find the changes here until the table has them.
+        let recent = lock(&self.recent).clone();
+        self.table.fold(&recent, journal.epoch + 1)?;
+        *lock(&self.recent) = Arc::default();
+        journal.begin_next();
         Ok(())
-    }
-
-    /// The table with everything in it.
-    fn whole(&self) -> Result<&RedbLog> {
-        let mut pending = lock(&self.pending);
-        if !pending.is_empty() {
-            let ops = std::mem::take(&mut pending.ops);
-            // Not durable, and need not be: the journal has it.
-            self.table.fold(&ops, None)?;
-        }
-        Ok(&self.table)
     }
 }
 
@@ -107,148 +99,63 @@ impl LogStore for WalLog {
             return Ok(());
         }
         let mut journal = lock(&self.journal);
-        let record = journal.record(batch);
+        let mut record = journal.record(batch);
         if journal.end + record.len() > journal.len {
             self.fold(&mut journal)?;
+            if record.len() > journal.len {
+                return self.table.commit(batch);
+            }
+            // The fold has changed the epoch.
+            record = journal.record(batch);
         }
-        if record.len() > journal.len {
-            return self.table.commit(batch);
-        }
-        // The epoch may be another one since.
-        let record = journal.record(batch);
         journal.append(&record, batch.sync).map_err(failed("write the log's journal"))?;
-        lock(&self.pending).ops.extend(batch.ops.iter().cloned());
+        // No fold is under way, because it would hold the journal's lock. So this copies nothing.
+        Arc::make_mut(&mut lock(&self.recent)).add(&batch.ops);
         Ok(())
     }
 
     fn state(&self, region: u64) -> Result<Option<RaftLocalState>> {
-        self.whole()?.state(region)
+        let (known, state) = lock(&self.recent).state(region);
+        if known { Ok(state) } else { self.table.state(region) }
     }
 
     fn entries(&self, region: u64, low: u64, high: u64, max_size: u64) -> Result<Vec<Entry>> {
-        self.whole()?.entries(region, low, high, max_size)
+        // Look at the recent changes first: a fold may put them into the table at any time.
+        let recent = lock(&self.recent).entries(region, low, high, max_size);
+        if low < recent.from && recent.cleared {
+            return Err(damaged(region, &format!("entry {low} was removed")));
+        }
+        let mut found = self.table.entries(region, low, recent.from, max_size)?;
+        if low + found.len() as u64 == recent.from {
+            found.extend(recent.entries);
+        }
+        found.truncate(fitting(&found, max_size));
+        Ok(found)
     }
 }
 
 impl RedbLog {
-    /// The epoch of the journal that belongs to this table.
-    fn epoch(&self) -> Result<u64> {
-        let found = self.engine.snapshot()?.get(CF_DEFAULT, &keys::JOURNAL_EPOCH_KEY)?;
-        let Some(bytes) = found else { return Ok(0) };
-        let bytes = bytes.try_into().map_err(|_| Error::Corrupt("the journal's epoch".into()))?;
-        Ok(u64::from_be_bytes(bytes))
-    }
-
-    /// Makes these changes; durably, if the journal begins anew with this epoch.
-    fn fold(&self, ops: &[LogOp], epoch: Option<u64>) -> Result<()> {
-        // What is to be removed is looked up in the table: what was added before must be there.
-        let mut rest = ops;
-        while let Some(at) = rest.iter().skip(1).position(|op| matches!(op, LogOp::Compact { .. }))
-        {
-            let (before, behind) = rest.split_at(at + 1);
-            self.engine.write(&self.writes(before)?, Durability::None)?;
-            rest = behind;
-        }
-        let mut writes = self.writes(rest)?;
-        let durability = match epoch {
-            Some(epoch) => {
-                writes.put(CF_DEFAULT, keys::JOURNAL_EPOCH_KEY, epoch.to_be_bytes());
-                Durability::Immediate
-            }
-            None => Durability::None,
+    /// Returns the epoch of this table's journal, or `None` if it never had one.
+    fn epoch(&self) -> Result<Option<Epoch>> {
+        let view = self.engine.snapshot()?;
+        let number = |key: &[u8]| -> Result<Option<u64>> {
+            let Some(bytes) = view.get(CF_DEFAULT, key)? else { return Ok(None) };
+            let bytes =
+                bytes.try_into().map_err(|_| Error::Corrupt("the journal's epoch".into()))?;
+            Ok(Some(u64::from_be_bytes(bytes)))
         };
-        Ok(self.engine.write(&writes, durability)?)
-    }
-}
-
-impl Journal {
-    /// Gives a new journal its length, in zeros that are really there.
-    fn lengthen(&mut self) -> std::io::Result<()> {
-        if self.file.len()? >= self.len as u64 {
-            return Ok(());
-        }
-        self.file.set_len(self.len as u64)?;
-        self.file.write(0, &vec![0; self.len])?;
-        self.file.sync_data()
+        let marked = number(&keys::JOURNAL_MARKED_KEY)?;
+        let epoch = number(&keys::JOURNAL_EPOCH_KEY)?;
+        // The first release writes no marks, and does not change the key that a later release has
+        // left.
+        Ok(epoch.map(|number| Epoch { number, marked: marked == Some(number) }))
     }
 
-    fn record(&self, batch: &LogBatch) -> Vec<u8> {
-        let mut bytes = vec![0; HEADER];
-        for op in &batch.ops {
-            push(&mut bytes, op);
-        }
-        let len = u32::try_from(bytes.len() - HEADER).unwrap_or(u32::MAX);
-        bytes[..4].copy_from_slice(&len.to_be_bytes());
-        bytes[8..HEADER].copy_from_slice(&self.epoch.to_be_bytes());
-        let crc = crc32fast::hash(&bytes[8..]);
-        bytes[4..8].copy_from_slice(&crc.to_be_bytes());
-        bytes
+    /// Writes these changes in a durable commit, which starts this epoch of the journal.
+    fn fold(&self, recent: &Recent, epoch: u64) -> Result<()> {
+        let mut writes = self.prepare(&recent.ops())?;
+        writes.put(CF_DEFAULT, keys::JOURNAL_EPOCH_KEY, epoch.to_be_bytes());
+        writes.put(CF_DEFAULT, keys::JOURNAL_MARKED_KEY, epoch.to_be_bytes());
+        Ok(self.engine.write(&writes, Durability::Immediate)?)
     }
-
-    fn append(&mut self, record: &[u8], sync: bool) -> std::io::Result<()> {
-        self.file.write(self.end as u64, record)?;
-        self.end += record.len();
-        if sync { self.file.sync_data() } else { Ok(()) }
-    }
-
-    /// All records that count.
-    fn read(&self) -> std::io::Result<LogBatch> {
-        let mut bytes = vec![0; self.len];
-        self.file.read(0, &mut bytes)?;
-        let (mut batch, mut rest) = (LogBatch::default(), &bytes[..]);
-        while let Some((ops, behind)) = self.next(rest) {
-            batch.ops.extend(ops);
-            rest = behind;
-        }
-        Ok(batch)
-    }
-
-    fn next<'b>(&self, bytes: &'b [u8]) -> Option<(Vec<LogOp>, &'b [u8])> {
-        let (header, rest) = bytes.split_first_chunk::<HEADER>()?;
-        let word = |at: usize| {
-            u32::from_be_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]])
-        };
-        let (body, behind) = rest.split_at_checked(word(0) as usize)?;
-        let mut crc = crc32fast::Hasher::new();
-        crc.update(&header[8..]);
-        crc.update(body);
-        if header[8..] != self.epoch.to_be_bytes() || crc.finalize() != word(4) {
-            return None;
-        }
-        let (mut ops, mut body) = (Vec::new(), body);
-        while !body.is_empty() {
-            ops.push(pop(&mut body)?);
-        }
-        Some((ops, behind))
-    }
-}
-
-/// Adds an operation: `kind u8 | region u64 | len u32 | content`.
-fn push(bytes: &mut Vec<u8>, op: &LogOp) {
-    let (kind, region, content) = match op {
-        LogOp::Append { region, entries } => (0, region, encode(entries)),
-        LogOp::State { region, state } => (1, region, state.encode_to_vec()),
-        LogOp::Compact { region, index } => (2, region, index.to_be_bytes().to_vec()),
-        LogOp::Clear { region } => (3, region, Vec::new()),
-    };
-    bytes.push(kind);
-    bytes.extend(region.to_be_bytes());
-    bytes.extend(u32::try_from(content.len()).unwrap_or(u32::MAX).to_be_bytes());
-    bytes.extend(content);
-}
-
-fn pop(bytes: &mut &[u8]) -> Option<LogOp> {
-    let (kind, rest) = bytes.split_first()?;
-    let (region, rest) = rest.split_first_chunk::<8>()?;
-    let (len, rest) = rest.split_first_chunk::<4>()?;
-    let (content, rest) = rest.split_at_checked(u32::from_be_bytes(*len) as usize)?;
-    *bytes = rest;
-    let region = u64::from_be_bytes(*region);
-    Some(match kind {
-        0 => LogOp::Append { region, entries: decode(region, content).ok()? },
-        1 => LogOp::State { region, state: RaftLocalState::decode(content).ok()? },
-        2 => LogOp::Compact { region, index: u64::from_be_bytes(content.try_into().ok()?) },
-        3 => LogOp::Clear { region },
-        _ => return None,
-    })
 }

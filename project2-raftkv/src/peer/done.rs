@@ -1,4 +1,4 @@
-//! Something that was asked for is done: it is durable, applied, or installed.
+//! Completed work: data is durable, entries are applied, or a snapshot is installed.
 
 use proto::raft_serverpb::RaftTruncatedState;
 
@@ -8,10 +8,14 @@ use crate::apply::{Applied, ApplyResult};
 use crate::node::RaftNode;
 
 impl<N: RaftNode> Peer<N> {
-    /// Readys up to `number` are durable, and so are those behind it that wrote nothing: their promises may leave.
+    /// Handles the report that all Readys up to `number` are durable. Their persisted messages can
+    /// now be sent. The same is true for the Readys directly after them that need no sync.
     ///
-    /// You will need `self.unpersisted`, `round.messages`, `node.on_persist_ready` and `storage_mut().persisted`. How
-    /// far is the log durable, if a Ready that is still on its way replaces entries of one that has arrived?
+    /// You will need `self.unpersisted`, `round.messages`, `node.on_persist_ready` and
+    /// `storage_mut().persisted`. Update `self.persisted`, the last durable index of the log. A
+    /// later Ready that is not durable yet may replace entries of this one. The replaced entries do
+    /// not count as durable. Call `on_persist_ready` only here: consensus then hands out committed
+    /// entries to apply, and they must be durable (R1).
     ///
     /// # Errors
     /// The storage failed.
@@ -38,11 +42,14 @@ impl<N: RaftNode> Peer<N> {
         // END SOLUTION
     }
 
-    /// What becomes of these entries is known: their proposers are told. Their data need not be committed here yet, since a
-    /// majority has them in its logs; who reads waits for [`Peer::on_applied`]. They come in the order of the log, and none
-    /// is left out: what waits before them has lost its place.
+    /// Tells the proposers of these entries the result. This may happen before the data is
+    /// committed here, because a majority has the entries in its logs. A later read waits for
+    /// [`Peer::on_applied`]. The entries are consecutive and in the order of the log.
     ///
-    /// You will need `self.proposals`: for each index, the fate of all that wait there is decided now.
+    /// You will need `self.proposals`. Each entry decides all proposals that wait at its index or
+    /// before it. The proposal with the entry's index and term gets the entry's result. Every other
+    /// one has lost its place to another leader's entry (`lost_its_place`). Each proposer is told
+    /// exactly once.
     pub fn answer(&mut self, entries: Vec<(u64, u64, Applied)>, round: &mut Round) {
         // BEGIN SOLUTION 2B.applied
         for (index, term, answer) in entries {
@@ -51,7 +58,8 @@ impl<N: RaftNode> Peer<N> {
             for (place, proposal) in std::mem::replace(&mut self.proposals, later) {
                 let answer = match ours.take_if(|_| place == (index, term)) {
                     Some(answer) => answer,
-                    // Figure 3, State Machine Safety: nothing else will ever be applied here.
+                    // Figure 3, State Machine Safety: no other entry will ever be applied at this
+                    // index.
                     None => Err(Self::lost_its_place()),
                 };
                 round.answers.push(Answer::Write(proposal.callback, answer));
@@ -60,9 +68,12 @@ impl<N: RaftNode> Peer<N> {
         // END SOLUTION
     }
 
-    /// Entries are applied, and their data is committed: whoever looks now sees it.
+    /// Handles the report that entries are applied and that readers can see their data. Returns the
+    /// result's outcomes for the store.
     ///
-    /// You will need [`Peer::answer`], for those that were not told before. And reads may have waited for this index.
+    /// You will need [`Peer::answer`] for the entries whose proposers have no answer yet. Tell the
+    /// node which index is applied (`advance_apply_to`), and update `self.applied`. Then grant the
+    /// reads that waited for this index.
     pub fn on_applied<O>(&mut self, result: ApplyResult<O>, round: &mut Round) -> Vec<O> {
         // BEGIN SOLUTION 2B.applied
         self.answer(result.entries, round);
@@ -73,20 +84,22 @@ impl<N: RaftNode> Peer<N> {
         // END SOLUTION
     }
 
-    /// The log starts behind this entry: an applied command said so.
+    /// Handles an applied command that truncated the log. The log now starts after this entry.
     pub fn on_compacted(&mut self, truncated: RaftTruncatedState) {
         let before = self.node.storage().truncated().index;
         let (left, had) = (
             self.applied.saturating_sub(truncated.index),
             self.applied.saturating_sub(before).max(1),
         );
-        // A guess, and good enough to decide when to cut again: entries are of about one size.
+        // An estimate, which is good enough to decide when to truncate again: entries have similar
+        // sizes.
         self.log_bytes = self.log_bytes / had * left;
         self.node.storage_mut().compacted(truncated);
     }
 
-    /// The snapshot at this index is the region's data now, durably. Its Ready is durable when the log's file knows,
-    /// too; that is on its way.
+    /// Handles the report that the snapshot at this index is installed and durable in the data.
+    /// Returns the number of its Ready, which becomes durable with the next write of the log's
+    /// file.
     pub fn on_installed(&mut self, index: u64, round: &mut Round) -> Option<u64> {
         self.applied = self.applied.max(index);
         self.log_bytes = 0;
@@ -94,7 +107,8 @@ impl<N: RaftNode> Peer<N> {
         self.give_up_proposals(index, round);
         self.persisted = index;
         let taken = self.installing.take();
-        // What was written before the snapshot came is not in the log any more, and says nothing of how far it is durable.
+        // Earlier entries are no longer in the log, so they do not count for the log's durable
+        // index.
         let older = |ready: &&mut Unpersisted| taken.is_some_and(|taken| ready.number < taken);
         self.unpersisted.iter_mut().filter(older).for_each(|ready| ready.entries = None);
         taken

@@ -1,9 +1,9 @@
-//! The log has grown: where to cut it.
+//! Log garbage collection: decides where to truncate a long log.
 //!
-//! The leader decides, and proposes a command, so that all replicas cut at the same place and agree on where their logs
-//! start. A follower that then lacks entries gets a snapshot instead, which is dear; so the leader spares those that are
-//! a little behind, and gives up on those that are behind by twice the limit (or else a dead follower would fill
-//! everybody's disks).
+//! The leader decides and proposes a command, so that all replicas truncate at the same index. A
+//! follower that needs truncated entries gets a snapshot instead, which is expensive. So the leader
+//! keeps the entries for followers that are a little behind. It gives up on them when the log has
+//! twice the allowed length. Otherwise a dead follower would fill the disks of all members.
 
 use proto::raft_cmdpb::{AdminRequest, RaftRequestHeader};
 
@@ -11,27 +11,31 @@ use super::Peer;
 use crate::apply::CompactLog;
 use crate::node::RaftNode;
 
-/// When a log is cut.
+/// The length at which a log is truncated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GcLimits {
-    /// At so many applied entries.
+    /// The maximum number of applied entries in the log.
     pub entries: u64,
-    /// Or at so many bytes of them.
+    /// The maximum size of the log in bytes.
     pub bytes: u64,
 }
 
 impl<N: RaftNode> Peer<N> {
-    /// Whether so much is applied, durably, and still in the log, that this leader should cut it.
+    /// Returns true if this peer leads and its log is too long. Only entries up to `durable` count:
+    /// their effect is durable in the data engine.
     pub fn log_is_long(&self, limits: GcLimits, durable: u64) -> bool {
         let kept = durable.saturating_sub(self.node.storage().truncated().index);
         let long = kept >= limits.entries || self.log_bytes >= limits.bytes;
         long && self.node.status().is_leader()
     }
 
-    /// The command that cuts a long log, if there is a place to cut.
+    /// Returns the command that truncates a long log, or `None` if no entry can be removed.
     ///
-    /// You will need `status().slowest_match`, `storage().truncated()`, `self.log_bytes` and `storage().term_of`. Nothing
-    /// behind `durable`, the last index whose effect is durable in the data engine, may ever be cut.
+    /// You will need `status().slowest_match`, `storage().truncated()`, `self.log_bytes` and
+    /// `storage().term_of`. Remove the entries up to the slowest member's match index. If the log
+    /// has reached twice one of the `limits`, ignore the followers. Entries after `durable` must
+    /// always stay: their effect is not durable in the data engine yet (R4). The header names this
+    /// region, this peer, and the current epoch and term.
     pub fn log_gc(
         &self,
         limits: GcLimits,

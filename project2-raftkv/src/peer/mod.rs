@@ -1,32 +1,36 @@
-//! A peer: one replica of a region, between its clients, its consensus node, its log and its data.
+//! A peer: one replica of a region, with its clients, its consensus node, its log and its data.
 //!
-//! A [`Peer`] decides and never waits. Things happen to it (a tick, a message, a proposal, "that is durable now",
-//! "those are applied now"); what it wants done it adds to a [`Round`], which its store owns and turns into *one* commit
-//! of the log, one of the data, and messages. So it never opens a transaction, and a hundred peers cost no more fsyncs
-//! than one.
+//! A [`Peer`] makes decisions and never waits. Its inputs are events: a tick, a message, a
+//! proposal, or the report that something is durable or applied. It adds the resulting work to a
+//! [`Round`], which belongs to its store. The store turns a round into *one* commit of the log, one
+//! of the data, and messages. So a peer never opens a transaction, and a hundred peers need no more
+//! fsyncs than one.
 //!
-//! | file | what happens to a peer | and what comes of it |
+//! | file | event | result |
 //! |---|---|---|
-//! | `propose` | a client writes | an entry in the leader's log, and a callback that waits for its fate |
-//! | `read` | a client reads | an index, and when it is applied, leave to look at the data |
-//! | `ready` | consensus wants something | entries to persist, messages, entries to apply, a snapshot to install |
-//! | `done` | it is durable, applied, installed | promises are sent, callbacks completed |
-//! | `gc` | the log has grown | a command to cut it |
+//! | `propose` | a client writes | an entry in the leader's log, and a waiting callback |
+//! | `read` | a client reads | an index; when it is applied, permission to read the data |
+//! | `ready` | consensus has a Ready | entries to persist or apply, messages, a snapshot |
+//! | `done` | work is complete | persisted messages are sent, callbacks completed |
+//! | `gc` | the log has grown | a command to truncate it |
 //!
-//! # One entry's fate
+//! # The result of a proposal
 //!
-//! A callback waits under the index *and term* of its entry. When an entry is applied at that index, the fate of all
-//! proposals for it is decided: of the same term, it is ours, and happened; of another, ours has lost its place for
-//! good, and the answer is `StaleCommand`, which a client may safely retry. A leader that is deposed knows neither; it
-//! keeps waiting, and at the deadline says so ([`Refusal::Unknown`]). One that still leads waits on: the entry can be
-//! applied any moment.
+//! A callback waits under the index *and term* of its entry. An applied entry decides all proposals
+//! for its index. If the term is the same, it is our entry, and the write has happened. If the term
+//! differs, our entry has lost its place forever. The answer is then `StaleCommand`, and the client
+//! can safely retry.
+//!
+//! A deposed leader may not know yet which entry is applied at the index. It keeps waiting, and at
+//! the deadline it answers that the outcome is unknown ([`Refusal::Unknown`]). A peer that still
+//! leads continues to wait, because the entry can be applied at any moment.
 //!
 //! # Invariants
 //!
-//! - `applied <= persisted` (R1): consensus hands out only what is durable here.
-//! - Persisted messages of a Ready leave after all Readys up to it are durable, in order.
-//! - Every callback is completed once; it is consumed by that.
-//! - While a snapshot is being installed no Ready is taken.
+//! - `applied <= persisted` (R1): consensus hands out only entries that are durable here.
+//! - The persisted messages of a Ready are sent when all Readys up to it are durable, in order.
+//! - Every callback is completed once, because completion consumes it.
+//! - No Ready is taken while a snapshot is being installed.
 
 mod done;
 mod gc;
@@ -52,37 +56,38 @@ use crate::error::Refusal;
 use crate::node::{NodeStatus, RaftNode};
 use crate::storage::RegionReader;
 
-/// How many addresses of strangers are kept. They are hints: all are forgotten when there are too many.
+/// The maximum number of remembered non-members. They are only hints: if there are too many, all
+/// are forgotten.
 const MAX_STRANGERS: usize = 32;
 
-/// A time in microseconds, from whatever the driver counts from. It never falls.
+/// A time in microseconds since a starting point that the driver chooses. It never decreases.
 pub type Micros = u64;
 
-/// Who waits for a write.
+/// The callback of a write.
 pub type WriteCallback = Callback<Applied>;
 
-/// Who waits for a read.
+/// The callback of a read.
 pub type ReadCallback = Callback<Result<RegionReader, Refusal>>;
 
-/// A write on its way to the log.
+/// A write that is to be proposed.
 #[derive(Debug)]
 pub struct Write {
-    /// What to write.
+    /// The changes to write.
     pub request: Box<RaftCmdRequest>,
-    /// Who waits.
+    /// The callback for the result.
     pub callback: WriteCallback,
-    /// When an answer is of no use any more.
+    /// The time after which an answer is useless.
     pub deadline: Micros,
 }
 
-/// A read.
+/// A read that waits for permission.
 #[derive(Debug)]
 pub struct Read {
-    /// Of which region, in which epoch.
+    /// The header, with the region and its epoch.
     pub header: RaftRequestHeader,
-    /// Who waits.
+    /// The callback for the result.
     pub callback: ReadCallback,
-    /// When an answer is of no use any more.
+    /// The time after which an answer is useless.
     pub deadline: Micros,
 }
 
@@ -91,46 +96,48 @@ struct Proposal {
     deadline: Micros,
 }
 
-/// A Ready that was handed out, and is not known to be durable.
+/// A Ready that was taken from consensus and is not durable yet, as far as we know.
 struct Unpersisted {
     number: u64,
-    /// Whether something was written for it that must be synced.
+    /// True if its write must be synced.
     sync: bool,
-    /// What may be sent when it is durable.
+    /// The messages that can be sent when the Ready is durable.
     messages: Vec<RaftMessage>,
-    /// First and last of its entries.
+    /// The indexes of its first and last entry.
     entries: Option<(u64, u64)>,
 }
 
-/// One replica of a region. See the module.
+/// One replica of a region. The module's documentation explains it.
 pub struct Peer<N: RaftNode> {
     node: N,
     me: metapb::Peer,
     region_id: u64,
-    /// Everything up to here is applied: readers of the data engine see it.
+    /// The last applied index. Readers of the data engine see the effect of all entries up to it.
     applied: u64,
-    /// Proposals that wait, by index and term of their entry.
+    /// The waiting proposals, by index and term of their entry.
     proposals: BTreeMap<(u64, u64), Proposal>,
     reads: read::Reads,
-    /// In the order of their numbers.
+    /// The Readys that are not durable yet, in the order of their numbers.
     unpersisted: VecDeque<Unpersisted>,
-    /// The log is durable up to here, as far as this life knows.
+    /// The last durable index of the log, as far as is known since the start.
     persisted: u64,
     /// The Ready whose snapshot is being installed.
     installing: Option<u64>,
-    /// Ticks since this life began, and when a leader was last heard.
+    /// The number of ticks since the start, and its value when a leader was last heard.
     ticks: u64,
     leader_heard: u64,
-    /// Where messages came from that are of no member as far as this peer knows: who has nothing yet knows no member.
+    /// The senders that are not members, as far as this peer knows. A peer without data knows no
+    /// members.
     strangers: BTreeMap<u64, metapb::Peer>,
-    /// How long a leader's word is good for a hint, in ticks.
+    /// The number of ticks for which a leader is still named to clients after its last message.
     hint_ticks: u64,
     log_bytes: u64,
 }
 
 impl<N: RaftNode> Peer<N> {
-    /// The peer `me` of a region, over a node that was just started, with everything up to `applied` in the data
-    /// engine. `hint_ticks` is how long after a leader's last word it is still named to clients.
+    /// Creates the peer `me` of a region, with a node that was just started. All entries up to
+    /// `applied` are in the data engine. `hint_ticks` is the number of ticks for which a leader is
+    /// still named to clients after its last message.
     pub fn new(node: N, me: metapb::Peer, applied: u64, hint_ticks: u64) -> Self {
         let region_id = node.storage().region().id;
         let persisted = node.storage().raft_state().last_index;
@@ -152,53 +159,53 @@ impl<N: RaftNode> Peer<N> {
         }
     }
 
-    /// The region that this is a replica of.
+    /// Returns the region of this replica.
     pub fn region(&self) -> &Region {
         self.node.storage().region()
     }
 
-    /// This peer's id and store.
+    /// Returns this peer's id and store.
     pub fn me(&self) -> metapb::Peer {
         self.me
     }
 
-    /// What the node says of itself.
+    /// Returns the state of the node.
     pub fn status(&self) -> NodeStatus {
         self.node.status()
     }
 
-    /// The node.
+    /// Returns the node.
     pub fn node(&self) -> &N {
         &self.node
     }
 
-    /// The node, for what only its maker knows about it.
+    /// Returns the node mutably, for callers that know its type.
     pub fn node_mut(&mut self) -> &mut N {
         &mut self.node
     }
 
-    /// Everything up to here is in the data engine.
+    /// Returns the last applied index. All entries up to it are in the data engine.
     pub fn applied(&self) -> u64 {
         self.applied
     }
 
-    /// The log is durable up to here.
+    /// Returns the last durable index of the log.
     pub fn persisted(&self) -> u64 {
         self.persisted
     }
 
-    /// Whether a snapshot is being installed.
+    /// Returns true if a snapshot is being installed.
     pub fn is_installing(&self) -> bool {
         self.installing.is_some()
     }
 
-    /// How many writes and reads wait.
+    /// Returns the number of waiting writes and reads.
     pub fn waiting(&self) -> usize {
         self.proposals.len() + self.reads.len()
     }
 
-    /// The leader, if this peer is sure of it: itself, or one that it has heard a moment ago. Clients follow a hint
-    /// without a pause, so that a guess is worse than nothing.
+    /// Returns the leader, if this peer is certain of it: itself, or a leader that it has heard
+    /// recently. Clients follow a hint without a pause, so a wrong hint is worse than none.
     pub fn certain_leader(&self) -> Option<metapb::Peer> {
         let status = self.node.status();
         let fresh = status.is_leader() || self.ticks - self.leader_heard <= self.hint_ticks;
@@ -206,15 +213,17 @@ impl<N: RaftNode> Peer<N> {
         known.filter(|_| fresh).copied()
     }
 
-    /// Time has passed: one tick for consensus, and an end for what has waited for too long.
+    /// Handles one tick: advances the clock of consensus, and ends requests whose deadline has
+    /// passed.
     ///
     /// # Errors
     /// The storage failed.
     pub fn tick(&mut self, now: Micros, round: &mut Round) -> Result<()> {
         self.ticks += 1;
         self.node.tick()?;
-        // While this leadership lasts, a proposal of its own can still be applied, and whoever waits for it may hold
-        // latches that must not be free before. Its client is not kept: the edge tells it in time.
+        // While this peer still leads in the same term, its proposals can still be applied. Their
+        // callers may hold latches, and must keep them until then. The client does not wait for
+        // this, because it has its own timeout.
         let status = self.node.status();
         let mine = |term: u64| status.is_leader() && status.term == term;
         let late: Vec<(u64, u64)> = self
@@ -234,8 +243,9 @@ impl<N: RaftNode> Peer<N> {
         Ok(())
     }
 
-    /// A message has come from another peer of the region. What is not for us, or not from a member's mouth, is
-    /// dropped; so is a snapshot, which has a door of its own ([`Peer::step_snapshot`]).
+    /// Handles a message from another peer of the region. Drops messages for other peers and
+    /// messages whose envelope does not match. Also drops snapshots, which must go through
+    /// [`Peer::step_snapshot`].
     ///
     /// # Errors
     /// The storage failed.
@@ -247,7 +257,8 @@ impl<N: RaftNode> Peer<N> {
         if is_snapshot { Ok(()) } else { self.step_any(envelope) }
     }
 
-    /// The snapshot that this message announces is staged, or is of no use and only wants an answer.
+    /// Handles a snapshot message. The snapshot is staged, or it is not needed and only gets an
+    /// answer.
     ///
     /// # Errors
     /// The storage failed.
@@ -259,7 +270,8 @@ impl<N: RaftNode> Peer<N> {
         let (from, to) = (envelope.from_peer, envelope.to_peer);
         let Some(message) = envelope.message else { return Ok(()) };
         let ours = envelope.region_id == self.region_id && to.is_some_and(|to| to.id == self.me.id);
-        // The envelope was checked against the connection by whoever received it; the letter must agree with it.
+        // The receiver has already checked the envelope against the connection. The message in it
+        // must have the same sender.
         let honest = from.is_some_and(|from| from.id == message.from && from.id != self.me.id);
         if !ours || !honest || message.to != self.me.id {
             tracing::trace!(region = self.region_id, ?from, ?to, "dropped a stray message");
@@ -281,7 +293,7 @@ impl<N: RaftNode> Peer<N> {
         Ok(())
     }
 
-    /// Notes where an answer to somebody must go who is no member here.
+    /// Remembers a sender that is not a member, so that it can get an answer.
     fn remember(&mut self, from: Option<metapb::Peer>) {
         let Some(from) = from else { return };
         if self.region().peers.iter().any(|peer| peer.id == from.id) {
@@ -294,24 +306,25 @@ impl<N: RaftNode> Peer<N> {
         self.strangers.insert(from.id, from);
     }
 
-    /// Where the peer with this id is, if anybody has said so.
+    /// Returns the peer with this id and its store, if known.
     pub fn address_of(&self, id: u64) -> Option<metapb::Peer> {
         let member = self.region().peers.iter().find(|peer| peer.id == id);
         member.or_else(|| self.strangers.get(&id)).copied()
     }
 
-    /// Those that have sent something and are no members, as far as this peer knows.
+    /// Returns the senders that are not members, as far as this peer knows.
     pub fn strangers(&self) -> impl Iterator<Item = &metapb::Peer> {
         self.strangers.values()
     }
 
-    /// For how many ticks no leader was heard; 0 on a leader.
+    /// Returns the number of ticks since a leader was last heard, or 0 on a leader.
     pub fn leaderless(&self) -> u64 {
         if self.node.status().is_leader() { 0 } else { self.ticks - self.leader_heard }
     }
 
-    /// An entry that was just applied has changed the region. Reads that still wait were asked of the range as it was: if
-    /// it is another one now, they are refused, or a scan would come back short and look whole.
+    /// Handles an applied entry that changed the region. Waiting reads were made for the old range.
+    /// If the range has changed, they are refused. Otherwise a scan would return too few pairs, and
+    /// the client would not notice.
     pub fn set_region(&mut self, region: Region, round: &mut Round) {
         let before = self.region().region_epoch;
         self.node.storage_mut().set_region(region);
@@ -322,14 +335,14 @@ impl<N: RaftNode> Peer<N> {
         }
     }
 
-    /// The transport could not reach the peer on this store.
+    /// Reports that the transport could not reach the peer on `store`.
     pub fn unreachable(&mut self, store: u64) {
         if let Some(id) = self.peer_on(store) {
             self.node.report_unreachable(id);
         }
     }
 
-    /// The snapshot to the peer on this store has arrived there, or was lost.
+    /// Reports whether the snapshot to the peer on `store` has arrived or was lost.
     pub fn snapshot_sent(&mut self, store: u64, arrived: bool) {
         if let Some(id) = self.peer_on(store) {
             self.node.report_snapshot(id, arrived);
@@ -340,7 +353,8 @@ impl<N: RaftNode> Peer<N> {
         self.region().peers.iter().find(|peer| peer.store_id == store).map(|peer| peer.id)
     }
 
-    /// This peer is over: everybody who still waits learns that nobody knows.
+    /// Closes this peer. All waiting writes get an unknown outcome, and all waiting reads are
+    /// refused.
     pub fn close(&mut self, round: &mut Round) {
         for (_, proposal) in std::mem::take(&mut self.proposals) {
             let unknown = Refusal::Unknown("the peer was closed".into());

@@ -1,4 +1,4 @@
-//! A client writes: into the leader's log, or back with a reason.
+//! Writes: appends a client's write to the leader's log, or refuses it with a reason.
 
 use proto::metapb::Region;
 use proto::raft_cmdpb::RaftRequestHeader;
@@ -8,18 +8,21 @@ use crate::error::Refusal;
 use crate::node::RaftNode;
 use crate::{cmd, region};
 
-/// How many writes may wait for their fate on one peer. More are held at the edge.
+/// The maximum number of writes that wait for their result on one peer. The server holds further
+/// ones back.
 const MAX_PROPOSALS: usize = 16 << 10;
 
 impl<N: RaftNode> Peer<N> {
-    /// Takes a write: its entry is in this leader's log, and its callback will be completed when its fate is known. Or
-    /// gives it back: nothing was appended.
+    /// Proposes a write. Its entry is then in this leader's log, and its callback is completed when
+    /// the result is known. A refused write is returned to the caller, and nothing was appended.
     ///
-    /// You will need `check`, [`cmd::fit`] (which keys are in the region?), [`cmd::encode`], `node.propose` and
-    /// `self.proposals`. Under which index and term must the callback wait?
+    /// You will need `check`, [`cmd::fit`] (are the keys in the region?), [`cmd::encode`],
+    /// `node.propose` and `self.proposals`. The callback waits under the index and term of the new
+    /// entry. If `MAX_PROPOSALS` writes wait, or if the node refuses the proposal, the refusal is
+    /// [`Refusal::Later`].
     ///
     /// # Errors
-    /// Every refusal here is definite.
+    /// Every refusal here is definite, so check everything before you call `node.propose`.
     pub fn propose(&mut self, write: Write) -> Result<(), Box<Turned<Write>>> {
         // BEGIN SOLUTION 2B.propose
         let mut write = write;
@@ -37,30 +40,39 @@ impl<N: RaftNode> Peer<N> {
             return Turned::back(why, write);
         }
         if let Err(error) = self.node.propose(data.into()) {
-            // Too much waits uncommitted, or it is no leader any more: both pass.
+            // Too much data is uncommitted, or the node no longer leads. Both are temporary.
             return Turned::back(Refusal::Later(error.to_string()), write);
         }
         let status = self.node.status();
         let proposal = Proposal { callback: write.callback, deadline: write.deadline };
-        // The index alone would not do: another leader's entry may take it.
+        // The index is not sufficient, because another leader's entry may take its place.
         self.proposals.insert((status.last_index, status.term), proposal);
         Ok(())
         // END SOLUTION
     }
 
-    /// Somebody has put an entry into this leader's log by another door of its node (a change of members): its proposer
-    /// waits for the entry's fate as for any other's.
+    /// Registers the callback for an entry that was proposed directly through the node, such as a
+    /// membership change. The callback is completed like that of any other proposal.
     pub fn expect(&mut self, (index, term): (u64, u64), callback: WriteCallback, deadline: Micros) {
         self.proposals.insert((index, term), Proposal { callback, deadline });
     }
 
-    /// May this peer serve a request with this header? Gives the region that is meant.
+    /// Checks whether this peer can serve a request with this header. Returns the region that the
+    /// request is for.
     ///
-    /// In this order: is the region here (its tail counts, see [`region::tail_of`]), is this the peer that is meant, does
-    /// it lead, is its term the one that is asked for (0: any), and does the client know the region as it is?
+    /// Check in this order, and return the first error:
+    ///
+    /// 1. The region must be on this store. The empty tail region counts, too; see
+    ///    [`region::tail_of`].
+    /// 2. If the header names a peer on this store, it must be this peer.
+    /// 3. This peer must be the leader. The error names the leader only if `certain_leader` knows
+    ///    it.
+    /// 4. If the header has a term (not 0), it must be the current term.
+    /// 5. If the header has an epoch, it must match the region's.
     ///
     /// # Errors
-    /// `RegionNotFound`, `MismatchPeerId`, `NotLeader`, `StaleCommand`, `EpochNotMatch`: all definite.
+    /// In the same order: `RegionNotFound`, `MismatchPeerId`, `NotLeader`, `StaleCommand`,
+    /// `EpochNotMatch`. All are definite.
     pub fn check(&self, header: &RaftRequestHeader) -> Result<Region, Refusal> {
         // BEGIN SOLUTION 2B.check
         let here = self.region();

@@ -1,17 +1,17 @@
-//! A client reads: never through the log, and never from a leader that is none any more.
+//! Reads: they do not go through the log, and a deposed leader never serves them.
 //!
-//! A read waits in three places, one after the other:
+//! A read goes through three steps:
 //!
 //! ```text
 //!   fresh --- consensus is asked ---> asked --- a quorum has answered: index i ---> at i --- applied >= i ---> granted
 //! ```
 //!
-//! Reads that come in one round are asked for together. When the role or the term changes, all that wait are refused:
-//! the leadership that they relied on is over, and their clients know where to go. A read changes nothing, so that
-//! refusing it is always definite.
+//! All reads of one round share one question ([`RaftNode::read_index`]). If the role or the term
+//! changes, all waiting reads are refused, because they relied on the old leadership. Their clients
+//! look for the new leader. A read changes nothing, so its refusal is always definite.
 //!
-//! With leases switched on in the node, the second step takes no message: consensus answers at once, as long as the time
-//! that it was told ([`RaftNode::set_now`]) is within the lease. Nothing changes here.
+//! If the node uses leases, the second step needs no messages. Consensus answers at once while the
+//! current time ([`RaftNode::set_now`]) is within the lease. This module does not need to know.
 
 use std::collections::VecDeque;
 
@@ -23,16 +23,16 @@ use crate::error::Refusal;
 use crate::node::RaftNode;
 use crate::region;
 
-/// How many reads may wait on one peer. More are held at the edge.
+/// The maximum number of reads that wait on one peer. The server holds further ones back.
 const MAX_READS: usize = 16 << 10;
 
-/// Reads that wait.
+/// The waiting reads.
 #[derive(Default)]
 pub(super) struct Reads {
     fresh: Vec<Read>,
-    /// By the number that consensus was asked with.
+    /// Reads that wait for an answer of consensus, by the number of their question.
     asked: VecDeque<(u64, Vec<Read>)>,
-    /// By the index that must be applied.
+    /// Reads that wait until an index is applied, by this index.
     at: VecDeque<(u64, Vec<Read>)>,
     questions: u64,
 }
@@ -43,12 +43,12 @@ impl Reads {
         self.fresh.len() + groups.map(|(_, reads)| reads.len()).sum::<usize>()
     }
 
-    /// All that wait.
+    /// Removes and returns all waiting reads.
     pub(super) fn take_all(&mut self) -> Vec<Read> {
         self.extract(|_| true)
     }
 
-    /// Those that have waited for too long.
+    /// Removes and returns the reads whose deadline has passed.
     pub(super) fn expire(&mut self, now: Micros) -> Vec<Read> {
         self.extract(|read| read.deadline <= now)
     }
@@ -66,10 +66,10 @@ impl Reads {
 }
 
 impl<N: RaftNode> Peer<N> {
-    /// Takes a read, or gives it back.
+    /// Accepts a read, or returns it to the caller with a refusal.
     ///
     /// # Errors
-    /// As [`Peer::propose`]: all definite.
+    /// See [`Peer::propose`]. All refusals are definite.
     pub fn read(&mut self, mut read: Read) -> Result<(), Box<Turned<Read>>> {
         if let Err(why) = self.check(&read.header) {
             return Turned::back(why, read);
@@ -78,35 +78,37 @@ impl<N: RaftNode> Peer<N> {
             let why = Refusal::Later("too many reads wait".into());
             return Turned::back(why, read);
         }
-        // The leadership that this read relies on.
+        // Record the leadership that this read relies on.
         read.header.term = self.node.status().term;
         self.reads.fresh.push(read);
         Ok(())
     }
 
-    /// Goes on with what waits here: asks for the reads that have come since the last round.
+    /// Asks consensus for an index, if new reads have come since the last round.
     pub(super) fn advance_reads(&mut self) {
         if !self.reads.fresh.is_empty() {
             self.ask_for_reads();
         }
     }
 
-    /// Lets those look that wait for nothing any more.
+    /// Grants the reads whose index is applied, if there are any.
     pub(super) fn grant_reads(&mut self, round: &mut Round) {
         if self.reads.at.front().is_some_and(|(index, _)| *index <= self.applied) {
             self.grant(round);
         }
     }
 
-    /// Asks consensus for an index on behalf of all reads that have come since the last round; there is at least one.
+    /// Asks consensus for one index on behalf of all fresh reads. There is at least one.
     ///
-    /// You will need `node.read_index` with a context that names the group, and `reads.asked`. What does a refusal
-    /// mean for reads that only came a little too early, to a leader that has committed nothing in its term yet?
+    /// You will need `node.read_index` and `reads.asked`. The context of the question must identify
+    /// this group of reads, because `reads_answered` gets it back. Consensus refuses the question
+    /// if the leader has not committed an entry of its own term yet. The reads then stay fresh, and
+    /// the next round asks again.
     fn ask_for_reads(&mut self) {
         // BEGIN SOLUTION 2B.read
         let question = self.reads.questions + 1;
         if self.node.read_index(Bytes::copy_from_slice(&question.to_be_bytes())).is_err() {
-            // They stay, and are asked for again in the next round; their deadline ends it.
+            // The reads stay fresh, and the next round asks again until their deadline.
             return;
         }
         self.reads.questions = question;
@@ -115,9 +117,10 @@ impl<N: RaftNode> Peer<N> {
         // END SOLUTION
     }
 
-    /// Consensus has answered: those reads may be served when `index` is applied.
+    /// Handles an answer of consensus. Its reads can be served when `state.index` is applied.
     ///
-    /// Answers come in the order of the questions; one that was never answered is covered by a later one.
+    /// Answers come in the order of the questions. If an earlier question got no answer, this
+    /// answer also counts for its reads. It never counts for reads of a later question.
     pub(super) fn reads_answered(&mut self, state: &ReadState) {
         // BEGIN SOLUTION 2B.read
         let Ok(number) = <[u8; 8]>::try_from(&state.request_ctx[..]) else { return };
@@ -131,10 +134,12 @@ impl<N: RaftNode> Peer<N> {
         // END SOLUTION
     }
 
-    /// Lets those look whose index is applied and committed to the data: `self.applied` says how far that is. The store takes their
-    /// view when it gives the answer.
+    /// Grants the reads whose index is at most `self.applied`, the last applied index. Readers of
+    /// the data can see all entries up to it. The store opens the view of the data when it sends
+    /// the answer.
     ///
-    /// You will need `reads.at`, whose indexes rise, and `self.applied`. A read of the tail gets the tail's region.
+    /// You will need `reads.at`, which is in the order of the indexes. A grant has the current term
+    /// and the region that the read's header names: this region or its tail.
     fn grant(&mut self, round: &mut Round) {
         // BEGIN SOLUTION 2B.read
         let mut granted = Vec::new();
@@ -158,7 +163,7 @@ impl<N: RaftNode> Peer<N> {
         // END SOLUTION
     }
 
-    /// If the leadership that reads rely on is over, so are they.
+    /// Refuses the reads that relied on a leadership that has ended.
     pub(super) fn drop_reads_of_the_deposed(&mut self, round: &mut Round) {
         let status = self.node.status();
         let deposed = |read: &mut Read| !status.is_leader() || read.header.term != status.term;
@@ -166,7 +171,9 @@ impl<N: RaftNode> Peer<N> {
         self.refuse_reads(dropped, round);
     }
 
-    /// Who leads and cannot serve names nobody: its clients would come back at once, for as long as it reaches no majority.
+    /// Refuses these reads with `NotLeader`. A leader that cannot serve them names no leader. If it
+    /// named itself, its clients would return at once, again and again, until it reaches a
+    /// majority.
     pub(super) fn refuse_reads(&self, reads: Vec<Read>, round: &mut Round) {
         let other = self.certain_leader().filter(|_| !self.node.status().is_leader());
         for read in reads {

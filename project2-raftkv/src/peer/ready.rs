@@ -1,4 +1,4 @@
-//! Consensus wants something: one Ready, taken apart.
+//! Handles a Ready: passes each of its parts to the right place.
 //!
 //! ```text
 //!                    at once          this round's write            when that is durable
@@ -10,9 +10,10 @@
 //!   snapshot ------> installed, then raft.redb, then durable
 //! ```
 //!
-//! A Ready of which nothing must be synced costs no fsync: it is durable when those before it are, which may be now.
+//! A Ready that writes nothing needs no fsync. It is durable as soon as all Readys before it are,
+//! which may be at once.
 
-use proto::eraftpb::{HardState, Message, MessageType, Snapshot};
+use proto::eraftpb::{Entry, HardState, Message, MessageType, Snapshot};
 use proto::raft_serverpb::{RaftLocalState, RaftMessage};
 use raftcore::Ready;
 
@@ -24,9 +25,13 @@ use crate::node::RaftNode;
 use crate::snapshot::{Install, label};
 use crate::{Result, region};
 
+fn data_bytes(entries: &[Entry]) -> u64 {
+    entries.iter().map(|entry| entry.data.len() as u64).sum()
+}
+
 impl<N: RaftNode> Peer<N> {
-    /// Takes one Ready, if there is one, and adds what it wants to the round. Returns whether there was one: there may
-    /// be another then.
+    /// Takes one Ready, if there is one, and adds its work to the round. Returns true if there was
+    /// one, and there may be another.
     ///
     /// # Errors
     /// The storage failed.
@@ -38,16 +43,44 @@ impl<N: RaftNode> Peer<N> {
             return Ok(false);
         }
         let ready = self.node.ready()?;
+        let (number, has_snapshot) = (ready.number, ready.snapshot.is_some());
+        let log_bytes = self.log_bytes + data_bytes(&ready.entries);
+        let committed = ready.committed_entries.last().map(|entry| entry.index);
         self.take_apart(ready, round)?;
+        if let Some(committed) = committed {
+            self.node.storage_mut().handed_out(committed);
+        }
+        // Use `=` and not `+=`, so that the result is right even if `take_apart` also counts the
+        // entries.
+        self.log_bytes = log_bytes;
+        // Consensus has already dropped its log for the snapshot, so the snapshot must not be lost.
+        assert!(
+            !has_snapshot || self.installing.is_some(),
+            "`take_apart` has lost the snapshot of Ready {number}: it must go to `restore`"
+        );
         Ok(true)
     }
 
-    /// Puts each part of a Ready where it belongs, and advances it.
+    /// Passes each part of a Ready to the right place, and calls `advance_append_async`.
     ///
-    /// You will need, for the parts of a [`Ready`]: `envelopes` for messages of both kinds, `storage_mut().append` for
-    /// entries and hard state, [`ApplyTask`], `reads_answered`, and `self.unpersisted`. The order within the round is
-    /// the store's; yours is to put each part where it belongs: what may be sent at once, and what must wait for the
-    /// disk? And when is a Ready durable that wrote nothing?
+    /// You will need these functions and fields for the parts of a [`Ready`]:
+    ///
+    /// - `envelopes` for both kinds of messages. `messages` are sent at once. `persisted_messages`
+    ///   wait in `self.unpersisted` until the Ready is durable.
+    /// - `storage_mut().append` for entries and hard state. They go into `round.log`. If the Ready
+    ///   has `must_sync`, set `round.log.sync`, and put its number into `round.ready`. Both may
+    ///   already be set by an earlier Ready of the round, and must stay set.
+    /// - `self.persisted`, the last durable index. New entries replace the old ones at their
+    ///   indexes, durable or not.
+    /// - `reads_answered` for read states.
+    /// - one [`ApplyTask`] for all committed entries.
+    ///
+    /// A Ready without `must_sync` is durable when all Readys before it are. If there are none,
+    /// call `on_persisted` for it now. At the end, grant the reads whose index is applied.
+    ///
+    /// If there is a snapshot, pass it to `restore` instead of calling `append`. `restore` also
+    /// writes the entries and the hard state, and this Ready is not part of the round's write of
+    /// the log. (Snapshots come with stage 2C.)
     ///
     /// # Errors
     /// The storage failed.
@@ -64,10 +97,9 @@ impl<N: RaftNode> Peer<N> {
             entries: entries.map(|(first, last)| (first.index, last.index)),
         });
         if let Some(first) = ready.entries.first() {
-            // What these replace is gone, durable or not.
+            // The entries that these replace are no longer in the log, durable or not.
             self.persisted = self.persisted.min(first.index - 1);
         }
-        self.log_bytes += ready.entries.iter().map(|entry| entry.data.len() as u64).sum::<u64>();
         if let Some(snapshot) = ready.snapshot.take() {
             self.restore(snapshot, &ready, round)?;
         } else {
@@ -83,14 +115,14 @@ impl<N: RaftNode> Peer<N> {
         }
         let committed = std::mem::take(&mut ready.committed_entries);
         if let Some(last) = committed.last() {
-            // R1: what is applied must be found again after a crash, and the log is where it is looked for.
+            // R1: an applied entry must be in the log after a crash.
             debug_assert!(last.index <= self.persisted, "an entry is applied before it is durable");
             round.apply.push(ApplyTask { region: self.region_id, entries: committed });
         }
         let taken = ready.number;
         self.node.advance_append_async(ready);
         if self.unpersisted.front().is_some_and(|first| first.number == taken && !first.sync) {
-            // Nothing before it is on its way to the disk, and nothing of its own.
+            // No earlier Ready is being written, and this one has nothing to write.
             self.on_persisted(taken, round)?;
         }
         self.grant_reads(round);
@@ -98,8 +130,8 @@ impl<N: RaftNode> Peer<N> {
         // END SOLUTION
     }
 
-    /// Consensus has accepted a snapshot: the log is gone as of now, and the data will be replaced. No Ready is taken
-    /// until that is done.
+    /// Starts the installation of a snapshot that consensus has accepted. The log is empty from now
+    /// on, and the data will be replaced. No Ready is taken until the installation is done.
     fn restore(&mut self, snapshot: Snapshot, ready: &Ready, round: &mut Round) -> Result<()> {
         let (metadata, data) = label(&snapshot).ok_or_else(|| {
             Error::Corrupt("consensus accepted a snapshot without a label".into())
@@ -109,7 +141,7 @@ impl<N: RaftNode> Peer<N> {
         let hard_state = hard_state.unwrap_or_default();
         let region = data.region.unwrap_or_default();
         self.node.storage_mut().restored(index, term, region, hard_state);
-        // The copy beside the data knows the snapshot, and nothing behind it.
+        // The copy in the data engine covers the snapshot, and nothing after it.
         let raft_state = RaftLocalState {
             hard_state: Some(HardState { commit: index, ..hard_state }),
             last_index: index,
@@ -130,8 +162,9 @@ impl<N: RaftNode> Peer<N> {
         Ok(())
     }
 
-    /// Messages in their envelopes. Those to whom nobody has given us an address are dropped. The first words to somebody
-    /// who may not be there yet say where the region lies, so that its store can tell whether there is room.
+    /// Puts messages into envelopes. Drops messages to peers whose store is unknown. The first
+    /// message to a peer that may not exist yet has the region's range. The receiving store checks
+    /// that this range is free.
     fn envelopes(&self, messages: Vec<Message>) -> Vec<RaftMessage> {
         let region = self.region();
         let envelope = |message: Message| {
@@ -157,17 +190,19 @@ impl<N: RaftNode> Peer<N> {
         messages.into_iter().filter_map(envelope).collect()
     }
 
-    /// Refuses everything that waits at or before a snapshot's index: it jumped over the entries that would tell.
+    /// Completes all proposals up to a snapshot's index with an unknown outcome. The snapshot
+    /// replaced the entries that would have decided them.
     pub(super) fn give_up_proposals(&mut self, upto: u64, round: &mut Round) {
         let later = self.proposals.split_off(&(upto + 1, 0));
         for (_, proposal) in std::mem::replace(&mut self.proposals, later) {
             let unknown =
-                crate::Refusal::Unknown("a snapshot went over its place in the log".into());
+                crate::Refusal::Unknown("a snapshot has replaced its place in the log".into());
             round.answers.push(super::Answer::Write(proposal.callback, Err(unknown)));
         }
     }
 
-    /// What becomes of a proposal whose place was taken by another term.
+    /// Returns the refusal for a proposal whose place in the log was taken by an entry of another
+    /// term.
     pub(super) fn lost_its_place() -> crate::Refusal {
         region::stale_command("another leader's entry took its place")
     }

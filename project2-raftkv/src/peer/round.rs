@@ -1,4 +1,5 @@
-//! What peers want done: a round of the store's loop collects it, and the store does it.
+//! The work that peers request. A round of the store's loop collects it, and the store carries it
+//! out.
 
 use proto::eraftpb;
 use proto::metapb::Region;
@@ -10,38 +11,39 @@ use crate::error::Refusal;
 use crate::log_store::LogBatch;
 use crate::snapshot::Install;
 
-/// An answer to a client, to be given in its place in the round. What it rests on is done already: a writer's entry is in the logs
-/// of a majority, a reader's data is committed.
+/// An answer to a client, which is sent at its place in the round. Its conditions are already met:
+/// a write's entry is in the logs of a majority, and a read's data is committed.
 #[derive(Debug)]
 pub enum Answer {
-    /// A write's.
+    /// The result of a write.
     Write(WriteCallback, Applied),
-    /// Reads that may look at the data as it is then.
+    /// Permission for these reads to see the data as it is when the answer is sent.
     Grant(Vec<ReadCallback>, ReadGrant),
-    /// A read's refusal.
+    /// The refusal of a read.
     NoRead(ReadCallback, Refusal),
 }
 
-/// Leave to read.
+/// Permission to read.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ReadGrant {
-    /// The region that may be read.
+    /// The region that can be read.
     pub region: Region,
-    /// The term in which the peer was sure to lead.
+    /// The term in which the peer was certain to lead.
     pub term: u64,
 }
 
-/// A request that was not taken, and comes back to be held or refused.
+/// A request that was not accepted. The caller holds it back or refuses it.
 #[derive(Debug)]
 pub struct Turned<R> {
-    /// Why.
+    /// The reason.
     pub why: Refusal,
-    /// The request, unharmed.
+    /// The unchanged request.
     pub request: R,
 }
 
 impl<R> Turned<R> {
-    /// Gives `request` back. In a box, since a request is large, and this is rare.
+    /// Returns `request` to the caller. The result is boxed, because a request is large and
+    /// refusals are rare.
     pub(super) fn back(why: Refusal, request: R) -> Result<(), Box<Self>> {
         Err(Box::new(Turned { why, request }))
     }
@@ -50,29 +52,30 @@ impl<R> Turned<R> {
 /// A snapshot that consensus has accepted.
 #[derive(Debug)]
 pub struct Restore {
-    /// The label; its parts are staged.
+    /// The snapshot's label. The parts are staged.
     pub snapshot: eraftpb::Snapshot,
-    /// The installation, but for how much is staged.
+    /// The installation, without the size of the staged parts.
     pub install: Install,
-    /// What goes into the log when the data is durable, and not before.
+    /// The log's changes. They must be written only after the snapshot's data is durable.
     pub then: LogBatch,
 }
 
-/// What one round wants done. The store does it in this order: `messages`, `log`, `apply`, `answers`.
+/// The work of one round. The store carries it out in this order: `messages`, `log`, `apply`,
+/// `answers`.
 #[derive(Debug, Default)]
 pub struct Round {
-    /// To be sent, whatever the disk does.
+    /// Messages to send at once, without waiting for the disk.
     pub messages: Vec<RaftMessage>,
-    /// To be written; one commit for all.
+    /// Changes of the log, to be written in one commit.
     pub log: LogBatch,
-    /// The last Ready that the write of `log` makes durable.
+    /// The last Ready that becomes durable with the write of `log`.
     pub ready: Option<u64>,
-    /// To be applied.
+    /// Entries to apply.
     pub apply: Vec<ApplyTask>,
-    /// To be answered.
+    /// Answers to send.
     pub answers: Vec<Answer>,
-    /// To be installed.
+    /// A snapshot to install.
     pub restore: Option<Restore>,
-    /// Somebody needs a snapshot that must be built first.
+    /// True if another peer needs a snapshot that must be built first.
     pub build: bool,
 }

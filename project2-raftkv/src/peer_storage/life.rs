@@ -1,12 +1,14 @@
-//! Birth, restart and death of a peer's storage: what is written in which order, and what that leaves after a crash.
+//! Creation, restart and destruction of a peer's storage: the order of the writes, and the state
+//! after a crash between them.
 //!
-//! | step | order | a crash between leaves |
+//! | step | order | state after a crash in between |
 //! |---|---|---|
-//! | create | log state, then kv {region, apply state, ...} | a log state that was never used: create again |
+//! | create | log state, then kv {region, apply state, ...} | an unused log state: create again |
 //! | install | kv (with a copy of the log state), then log | a copy that is ahead: it replaces the log's |
 //! | destroy | kv tombstone, then log cleared, then data | a tombstone: destroy again |
 //!
-//! Never the log first when something dies: its file holds the vote, and a peer that forgets a vote can give it twice.
+//! When a peer is destroyed, its log must not be removed first. The log's file has the vote, and a
+//! peer that forgets its vote can vote twice.
 
 use std::sync::Arc;
 
@@ -25,26 +27,29 @@ use crate::log_store::{LogBatch, LogOp, LogStore};
 use crate::region::data_spans;
 use crate::{Result, keys};
 
-/// Every log of a first region starts behind this entry, which nobody ever proposed (TiKV's `RAFT_INIT_LOG_INDEX`).
-/// A peer that is added later starts at 0, and so can get there only by a snapshot: it needs the data.
+/// The index of the entry before the first one in the log of a first region. No peer ever proposed
+/// it (TiKV's `RAFT_INIT_LOG_INDEX`). A peer that is added later starts at 0. So it needs a
+/// snapshot, and gets the data with it.
 pub const INIT_INDEX: u64 = 5;
 
-/// The term of that entry.
+/// The term of the entry at [`INIT_INDEX`].
 pub const INIT_TERM: u64 = 5;
 
-/// A peer's storage as it was found, or made.
+/// The storage of a peer, with the state of its data.
 pub struct Opened {
-    /// The log.
+    /// The storage.
     pub storage: PeerStorage,
-    /// How far the data is.
+    /// The apply state.
     pub apply_state: RaftApplyState,
 }
 
-/// Writes the state of a new peer of the first region: into `kv`, which the caller commits durably *after* the log
-/// state that is committed here. Doing it again, before anything else happened, changes nothing.
+/// Writes the state of a new peer of the first region. This function commits the log state. It adds
+/// the rest to `kv`, which the caller then commits durably. Until then, the function can be called
+/// again.
 ///
 /// # Errors
-/// The disk's; [`Error::Corrupt`] if this log was used before: then the other file was lost.
+/// Any error of the disk, and [`Error::Corrupt`] if this log was used before, because the other
+/// file was then lost.
 pub fn create(log: &dyn LogStore, region: &Region, kv: &mut WriteBatch) -> Result<()> {
     let hard_state = HardState { term: INIT_TERM, vote: 0, commit: INIT_INDEX };
     let state = RaftLocalState { hard_state: Some(hard_state), last_index: INIT_INDEX };
@@ -59,7 +64,7 @@ pub fn create(log: &dyn LogStore, region: &Region, kv: &mut WriteBatch) -> Resul
     Ok(())
 }
 
-/// How far the data of a new region is.
+/// Returns the apply state of a new region.
 pub fn first_apply_state() -> RaftApplyState {
     RaftApplyState {
         applied_index: INIT_INDEX,
@@ -69,16 +74,21 @@ pub fn first_apply_state() -> RaftApplyState {
     }
 }
 
-/// The data's side of a new region's peer: the region, and how far its data is.
+/// Adds the region and the apply state of a new region's peer to `kv`.
 pub fn put_first(kv: &mut WriteBatch, region: &Region) {
     kv.put(CF_DEFAULT, keys::apply_state_key(region.id), first_apply_state().encode_to_vec());
     put_region(kv, region, PeerState::Normal);
 }
 
-/// The log of a peer whose region is new, and has come from another one: it starts like every first region's. What a
-/// peer without data has promised for it here (`promised`) is kept; else a vote could be given twice. The caller
-/// writes `raft_state()` to the log, after [`put_first`] is durable.
-pub fn born(log: Arc<dyn LogStore>, region: Region, promised: HardState) -> PeerStorage {
+/// Creates the storage of a peer whose region was split from another one. Its log starts after
+/// [`INIT_INDEX`], like the log of a first region. An uninitialized peer of this region may already
+/// have voted here. Its term and vote (`promised`) are kept, because otherwise it could vote twice.
+/// The caller writes `raft_state()` to the log after [`put_first`] is durable.
+pub fn create_from_split(
+    log: Arc<dyn LogStore>,
+    region: Region,
+    promised: HardState,
+) -> PeerStorage {
     let first = HardState { term: INIT_TERM, vote: 0, commit: INIT_INDEX };
     let kept = if promised.term >= INIT_TERM { promised } else { first };
     let hard_state = HardState { commit: INIT_INDEX, ..kept };
@@ -93,27 +103,42 @@ pub fn born(log: Arc<dyn LogStore>, region: Region, promised: HardState) -> Peer
     }
 }
 
-/// Notes a region and the state of its peer.
+/// The former name of [`create_from_split`].
+#[deprecated(since = "0.1.1", note = "renamed to `create_from_split`")]
+pub fn born(log: Arc<dyn LogStore>, region: Region, promised: HardState) -> PeerStorage {
+    create_from_split(log, region, promised)
+}
+
+/// Writes a region and the state of its peer.
 pub fn put_region(kv: &mut WriteBatch, region: &Region, state: PeerState) {
     let local = RegionLocalState { state: state.into(), region: Some(region.clone()) };
     kv.put(CF_DEFAULT, keys::region_state_key(region.id), local.encode_to_vec());
 }
 
-/// What this store knows about a region; `None` if it never had a peer of it.
+/// Returns the stored state of a region, or `None` if this store never had a peer of it.
 ///
 /// # Errors
-/// The disk's, and damage.
+/// Any error of the disk, and damage.
 pub fn load_region(kv: &Snapshot, region: u64) -> Result<Option<RegionLocalState>> {
     load(kv, &keys::region_state_key(region), "the region state")
 }
 
-/// Opens what an earlier life left of a normal peer, and brings its two files together: see the module above.
+/// Opens the storage of an existing peer, and makes its two files consistent. The documentation of
+/// the parent module has the rules.
 ///
-/// You will need `load` for what the data engine knows, and [`LogStore::state`]. In which order do you look at the
-/// copy that a snapshot leaves, and at the commit indexes? And which combination of the two files can no crash leave?
+/// You will need `load` for the state in the data engine, [`LogStore::state`], and `term_on_disk`.
+/// The two files were written at different times:
+///
+/// - A snapshot leaves a copy of the raft state in the data engine. If the copy has a larger commit
+///   index than the log's state, the crash came during the installation. The copy then replaces the
+///   log and its state, durably. Otherwise the copy is old and has no effect.
+/// - Each file has a commit index, and the larger one counts (R2).
+/// - The data is never ahead of the log (R1). If `applied_index` or the truncated index is after
+///   the log's last index, a file was lost. The same is true if the apply state or the log's state
+///   is missing.
 ///
 /// # Errors
-/// The disk's; [`Error::Corrupt`] for what no crash can have left.
+/// Any error of the disk, and [`Error::Corrupt`] for a state that no crash can cause.
 pub fn open(kv: &Snapshot, log: Arc<dyn LogStore>, region: Region) -> Result<Opened> {
     // BEGIN SOLUTION 2B.restart
     let lost = |what: &str| Error::Corrupt(format!("region {}: {what}", region.id));
@@ -128,8 +153,8 @@ pub fn open(kv: &Snapshot, log: Arc<dyn LogStore>, region: Region) -> Result<Ope
     if let Some(copy) = copy
         && commit(&copy) > commit(&state)
     {
-        // The snapshot was installed, and the crash came before the log knew. Term and vote are the newer ones,
-        // since both were handed out together.
+        // The snapshot was installed, and the crash came before the write of the log. The copy also
+        // has the newer term and vote, because both came with the snapshot's Ready.
         let ops = vec![
             LogOp::Clear { region: region.id },
             LogOp::State { region: region.id, state: copy },
@@ -137,11 +162,11 @@ pub fn open(kv: &Snapshot, log: Arc<dyn LogStore>, region: Region) -> Result<Ope
         log.commit(&LogBatch { ops, sync: true })?;
         state = copy;
     }
-    // R1: only what was durable here was applied.
+    // R1: only entries that were durable here were applied.
     if apply_state.applied_index > state.last_index || truncated.index > state.last_index {
         return Err(lost("its data is ahead of its log"));
     }
-    // R2: what was applied was committed, whether or not the log's file was told.
+    // R2: an applied entry was committed, even if the log's file does not say so.
     let mut hard_state = state.hard_state.unwrap_or_default();
     hard_state.commit = hard_state.commit.max(apply_state.commit_index);
     state.hard_state = Some(hard_state);
@@ -160,12 +185,13 @@ pub fn open(kv: &Snapshot, log: Arc<dyn LogStore>, region: Region) -> Result<Ope
     // END SOLUTION
 }
 
-/// The storage of a peer that was told of a region by a message, and has nothing of it: an empty log. What an earlier
-/// life promised as such a peer (its term, its vote) is in the log's file, and is kept.
+/// Creates the storage of an uninitialized peer: it knows the region only from a message, and its
+/// log is empty. The term and vote of an earlier uninitialized peer are in the log's file, and are
+/// kept.
 ///
 /// # Errors
-/// The disk's.
-pub fn blank(log: Arc<dyn LogStore>, region: u64) -> Result<PeerStorage> {
+/// Any error of the disk.
+pub fn create_uninitialized(log: Arc<dyn LogStore>, region: u64) -> Result<PeerStorage> {
     let found = log.state(region)?.unwrap_or_default();
     let promised = found.hard_state.unwrap_or_default();
     let hard_state = HardState { commit: 0, ..promised };
@@ -180,12 +206,21 @@ pub fn blank(log: Arc<dyn LogStore>, region: u64) -> Result<PeerStorage> {
     })
 }
 
+/// The former name of [`create_uninitialized`].
+///
+/// # Errors
+/// Any error of the disk.
+#[deprecated(since = "0.1.1", note = "renamed to `create_uninitialized`")]
+pub fn blank(log: Arc<dyn LogStore>, region: u64) -> Result<PeerStorage> {
+    create_uninitialized(log, region)
+}
+
 fn commit(state: &RaftLocalState) -> u64 {
     state.hard_state.map_or(0, |hard| hard.commit)
 }
 
 impl PeerStorage {
-    /// The term of an entry that is durable, or of the truncated one.
+    /// Returns the term of a durable entry, or of the truncated one.
     fn term_on_disk(&self, index: u64) -> Result<u64> {
         if index == self.truncated.index {
             return Ok(self.truncated.term);
@@ -195,17 +230,18 @@ impl PeerStorage {
         found.first().map(|entry| entry.term).ok_or_else(missing)
     }
 
-    /// The term of an entry of the log.
+    /// Returns the term of an entry of the log.
     ///
     /// # Errors
-    /// As `raftcore::Storage::term`.
+    /// See `raftcore::Storage::term`.
     pub fn term_of(&self, index: u64) -> Result<u64, raftcore::StorageError> {
         self.term(index)
     }
 }
 
-/// What has to be written to destroy a peer, in this order: the first batch durably; then the log's; then the second,
-/// in pieces if it is large. Until the last is done the tombstone says that it must be done again.
+/// Returns the writes that destroy a peer, in their order: the tombstone, the log, and the data.
+/// The first batch must be durable before the log's. The data may be removed in several steps.
+/// Until this is complete, the tombstone says that the destruction must be repeated.
 pub fn destroy(region: &Region) -> (WriteBatch, LogBatch, WriteBatch) {
     let mut tombstone = WriteBatch::new();
     put_region(&mut tombstone, region, PeerState::Tombstone);
@@ -221,10 +257,10 @@ pub fn destroy(region: &Region) -> (WriteBatch, LogBatch, WriteBatch) {
     (tombstone, log, data)
 }
 
-/// A message that lies at `key`.
+/// Reads and decodes the message at `key`.
 ///
 /// # Errors
-/// The disk's, and damage.
+/// Any error of the disk, and damage. `what` names the message in the error text.
 pub fn load<M: Message + Default>(kv: &Snapshot, key: &[u8], what: &str) -> Result<Option<M>> {
     let Some(bytes) = kv.get(CF_DEFAULT, key)? else { return Ok(None) };
     let damaged = |e: prost::DecodeError| Error::Corrupt(format!("{what}: {e}"));

@@ -1,24 +1,29 @@
-//! What one peer has on disk, and how consensus sees it.
+//! A peer's state on disk, and the log as consensus sees it.
 //!
-//! A peer's life is in two files (`log_store`: the log and the hard state; the data engine: data, how far it was
-//! applied, the region). They are written at different times, so that after a crash one may be ahead of the other;
-//! this module is where the two are brought together again, and where the rules that make this possible are kept:
+//! A peer has its state in two files. `log_store` has the log and the hard state. The data engine
+//! has the data, the apply state and the region. The files are written at different times, so after
+//! a crash one may be ahead of the other. This module makes them consistent again. It relies on
+//! these rules:
 //!
-//! - R1: nothing is applied that is not durable in this log. So data is never ahead of the log, and an `applied` that
-//!   is, means that a file was lost: we refuse to go on.
-//! - R2: the commit index is the larger one of both files. That is why a Ready that only moves it costs no fsync.
-//! - An installed snapshot is first durable in the data engine, with a copy of the raft state beside it. If that copy
-//!   is ahead of the log's file, the crash came between the two, and the copy is the truth.
+//! - R1: an entry is applied only when it is durable in this log. So the data is never ahead of the
+//!   log. If it is, a file was lost, and the store must stop.
+//! - R2: each file has a commit index, and the larger one counts. So a Ready that changes only the
+//!   commit index needs no fsync.
+//! - An installed snapshot first becomes durable in the data engine, with a copy of the raft state.
+//!   If this copy is ahead of the log's file, the crash came between the two writes, and the copy
+//!   is right.
 //!
-//! [`PeerStorage`] is the log as consensus reads it (`raftcore::Storage`): the newest entries come from a cache
-//! ([`EntryCache`]), because what was handed to the log writer must be readable at once; older ones from the disk.
-//! It never writes: it *adds to a batch* that its caller owns.
+//! [`PeerStorage`] is the log as consensus reads it (`raftcore::Storage`). The newest entries come
+//! from a cache ([`EntryCache`]), because they must be readable before they are written. Older
+//! entries come from the disk. `PeerStorage` does not write. It adds its changes to a batch that
+//! the caller owns.
 //!
 //! # Invariants
 //!
 //! - `truncated.index <= state.last_index`
-//! - Everything in `truncated.index + 1 ..= state.last_index` can be read.
-//! - What is not known to be durable is in the cache.
+//! - All entries in `truncated.index + 1 ..= state.last_index` can be read.
+//! - Entries that may not be durable yet are in the cache. So are new entries that were not handed
+//!   out to be applied yet.
 
 mod cache;
 mod life;
@@ -35,26 +40,29 @@ use raftcore::{RaftState, StorageError};
 pub use cache::EntryCache;
 pub use life::load;
 pub use life::{
-    INIT_INDEX, INIT_TERM, Opened, blank, born, create, destroy, first_apply_state, load_region,
-    open, put_first, put_region,
+    INIT_INDEX, INIT_TERM, Opened, create, create_from_split, create_uninitialized, destroy,
+    first_apply_state, load_region, open, put_first, put_region,
 };
+#[allow(deprecated, reason = "the former names stay available")]
+pub use life::{blank, born};
 pub use snapshots::SnapshotSlot;
 
 use crate::log_store::{LogBatch, LogOp, LogStore};
 use crate::store::limits::ENTRY_CACHE_BYTES;
 
-/// The log of one peer. See the module.
+/// The log of one peer. The module's documentation explains it.
 pub struct PeerStorage {
     region: Region,
     log: Arc<dyn LogStore>,
-    /// What the log's file will say when everything that was handed out is written.
+    /// The state in the log's file after all pending writes.
     state: RaftLocalState,
-    /// The log starts behind this entry.
+    /// The last truncated entry. The log starts after it.
     truncated: RaftTruncatedState,
     /// The term of entry `state.last_index`.
     last_term: u64,
     cache: EntryCache,
-    // A cell, since consensus asks for snapshots through a shared reference; nobody holds a borrow across a call.
+    // A cell, because consensus asks for snapshots through a shared reference. No borrow lasts
+    // longer than a call.
     snapshots: RefCell<SnapshotSlot>,
 }
 
@@ -66,40 +74,42 @@ impl std::fmt::Debug for PeerStorage {
 }
 
 impl PeerStorage {
-    /// The region as its last applied entry left it.
+    /// Returns the region as of the last applied entry.
     pub fn region(&self) -> &Region {
         &self.region
     }
 
-    /// The region has changed: an entry that was just applied said so. A snapshot of it as it was is let go: whoever is new
-    /// in it could do nothing with it.
+    /// Sets the region, which an applied entry has changed. Also releases a snapshot of the old
+    /// region, because a new member could not use it.
     pub fn set_region(&mut self, region: Region) {
         self.release_snapshot();
         self.region = region;
     }
 
-    /// Term, vote, commit and last index, as they were last handed out to be written.
+    /// Returns the term, vote, commit index and last index after all pending writes.
     pub fn raft_state(&self) -> &RaftLocalState {
         &self.state
     }
 
-    /// The last entry that is no longer in the log.
+    /// Returns the last truncated entry.
     pub fn truncated(&self) -> RaftTruncatedState {
         self.truncated
     }
 
-    /// What the cache weighs, in bytes.
+    /// Returns the size of the cache in bytes.
     pub fn cached_bytes(&self) -> usize {
         self.cache.bytes()
     }
 
-    /// Adds a Ready's entries and hard state to the round's batch, and makes them readable.
+    /// Adds a Ready's entries and hard state to the round's batch, and makes them readable at once.
     ///
-    /// You will need [`LogOp::Append`], [`LogOp::State`] and the cache. The state names the last index: after
-    /// entries were replaced by fewer, it must fall. Entries and state go into *one* batch, or a crash between
-    /// them leaves a state that names entries which are not there.
+    /// You will need [`LogOp::Append`], [`LogOp::State`] and the cache. The new entries end the
+    /// log. So update the last index in the state, and `last_term` with it, even if the old log was
+    /// longer. Entries and state go into the *same* batch. Otherwise a crash could leave a state
+    /// that names missing entries.
     ///
-    /// A commit index alone is not worth a write (R2): remember it, and write it with whatever comes next.
+    /// A new commit index alone needs no write (R2). Remember it, and write it with the next
+    /// change.
     pub fn append(
         &mut self,
         batch: &mut LogBatch,
@@ -113,7 +123,8 @@ impl PeerStorage {
             self.state.hard_state = Some(*hard_state);
         }
         if let Some(last) = entries.last() {
-            // Not the maximum of both: the new entries end the log, even if the old ones went further.
+            // Do not use the larger of the two indexes: the new entries end the log, even if the
+            // old log was longer.
             self.state.last_index = last.index;
             self.last_term = last.term;
             self.cache.append(entries);
@@ -126,13 +137,21 @@ impl PeerStorage {
         // END SOLUTION
     }
 
-    /// Entries up to `index` are durable: the cache may let them go.
+    /// Reports that all entries up to `index` are durable. The cache can evict those that were also
+    /// handed out to be applied.
     pub fn persisted(&mut self, index: u64) {
         self.cache.evict(index, ENTRY_CACHE_BYTES);
     }
 
-    /// The log starts behind this entry from now on. The entries themselves may go once that is durable in the data
-    /// engine (R4); that is the store's affair.
+    /// Reports that all entries up to `index` were handed out to be applied. They are durable (R1),
+    /// so the cache can evict them.
+    pub fn handed_out(&mut self, index: u64) {
+        self.cache.handed_out(index);
+        self.cache.evict(index, ENTRY_CACHE_BYTES);
+    }
+
+    /// Moves the start of the log to the entry after this one. The store removes the entries
+    /// themselves, when the change is durable in the data engine (R4).
     pub fn compacted(&mut self, truncated: RaftTruncatedState) {
         if truncated.index > self.truncated.index {
             self.truncated = truncated;
@@ -140,8 +159,8 @@ impl PeerStorage {
         }
     }
 
-    /// A snapshot takes the place of the whole log. It is readable as such at once; `state` becomes durable when it
-    /// is installed.
+    /// Replaces the whole log with a snapshot. The new state can be read at once, and becomes
+    /// durable when the snapshot is installed.
     pub fn restored(&mut self, index: u64, term: u64, region: Region, hard_state: HardState) {
         self.cache.clear();
         self.truncated = RaftTruncatedState { index, term };
@@ -156,7 +175,7 @@ fn only_commit_differs(before: &RaftLocalState, after: &RaftLocalState) -> bool 
     promise(before) == promise(after) && before.last_index == after.last_index
 }
 
-/// The members of a region as consensus counts them.
+/// Returns the members of a region, in the form that consensus uses.
 pub fn conf_state(region: &Region) -> ConfState {
     let mut conf = ConfState::default();
     for peer in &region.peers {
@@ -194,10 +213,12 @@ impl raftcore::Storage for PeerStorage {
         if high > self.state.last_index + 1 {
             return Err(StorageError::Unavailable);
         }
-        // The disk has what the cache has not: everything before the cache's first entry is durable.
+        // Entries before the first cached one are durable, so the disk has them.
         let cached_from = self.cache.first_index().unwrap_or(high).clamp(low, high);
-        let mut found =
-            self.log.entries(self.region.id, low, cached_from, max_size).map_err(failed)?;
+        let mut found = Vec::new();
+        if low < cached_from {
+            found = self.log.entries(self.region.id, low, cached_from, max_size).map_err(failed)?;
+        }
         if low + found.len() as u64 == cached_from {
             found.extend(self.cache.range(cached_from, high).cloned());
         }

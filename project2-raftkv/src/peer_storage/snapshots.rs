@@ -1,8 +1,10 @@
-//! Snapshots on their way out: asked for by consensus, built elsewhere, kept for a while.
+//! Outgoing snapshots: consensus requests them, the region worker builds them, and they are kept
+//! for a while.
 //!
-//! Consensus asks with a plain call and cannot wait, so the first answer is "not yet". The slot remembers that
-//! somebody wants one; the store has it built by the region worker, and the next question finds it here. One that is
-//! older than the start of the log is of no use (its receiver would still lack entries) and is built anew.
+//! Consensus asks with a plain function call and cannot wait. So the first answer is "temporarily
+//! unavailable". The slot remembers the request, the store lets the region worker build the
+//! snapshot, and the next call finds it here. A snapshot that is older than the start of the log is
+//! useless, because its receiver would still need truncated entries. Then a new one is built.
 
 use std::sync::Arc;
 
@@ -12,17 +14,18 @@ use raftcore::StorageError;
 use super::PeerStorage;
 use crate::snapshot::SnapSource;
 
-/// The snapshot of one peer.
+/// The state of a peer's snapshot.
 #[derive(Debug, Default)]
 pub enum SnapshotSlot {
-    /// None, and nobody wants one.
+    /// There is no snapshot, and none was requested.
     #[default]
     Empty,
-    /// Somebody asked.
+    /// Consensus has requested a snapshot.
     Wanted,
-    /// The region worker is at it.
+    /// The region worker is building the snapshot.
     Building,
-    /// Here it is. Holding it holds old pages of the database, so it is dropped after a while.
+    /// The snapshot is ready. It keeps old pages of the database in use, so it is dropped after a
+    /// while.
     Built(Arc<SnapSource>),
 }
 
@@ -40,7 +43,8 @@ impl SnapshotSlot {
 }
 
 impl PeerStorage {
-    /// True once after consensus has asked for a snapshot that is not there: it is being built from now on.
+    /// Returns true once for each request of consensus that needs a new snapshot. The caller must
+    /// then start to build it.
     pub fn begin_build(&mut self) -> bool {
         let slot = self.snapshots.get_mut();
         let wanted = matches!(slot, SnapshotSlot::Wanted);
@@ -50,12 +54,13 @@ impl PeerStorage {
         wanted
     }
 
-    /// The snapshot that was being built is there, or could not be made: then the next question starts anew.
+    /// Stores the built snapshot. `None` means that it could not be built, and the next request
+    /// starts again.
     pub fn built(&mut self, source: Option<Arc<SnapSource>>) {
         *self.snapshots.get_mut() = source.map_or(SnapshotSlot::Empty, SnapshotSlot::Built);
     }
 
-    /// The built snapshot of this index, to be streamed.
+    /// Returns the built snapshot with this index, for sending.
     pub fn source(&self, index: u64) -> Option<Arc<SnapSource>> {
         match &*self.snapshots.borrow() {
             SnapshotSlot::Built(source) if source.index() == index => Some(source.clone()),
@@ -63,7 +68,7 @@ impl PeerStorage {
         }
     }
 
-    /// Lets a built snapshot go.
+    /// Drops a built snapshot.
     pub fn release_snapshot(&mut self) {
         let slot = self.snapshots.get_mut();
         if matches!(slot, SnapshotSlot::Built(_)) {
@@ -71,7 +76,7 @@ impl PeerStorage {
         }
     }
 
-    /// Whether there is a built snapshot.
+    /// Returns true if there is a built snapshot.
     pub fn holds_snapshot(&self) -> bool {
         matches!(&*self.snapshots.borrow(), SnapshotSlot::Built(_))
     }

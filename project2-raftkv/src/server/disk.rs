@@ -1,4 +1,9 @@
-//! A store's files: the data, the log, and the journal before it.
+//! The files of a store: the data, the log, and the log's journal.
+//!
+//! All three are created together, in a directory that is renamed to `store` when they are
+//! complete. If a file is missing in `store`, it was lost, and the store must not start. With an
+//! empty new file, it would have forgotten its votes. The same is true for an older copy of one
+//! file; see [`openings`](super::openings), and the journal's documentation in `log_store`.
 
 use std::fs::{self, File};
 use std::io;
@@ -6,29 +11,39 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use standalone::engine::{CF_DEFAULT, Engine, Options};
+use standalone::engine::{CF_DEFAULT, Engine, Options, sync_dir};
+use standalone::server::lost_file;
 
+use super::openings;
 use crate::Result;
 use crate::error::Error;
 use crate::log_store::{LogStore, RedbLog, WalLog};
 
-/// The length of the log's journal.
+/// The folder with the files below, in the data directory.
+pub const STORE: &str = "store";
+
+const DATA: &str = "kv.redb";
+const LOG: &str = "raft.redb";
+const JOURNAL: &str = "raft.wal";
+
+/// The length of the log's journal in bytes.
 const JOURNAL_BYTES: usize = 16 << 20;
 
 /// Memory for cached pages of the log, in bytes.
 const LOG_CACHE: usize = 16 << 20;
 
-/// The data is synced in portions of so many bytes: the log must not wait for twenty megabytes of data, on a disk that
-/// both share. (Smaller ones cost the data more than they save the log.)
+/// The data is synced in portions of this many bytes. Otherwise the log would wait for twenty
+/// megabytes of data if both are on the same disk. (Smaller portions slow down the data more than
+/// they help the log.)
 const PORTION_BYTES: usize = 256 << 10;
 
-/// A store and its files.
+/// An open store with its files.
 pub struct Opened<S> {
     /// The data.
     pub kv: Engine,
     /// The log.
     pub log: Arc<dyn LogStore>,
-    /// The store on them.
+    /// The store that uses these files.
     pub store: S,
 }
 
@@ -36,26 +51,34 @@ fn failed(e: io::Error) -> Error {
     Error::System { doing: "prepare the data directory", what: e.to_string() }
 }
 
-/// Opens the store in `data`; `cache_bytes` is the memory for cached pages of the data. A new one is made in a directory of
-/// another name, which is renamed when it is whole: a crash in the middle of the first start leaves nothing that looks
-/// like a store.
+/// Opens the store in `data`, or creates it. `cache_bytes` is the memory for cached pages of the
+/// data. The caller must have locked the directory, and must know that a missing store is a new
+/// one; see [`DataDir`](standalone::server::DataDir).
+///
+/// A new store is created in a directory with another name, which is renamed when it is complete.
+/// So a crash during the first start leaves nothing that looks like a store.
 ///
 /// # Errors
-/// The engine's, those of `store`, and [`Error::System`] if the directory cannot be made.
+/// Any error of the engine or of `store`, [`Error::Corrupt`] if a file is missing, damaged or an
+/// older copy, and [`Error::System`] if the directory cannot be created.
 pub fn open<S>(
     data: &Path,
     cache_bytes: usize,
     store: impl Fn(&Engine, &Arc<dyn LogStore>) -> Result<S>,
 ) -> Result<Opened<S>> {
-    let (whole, making) = (data.join("store"), data.join("store.new"));
+    let (whole, making) = (data.join(STORE), data.join("store.new"));
     if !whole.exists() {
         if making.exists() {
             fs::remove_dir_all(&making).map_err(failed)?;
         }
         drop(open_in(&making, cache_bytes, &store)?);
         fs::rename(&making, &whole).map_err(failed)?;
-        #[cfg(unix)]
-        File::open(data).and_then(|dir| dir.sync_all()).map_err(failed)?;
+        sync_dir(data).map_err(failed)?;
+    }
+    for file in [DATA, LOG, JOURNAL].map(|name| whole.join(name)) {
+        if !file.exists() {
+            return Err(lost_file(&file).into());
+        }
     }
     open_in(&whole, cache_bytes, &store)
 }
@@ -66,27 +89,35 @@ fn open_in<S>(
     store: &impl Fn(&Engine, &Arc<dyn LogStore>) -> Result<S>,
 ) -> Result<Opened<S>> {
     let options = Options { cache_bytes, portion_bytes: PORTION_BYTES, ..Options::default() };
-    let kv = Engine::open(dir, "kv.redb", &options)?;
+    let kv = Engine::open(dir, DATA, &options)?;
     let options = Options { cfs: vec![CF_DEFAULT], cache_bytes: LOG_CACHE, ..Options::default() };
-    let table = RedbLog::new(Engine::open(dir, "raft.redb", &options)?);
+    let table = Engine::open(dir, LOG, &options)?;
+    // The functions below do not know the path, so add it to their errors.
+    let named = |error| match error {
+        Error::Corrupt(what) => Error::Corrupt(format!("{}: {what}", dir.display())),
+        other => other,
+    };
+    openings::count(&kv, &table).map_err(named)?;
     let failed = |what: String| Error::System { doing: "open the log's journal", what };
     let journal = File::options()
         .read(true)
         .write(true)
         .create(true)
         .truncate(false)
-        .open(dir.join("raft.wal"))
+        .open(dir.join(JOURNAL))
         .map_err(|e| failed(e.to_string()))?;
     let journal = redb::backends::FileBackend::new(journal).map_err(|e| failed(e.to_string()))?;
-    let log: Arc<dyn LogStore> = Arc::new(WalLog::open(table, journal, JOURNAL_BYTES)?);
-    let store = store(&kv, &log)?;
+    let log = WalLog::open(RedbLog::new(table), journal, JOURNAL_BYTES).map_err(named)?;
+    let log: Arc<dyn LogStore> = Arc::new(log);
+    let store = store(&kv, &log).map_err(named)?;
     Ok(Opened { kv, log, store })
 }
 
-/// A number that nobody else draws: the time, mixed with who asks. It names a new disk, and begins the series of election
-/// timeouts. Nobody attacks it.
+/// Returns a number that is most likely unique, made of the time, the process id and `id`. It
+/// identifies a new disk, and is the seed for election timeouts. It need not be secure against
+/// attackers.
 pub fn draw(id: u64) -> u64 {
-    // The edge: whoever needs chance further inside is given this as a seed.
+    // The clock is read only here. Inner code that needs random numbers gets this one as a seed.
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let nanos = u64::try_from(now.as_nanos()).unwrap_or(u64::MAX);
     (nanos ^ (u64::from(std::process::id()) << 32) ^ id).wrapping_mul(0x9e37_79b9_7f4a_7c15)

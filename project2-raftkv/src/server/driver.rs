@@ -1,4 +1,4 @@
-//! The loop: takes what has come, all of it, and makes one round of it.
+//! The store's event loop. It takes all inputs that have arrived, and handles them in one *round*.
 
 use std::num::NonZero;
 use std::thread;
@@ -15,49 +15,51 @@ use crate::Result;
 use crate::error::Error;
 use crate::peer::Micros;
 
-/// How many inputs go into one round.
+/// The maximum number of inputs in one round.
 const ROUND: usize = 1024;
 
-/// How long a request may take before nobody waits for it any more. Clients give up after two seconds.
-pub const PATIENCE: Micros = 5_000_000;
+/// The time after which the server gives up on a request, in microseconds. Clients give up after
+/// two seconds.
+pub const TIMEOUT: Micros = 5_000_000;
 
-/// A store with its hands: what a loop drives. An error ends it: it must be opened anew from what is durable.
+/// A store with its workers, driven by the loop. After an error it must be dropped, and opened
+/// again from the durable data.
 pub trait Driven: Send + 'static {
-    /// What only this kind of store is told; see [`Input`].
+    /// Inputs that only this kind of store has; see [`Input`].
     type Word: Send + 'static;
-    /// What its region worker brings back.
+    /// The result of a job of its region worker.
     type JobDone: Send + 'static;
 
-    /// Something has come; it is so late. Never [`Input::Stop`].
+    /// Handles an input, at the time `now`. [`Input::Stop`] never comes here.
     ///
     /// # Errors
-    /// The store is broken, or must not go on.
+    /// The store is broken, or must not continue.
     fn input(&mut self, input: Input<Self::Word>, now: Micros) -> Result<()>;
 
-    /// Something that was asked of a worker is done.
+    /// Handles the report that a worker has finished some work.
     ///
     /// # Errors
-    /// The store is broken, or the worker's disk.
+    /// The store is broken, or the worker's disk failed.
     fn done(&mut self, done: Done<Self::JobDone>) -> Result<()>;
 
-    /// Carries out what the store wants done, in its order, until it wants nothing more. It is so late; `idle`: nothing else
-    /// waits for the loop.
+    /// Carries out the store's effects in their order, until there are no more. `now` is the
+    /// current time. `idle` is true if no other inputs wait for the loop.
     ///
     /// # Errors
-    /// The store is broken, or a worker is gone.
+    /// The store is broken, or a worker has ended.
     fn round(&mut self, now: Micros, idle: bool) -> Result<()>;
 
-    /// Ends in order: everybody who waits is answered.
+    /// Shuts down the store. All waiting callers get an answer first.
     ///
     /// # Errors
-    /// As [`round`](Self::round).
+    /// See [`round`](Self::round).
     fn close(&mut self) -> Result<()>;
 }
 
-/// The runtime of a process that is one store, for its sockets.
+/// Creates the runtime for the sockets of a process that runs one store.
 ///
-/// One core is left to the raft loop and the log writer. Where there are two, the one worker that the runtime has then runs the
-/// loop, too; see [`spawn`].
+/// It leaves one core for the raft loop and the log writer. On a machine with two cores, the
+/// runtime has one worker thread, which then also runs the loop; see [`spawn`].
 ///
 /// # Errors
 /// The threads cannot be started.
@@ -69,12 +71,16 @@ pub fn runtime() -> Result<Runtime> {
     Builder::new_multi_thread().worker_threads(workers).enable_all().build().map_err(failed)
 }
 
-/// Starts the loop. Its end, and why, comes out of the receiver. Must be called on a tokio runtime.
+/// Starts the loop. The receiver gets its result when it ends. Call this on a tokio runtime.
 ///
-/// The loop has a thread of its own, unless the runtime has one only: then it is a task among those of the sockets. Each message
-/// would wake the other thread otherwise, about six times a write. On two cores, which three stores and their clients share, that
-/// takes a tenth of one client's time, and a sixth of what 64 clients get done. A round waits for nothing but room in
-/// the queue of a disk's thread, and writes by itself only what needs no fsync.
+/// The loop runs in a separate thread, unless the runtime has only one worker thread. Then the loop
+/// is a task of the runtime, like those of the sockets. With two threads, each message from one to
+/// the other would wake that thread, about six times per write. We measured the cost with three
+/// stores and their clients on two cores: a single client lost a tenth of its speed, and 64 clients
+/// lost a sixth of their throughput.
+///
+/// A round never blocks, except on a full queue of a disk's thread. The loop itself writes only
+/// data that needs no fsync.
 ///
 /// # Errors
 /// The thread cannot be started.
@@ -86,7 +92,7 @@ pub fn spawn<D: Driven>(
     let (end, ended) = oneshot::channel();
     let runtime = Handle::current();
     let shares = runtime.metrics().num_workers() == 1;
-    // Whoever waited for the end may be gone.
+    // The caller may no longer wait for the result.
     let all = async move { drop(end.send(run(driven, inputs, dones, shares).await)) };
     if shares {
         runtime.spawn(all);
@@ -104,21 +110,21 @@ async fn run<D: Driven>(
     mut driven: D,
     mut inputs: Receiver<Input<D::Word>>,
     mut dones: UnboundedReceiver<Done<D::JobDone>>,
-    // With others, on one thread.
+    // True if the loop shares its thread with other tasks.
     shares: bool,
 ) -> Result<()> {
-    // The edge: from here on time is told to the store, as what has passed since.
+    // The clock is read only here. The store gets the time since the start.
     let began = Instant::now();
     let now = || Micros::try_from(began.elapsed().as_micros()).unwrap_or(Micros::MAX);
     loop {
-        // What is done lets others go on: first.
+        // Handle finished work first, because other work may wait for it.
         let mut goes_on = tokio::select! {
             biased;
             Some(done) = dones.recv() => driven.done(done).map(|()| true)?,
             input = inputs.recv() => take(&mut driven, input.unwrap_or(Input::Stop), now())?,
         };
         if shares {
-            // Whoever is ready to say something says it now, so that one round is made of all of it.
+            // Let other tasks add their inputs first, so that one round handles all of them.
             yield_now().await;
         }
         for _ in 0..ROUND {

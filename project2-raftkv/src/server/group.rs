@@ -1,4 +1,5 @@
-//! One store of a fixed group, driven: who its neighbours are, and what is done about each effect.
+//! The driver of a store in a fixed group: it identifies the other members, and carries out the
+//! store's effects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,7 +9,7 @@ use standalone::engine::Engine;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-use super::driver::{Driven, PATIENCE};
+use super::driver::{Driven, TIMEOUT};
 use super::inputs::{Input, Inputs};
 use super::service::number;
 use super::transport::{Neighbours, Transport};
@@ -20,19 +21,19 @@ use crate::storage::Inbox;
 use crate::store::{Effect, JobDone, LogWrite, RegionJob, Request, answer};
 use crate::{Result, Store};
 
-/// What members learn from each other about their disks.
+/// The members' messages about their disks.
 #[derive(Debug)]
 pub(super) enum Word {
     /// Another store has accepted our disk.
     Accepted(u64),
-    /// Another store knows us by another disk.
+    /// Another store has seen us with a different disk, and rejects this one.
     Rejected(String),
 }
 
 const STORE: &str = "raftkv-store";
 const DISK: &str = "raftkv-disk";
 
-/// The other members: where they are, and by which disks we know each other.
+/// The other members: their addresses, and the disks with which they are known.
 #[derive(Clone)]
 pub(super) struct Members {
     pub(super) addresses: Arc<BTreeMap<u64, String>>,
@@ -46,7 +47,7 @@ impl Neighbours for Members {
 
     async fn address_of(&self, store: u64) -> Result<String, Status> {
         let known = self.addresses.get(&store).cloned();
-        known.ok_or_else(|| Status::not_found("it is no member"))
+        known.ok_or_else(|| Status::not_found("it is not a member"))
     }
 
     fn introduce(&self, metadata: &mut MetadataMap) {
@@ -56,15 +57,17 @@ impl Neighbours for Members {
 
     async fn admit(&self, metadata: &MetadataMap) -> Result<u64, Status> {
         let (Some(store), Some(disk)) = (number(metadata, STORE), number(metadata, DISK)) else {
-            return Err(Status::unauthenticated("a store must say who it is"));
+            return Err(Status::unauthenticated(
+                "the metadata lacks the sending store's id or disk id",
+            ));
         };
         let (callback, welcome) = callback();
         self.inputs.send(Request::Meet { store, disk, callback }).await;
         match welcome.await {
             Some(true) => Ok(store),
             Some(false) => Err(Status::failed_precondition(format!(
-                "store {store} is known by another disk, or is no member: a voter that has lost its memory must not \
-                 vote under its old name. Replace it by a new store with a new id"
+                "store {store} is not a member, or its disk is not the one that this group knows: a voter that has lost its \
+                 disk must not vote again under the same id. The group continues without this store"
             ))),
             None => Err(Status::unavailable("the store is going down")),
         }
@@ -79,17 +82,17 @@ impl Neighbours for Members {
     }
 }
 
-/// What the loop works with.
+/// The store, with its workers and its transport.
 pub(super) struct Driver {
     pub(super) store: Store,
     pub(super) kv: Engine,
     pub(super) log: SyncSender<LogWrite>,
     pub(super) data: KvWriter,
     pub(super) region: SyncSender<Box<RegionJob>>,
-    /// Jobs that the region worker has.
+    /// The number of jobs that the region worker has not finished.
     pub(super) jobs: usize,
     pub(super) transport: Transport<Members>,
-    /// All other members, and those that have accepted our disk.
+    /// All other members, and those of them that have accepted our disk.
     pub(super) others: BTreeSet<u64>,
     pub(super) accepted: BTreeSet<u64>,
 }
@@ -109,7 +112,7 @@ impl Driver {
         Ok(())
     }
 
-    /// Returns whether a write of the data is done already.
+    /// Carries out an effect. Returns true if it was a write of the data and is already complete.
     fn carry_out(&mut self, effect: Effect, idle: bool) -> Result<bool> {
         let gone = || Error::System { doing: "hand on work", what: "a worker has ended".into() };
         match effect {
@@ -138,7 +141,8 @@ impl Driven for Driver {
             Input::Request(request @ Request::Meet { .. }, _) => {
                 self.store.request(request, now, now)
             }
-            // A disk that nobody knows says nothing, and votes for nobody. (A dropped request is answered by that.)
+            // A disk that was not accepted yet must not send messages or vote. A request is
+            // dropped, and its caller gets an unknown outcome.
             _ if !self.store.has_joined() => Ok(()),
             Input::Tick => self.store.tick(now),
             Input::Message(message) => self.store.message(*message),
@@ -151,7 +155,7 @@ impl Driven for Driver {
                 self.store.snapshot_sent(to, arrived);
                 Ok(())
             }
-            Input::Request(request, _) => self.store.request(request, now, now + PATIENCE),
+            Input::Request(request, _) => self.store.request(request, now, now + TIMEOUT),
             Input::Stop => Ok(()),
         }
     }

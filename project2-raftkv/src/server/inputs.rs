@@ -1,4 +1,4 @@
-//! The way into the loop: one bounded queue for everything that can come.
+//! The inputs of the loop: one bounded queue for all of them.
 
 use std::time::{Duration, Instant};
 
@@ -13,45 +13,47 @@ use crate::peer::Micros;
 use crate::storage::Inbox;
 use crate::store::Request;
 
-/// How many inputs may wait for the loop. Beyond that, whoever has one waits for room.
+/// The maximum number of inputs that wait for the loop. If the queue is full, senders wait.
 const INPUTS: usize = 4096;
 
-/// The length of a tick.
+/// The length of a tick in microseconds.
 pub const TICK: Micros = 50_000;
 
-/// What can come to the loop. `W` is what is said to one kind of store only: about the disks of a fixed group, say.
+/// An input of the loop. `W` is a type for inputs that only one kind of store has, such as messages
+/// about the disks of a fixed group.
 #[derive(Debug)]
 pub enum Input<W> {
-    /// [`TICK`] has passed.
+    /// The time [`TICK`] has passed.
     Tick,
-    /// From another store, which is the one that the message names as its sender.
+    /// A message from another store. Its sender was checked.
     Message(Box<RaftMessage>),
-    /// The same, with a part of a snapshot, and the room that it takes up until it is looked at.
+    /// A message of the same kind, with a part of a snapshot. The permit limits the memory for
+    /// waiting parts.
     Part(Box<RaftMessage>, Bytes, OwnedSemaphorePermit),
     /// This store could not be reached.
     Unreachable(u64),
-    /// A snapshot's way has ended.
+    /// The transfer of a snapshot has ended.
     SnapshotSent {
-        /// Of which region.
+        /// The region of the snapshot.
         region: u64,
-        /// To which store.
+        /// The store that it was sent to.
         to: u64,
-        /// Whether it came there.
+        /// True if the snapshot arrived.
         arrived: bool,
     },
-    /// A client asks, and waits since then.
+    /// A request from a client, and the time when it arrived.
     Request(Request, Instant),
-    /// See `W`.
+    /// An input for one kind of store; see `W`.
     Word(W),
-    /// End in order.
+    /// Stop in order.
     Stop,
 }
 
-/// The way into the loop. Clones are the same way.
+/// The sender of the loop's inputs. Clones use the same queue.
 #[derive(Debug)]
 pub struct Inputs<W>(Sender<Input<W>>);
 
-// Not derived: that would ask for a clone of a word.
+// Not derived, because `derive` would require that `W` implements `Clone`.
 impl<W> Clone for Inputs<W> {
     fn clone(&self) -> Self {
         Inputs(self.0.clone())
@@ -59,18 +61,20 @@ impl<W> Clone for Inputs<W> {
 }
 
 impl<W: Send + 'static> Inputs<W> {
-    /// A way in, and where it leads.
+    /// Creates a queue, and returns both of its ends.
     pub fn new() -> (Self, Receiver<Input<W>>) {
         let (sender, receiver) = channel(INPUTS);
         (Inputs(sender), receiver)
     }
 
-    /// Waits for room. What comes after the end is dropped: its callbacks, if any, answer that nobody knows.
+    /// Adds an input, and waits if the queue is full. After the end of the loop, inputs are
+    /// dropped. The callbacks in them then report an unknown outcome.
     pub async fn put(&self, input: Input<W>) {
         let _ = self.0.send(input).await;
     }
 
-    /// Ticks until the stop. If the loop is behind, it needs no more of them.
+    /// Sends ticks until `stop`. If the queue is full, ticks are skipped, because the loop is
+    /// already late.
     pub async fn tick(self, stop: Stop) {
         let mut interval = interval(Duration::from_micros(TICK));
         interval.set_missed_tick_behavior(MissedTickBehavior::Skip);
@@ -89,7 +93,8 @@ impl<W: Send + 'static> Inputs<W> {
 
 impl<W: Send + 'static> Inbox for Inputs<W> {
     async fn send(&self, request: Request) {
-        // The edge: how long it has waited is measured, nothing is decided by it.
+        // The clock is read here only to measure how long the request waits. No decision depends on
+        // it.
         self.put(Input::Request(request, Instant::now())).await;
     }
 }

@@ -1,55 +1,59 @@
-//! One member of the group, put together.
+//! One complete member of the group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use proto::pdpb::pd_server::PdServer;
 use standalone::latches::Latches;
+use standalone::pd::{for_pd, with_etcd};
 use standalone::raw::RawApi;
 use standalone::server::net::Listener;
-use standalone::server::{Stop, SystemClock, TikvService};
+use standalone::server::{DataDir, Fork, Layout, Stop, SystemClock, TikvService};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
-use super::disk::{Opened, draw, open};
+use super::disk::{Opened, STORE, draw, open};
 use super::driver::spawn;
 use super::group::{Driver, Members, Word};
 use super::inputs::{Input, Inputs, TICK};
-use super::pd::{Facade, PeerTopology, Told};
-use super::service::{Fork, StoreService, between_stores};
+use super::pd::{Facade, PeerTopology, ViewForwarder};
+use super::service::{StoreService, between_stores};
 use super::transport::Transport;
 use super::workers::{Done, KvWriter, REGION_QUEUE, log_writer, worker};
 use crate::error::Error;
 use crate::store::RegionJob;
 use crate::{RaftStorage, Result, Store, store};
 
-/// How to start a [`Member`].
+const LAYOUT: Layout = Layout { holds: "raftkv", format: 1, files: &[STORE] };
+
+/// The options of a [`Member`].
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// Which of `peers` this is.
+    /// The id of this member in `peers`.
     pub id: u64,
-    /// All members and where each is reached, by clients and by the others, as `host:port`.
+    /// All members, with their addresses for clients and for each other, as `host:port`.
     pub peers: BTreeMap<u64, String>,
-    /// Where this member's solo PD listens as well; it is always on the member's own address, too.
+    /// An additional address of this member's solo PD, which always listens on the member's own
+    /// address, too.
     pub pd_addr: Option<String>,
     /// The data directory.
     pub data: PathBuf,
     /// Memory for cached pages of the data, in bytes.
     pub cache_bytes: usize,
-    /// At how many entries the log is cut.
+    /// The number of entries at which the log is truncated.
     pub log_entries: u64,
-    /// Ask before disturbing.
+    /// Turns on PreVote: before an election, a member asks whether a majority would vote for it.
     pub pre_vote: bool,
-    /// A leader that hears no majority steps down, and who hears a leader votes for nobody else.
+    /// Turns on CheckQuorum: a leader that hears no majority steps down, and members that hear a
+    /// leader do not vote for another one.
     pub check_quorum: bool,
-    /// A leader reads without asking anybody, for as long as nobody else can have been elected. Needs `check_quorum`, on
-    /// all members.
+    /// Turns on lease reads: a leader serves reads without asking a majority, as long as no other
+    /// leader can have been elected. All members must have `check_quorum`.
     pub lease_read: bool,
 }
 
-/// A member that runs.
+/// A running member.
 pub struct Member {
     addr: SocketAddr,
     pd_addr: SocketAddr,
@@ -57,18 +61,21 @@ pub struct Member {
     serving: JoinSet<()>,
     inputs: Inputs<Word>,
     ended: oneshot::Receiver<Result<()>>,
+    _data: DataDir,
 }
 
 impl Member {
-    /// Opens the data, listens, and takes part. Clients may come as soon as it returns.
+    /// Opens the data, listens, and joins the group. Clients can connect as soon as this returns.
     ///
     /// # Errors
-    /// Those of [`Store::open`] and of the engine, and [`Error::System`]; each says what to do.
+    /// [`Error::System`], and the errors of [`DataDir::open`], [`Store::open`] and the engine. Each
+    /// text names the next step.
     pub async fn start(config: &Config) -> Result<Member> {
         let own = config.peers.get(&config.id).ok_or_else(|| {
             let ids: Vec<&u64> = config.peers.keys().collect();
             Error::Config(format!("--id {} is not in --peers, which has {ids:?}", config.id))
         })?;
+        let mut data = DataDir::open(&config.data, &LAYOUT)?;
         let listener = Listener::bind("--peers", own).await?;
         let addr = listener.addr();
         let extra = match &config.pd_addr {
@@ -89,9 +96,10 @@ impl Member {
         let Opened { kv, log, mut store } = open(&config.data, config.cache_bytes, |kv, log| {
             Store::open(kv.clone(), log.clone(), setup.clone(), 0)
         })?;
+        data.complete()?;
 
         let (views, watched) = watch::channel(None);
-        store.observe(Box::new(Told(views)));
+        store.observe(Box::new(ViewForwarder(views)));
         let (inputs, incoming) = Inputs::new();
         let (done, dones) = mpsc::unbounded_channel();
         let addresses = Arc::new(config.peers.clone());
@@ -105,7 +113,8 @@ impl Member {
             config.peers.keys().copied().filter(|&id| id != config.id).collect();
         let mut transport = Transport::new(neighbours.clone(), inputs.clone());
         for &other in &others {
-            // A new disk has nothing to say, and must be accepted first.
+            // Connect at once: the other members must accept a new disk before it can send
+            // messages.
             transport.way(other);
         }
         let scanned = kv.clone();
@@ -131,11 +140,12 @@ impl Member {
             me: config.id,
             views: watched,
         };
-        let pd = PdServer::new(Facade::new(topology, inputs.clone(), stop.clone()));
+        let pd = with_etcd(Facade::new(topology, inputs.clone(), stop.clone()));
         let storage = Arc::new(RaftStorage::new(inputs.clone()));
-        let raw = TikvService::new(RawApi::new(storage, Latches::new(), Arc::new(SystemClock)));
+        let raw = RawApi::new(storage, Latches::new(), Arc::new(SystemClock));
+        let raw = TikvService::new(raw).with_stop(stop.clone());
         let stores = StoreService::new(neighbours, inputs.clone(), stop.clone()).into_server();
-        let clients = Fork { takes: is_pds, first: pd.clone(), second: raw.into_server() };
+        let clients = Fork { takes: for_pd, first: pd.clone(), second: raw.into_server() };
         let all = Fork { takes: between_stores, first: stores, second: clients };
 
         let mut serving = JoinSet::new();
@@ -145,42 +155,38 @@ impl Member {
         }
         serving.spawn(inputs.clone().tick(stop.clone()));
         tracing::info!(%addr, %pd_addr, id = config.id, data = ?config.data, "serving");
-        Ok(Member { addr, pd_addr, stop, serving, inputs, ended })
+        Ok(Member { addr, pd_addr, stop, serving, inputs, ended, _data: data })
     }
 
-    /// Where the store, and its PD, really is.
+    /// Returns the actual address of the store and its PD.
     pub fn addr(&self) -> SocketAddr {
         self.addr
     }
 
-    /// Where its PD is as well.
+    /// Returns the additional address of its PD, or the store's address if there is none.
     pub fn pd_addr(&self) -> SocketAddr {
         self.pd_addr
     }
 
-    /// Completes when the member has stopped by itself: its disk failed, or the others do not accept it.
+    /// Completes when the member has stopped by itself, because its disk failed or the others do
+    /// not accept it.
     ///
     /// # Errors
-    /// Why.
+    /// The reason why it stopped.
     pub async fn ended(&mut self) -> Result<()> {
         (&mut self.ended).await.unwrap_or_else(|_| {
             Err(Error::System { doing: "go on", what: "the loop has panicked".into() })
         })
     }
 
-    /// Ends in order: calls that were accepted are answered first.
+    /// Shuts down in order: all accepted calls are answered first.
     pub async fn shutdown(mut self) {
         tracing::info!("shutting down");
         self.stop.now();
         while self.serving.join_next().await.is_some() {}
         self.inputs.put(Input::Stop).await;
-        // It may have ended before, or with an error that was told already.
+        // The loop may have ended before. Its error was then already reported.
         let _ = self.ended.await;
         tracing::info!("stopped");
     }
-}
-
-/// Whether this is the path of one of PD's calls.
-fn is_pds(path: &str) -> bool {
-    path.starts_with("/pdpb.PD/")
 }

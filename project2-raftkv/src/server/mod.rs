@@ -1,64 +1,83 @@
-//! The edge: threads, sockets and the machine's clock, round a [`Store`](crate::Store) that knows none of them.
+//! The server program: threads, sockets and the machine's clock. The [`Store`](crate::Store) inside
+//! knows none of them.
 //!
 //! ```text
-//!   clients ──gRPC──> TikvService ─ RawApi ─ RaftStorage ──┐ inputs (bounded)       ┌──> log writer thread ──> raft.wal, raft.redb
-//!   stores ───gRPC──> StoreService ────────────────────────┴──> loop: Store ────────┼──> kv writer thread ───> kv.redb
-//!   stores <──gRPC── Transport: a queue and a stream a store <──────────────────────┴──> region worker thread ──> kv.redb
+//!   clients ─> TikvService ─ RawApi ─ RaftStorage ───┐               ┌─> log writer ────> raft.wal
+//!   stores ──> StoreService ─────────────────────────┴─> loop: Store ┼─> kv writer ─────> kv.redb
+//!   stores <── Transport: two queues and streams <──────────────────┴─> region worker ─> kv.redb
 //! ```
 //!
-//! - [`Member`]: one member of the group, put together.
-//! - `group`: what is special about a fixed group: who its members are, how they know each other's disks, and what is done
-//!   about each effect of their store.
-//! - `inputs`: the way into the loop.
-//! - `driver`: the loop. Takes what has come, all of it, makes one round, has its effects carried out in order. It is a thread,
-//!   or a task where the runtime has one worker only.
-//! - `workers`: the log writer (everything that waits becomes one commit), and workers that do one thing after the other:
-//!   the kv writer (which lets the loop write what is small when nothing else is to be done), the region worker.
-//! - `transport`: to each other store a bounded queue and a connection of its own, so that a slow or dead one holds up
-//!   nobody; back-off between attempts; a snapshot on a stream of its own.
-//! - `service`: what other stores ask of us, and which service has a path.
-//! - `disk`: the files.
-//! - `pd`: the solo PD of each member. The leader of the region is the leader of PD.
+//! - [`Member`]: one complete member of the group.
+//! - `group`: the parts that belong to a fixed group. It knows the members, checks their disks, and
+//!   carries out the effects of their store.
+//! - `inputs`: the queue into the loop.
+//! - `driver`: the loop. It takes all waiting inputs, runs one round, and carries out the effects
+//!   in order. It is a thread, or a task if the runtime has only one worker.
+//! - `workers`: the log writer merges all waiting writes into one commit. The kv writer and the
+//!   region worker do one job after the other. If the loop is idle, it does small writes of the
+//!   data itself.
+//! - `transport`: two bounded queues and connections for each other store, so that a slow or dead
+//!   store does not delay the others, and heartbeats do not wait behind entries. There is a growing
+//!   pause between attempts to connect. A snapshot has its own stream.
+//! - `frames`: packs messages into frames of limited size.
+//! - `service`: the calls from other stores.
+//! - [`endpoint`]: connections to other servers, encrypted or not.
+//! - `disk`: the files `kv.redb` (data), `raft.redb` (log) and `raft.wal` (the log's journal).
+//!   `openings`: checks that they belong together.
+//! - `pd`: the solo PD of each member. The region's leader is also PD's leader.
 //!
-//! The loop, the workers, the transport and the service between stores know neither how many regions a store has nor who
-//! its neighbours are: a store with its hands is [`Driven`], and what stores settle before they talk is [`Neighbours`].
+//! The loop, the workers, the transport and the service between stores do not depend on the number
+//! of regions or on the members. They use two traits: [`Driven`] is a store with its workers, and
+//! [`Neighbours`] identifies the other stores.
 //!
 //! # Queues
 //!
-//! | queue | bound | when it is full |
+//! | queue | bound | if it is full |
 //! |---|---|---|
-//! | into the loop | 4096 | clients' calls and other stores' streams wait |
-//! | parts of snapshots on their way into the loop | 64 | the streams that bring them wait |
-//! | to the log writer | 64 | the loop waits: the disk is the limit |
-//! | to the kv writer | 1 | never: the store asks for one commit at a time |
-//! | what gathers for the next such commit | 64 MiB | the store takes no Ready: it is silent until its disk has caught up |
-//! | to the region worker | 64 | the loop waits |
-//! | to another store | 4096 messages, 16 frames of them on the wire | the message is dropped; Raft sends again what matters |
+//! | inputs of the loop | 4096 | clients' calls and other stores' streams wait |
+//! | parts of snapshots among these inputs | 64 | the streams with the parts wait |
+//! | writes for the log writer | 64 | the loop waits for the disk |
+//! | writes for the kv writer | 1 | never: the store requests one commit at a time |
+//! | data for the next such commit | 64 MiB | the store takes no Ready until it has caught up |
+//! | jobs for the region worker | 64 | the loop waits |
+//! | messages to another store, per connection | 4096 | the message is dropped; Raft repeats what matters |
+//! | frames on the wire, per connection | 16 | the messages wait in the queue above |
 //! | a snapshot to another store | 4 chunks | the reader of the snapshot waits |
-//! | back from workers | none | as many come back as were asked for |
+//! | results from workers | none | there are never more results than requests |
 //!
-//! # Who may join
+//! # Which disks are accepted
 //!
-//! A voter that has lost its disk has forgotten whom it voted for and what it acknowledged. Under its old name it could
-//! vote a second time in one term, or help to elect a leader that lacks a committed entry. So every disk has a number;
-//! stores introduce themselves with it, and remember for good the number that they first heard. A member on a new disk
-//! takes part only when all others have accepted it. At the first start of a group that is a moment; after a disk was
-//! wiped it never happens, and the member stops and says why.
+//! A voter that has lost its disk has forgotten its votes and the entries that it acknowledged.
+//! Under its old id, it could vote a second time in one term, or help to elect a leader that lacks
+//! a committed entry. So every disk has a number. Stores send it when they connect, and each store
+//! remembers the first number of every other store forever. A member with a new disk takes part
+//! only when all others have accepted the disk. At the first start of a group, this takes a moment.
+//! After the loss of a disk it never happens, and the member stops with an error that explains why.
 
 mod disk;
 mod driver;
+mod endpoint;
+mod frames;
 mod group;
 mod inputs;
 mod member;
+mod openings;
 mod pd;
 mod service;
 mod transport;
 mod workers;
 
-pub use disk::{Opened, draw, open};
-pub use driver::{Driven, PATIENCE, runtime, spawn};
+pub use disk::{Opened, STORE, draw, open};
+pub use driver::{Driven, TIMEOUT, runtime, spawn};
+pub use endpoint::endpoint;
 pub use inputs::{Input, Inputs, TICK};
 pub use member::{Config, Member};
-pub use service::{Fork, StoreService, between_stores, number};
+pub use service::{StoreService, between_stores, number};
+// Later projects use the type under this name.
+pub use standalone::server::Fork;
 pub use transport::{Neighbours, Transport};
 pub use workers::{Done, KvWriter, REGION_QUEUE, log_writer, worker};
+
+/// The former name of [`TIMEOUT`].
+#[deprecated(since = "0.1.1", note = "renamed to `TIMEOUT`")]
+pub const PATIENCE: crate::peer::Micros = TIMEOUT;

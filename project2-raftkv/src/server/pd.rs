@@ -1,12 +1,14 @@
-//! The solo PD of each member: who leads the region leads PD.
+//! The solo PD of each member. The region's leader is also PD's leader.
 //!
-//! What the cluster is (members, stores, regions) every member can tell; it learns who leads from its own peer. Timestamps
-//! and the safe point are in the ledger, which is replicated data like any other; only the leader can read it, so a
-//! member's `PdService` begins with its leadership and ends with it, streams included. A new one goes on above the bound
-//! that the old one has saved.
+//! Every member can answer questions about the cluster (members, stores, regions). It learns the
+//! leader from its own peer. Timestamps and the safe point are in the ledger, which is replicated
+//! data, and only the leader can read it. So a member has a `PdService` only while it leads, and
+//! its streams end with the leadership. The next leader allocates timestamps above the bound that
+//! the old one has saved.
 //!
-//! A shortcut: a leader that is deposed and does not know it yet may go on giving out timestamps below its bound, for
-//! about an election timeout. The real PD has a lease for that.
+//! There is one simplification. A deposed leader may not know yet that it was deposed. It can then
+//! allocate timestamps below its bound, for about one election timeout. The real PD prevents this
+//! with a lease.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,10 +20,11 @@ use proto::pdpb::{
     GetAllStoresRequest, GetAllStoresResponse, GetGcSafePointRequest, GetGcSafePointResponse,
     GetMembersRequest, GetMembersResponse, GetRegionByIdRequest, GetRegionRequest,
     GetRegionResponse, GetStoreRequest, GetStoreResponse, IsBootstrappedRequest,
-    IsBootstrappedResponse, Member, ScanRegionsRequest, ScanRegionsResponse, TsoRequest,
-    TsoResponse, UpdateGcSafePointRequest, UpdateGcSafePointResponse,
+    IsBootstrappedResponse, Member, ScanRegionsRequest, ScanRegionsResponse, ScatterRegionRequest,
+    ScatterRegionResponse, TsoRequest, TsoResponse, UpdateGcSafePointRequest,
+    UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
 };
-use standalone::pd::{Cluster, Ledger, PdService, Placed, Topology};
+use standalone::pd::{Cluster, Ledger, PdService, Placed, TIKV_VERSION, Topology};
 use standalone::server::Stop;
 use tokio::sync::watch;
 use tonic::codegen::BoxStream;
@@ -33,13 +36,13 @@ use crate::RaftStorage;
 use crate::observer::{PeerObserver, PeerView};
 use crate::region::{first_region, tail_of};
 
-/// How long an answer about a cluster without a leader is held.
+/// The longest time that PD waits for a leader before it answers.
 const HOLD: Duration = Duration::from_secs(1);
 
-/// Tells a watch.
-pub(super) struct Told(pub(super) watch::Sender<Option<PeerView>>);
+/// An observer that forwards the peer's state to a watch channel.
+pub(super) struct ViewForwarder(pub(super) watch::Sender<Option<PeerView>>);
 
-impl PeerObserver for Told {
+impl PeerObserver for ViewForwarder {
     fn changed(&mut self, view: &PeerView) {
         tracing::info!(
             region = view.region.id,
@@ -54,9 +57,9 @@ impl PeerObserver for Told {
 /// The cluster as this member's peer sees it.
 #[derive(Clone)]
 pub(super) struct PeerTopology {
-    /// The cluster's id: the same on all members, since it follows from who they are.
+    /// The cluster's id. It is computed from the members' ids, so it is the same on all members.
     pub(super) cluster: u64,
-    /// Where each store is.
+    /// The address of each store.
     pub(super) addresses: Arc<BTreeMap<u64, String>>,
     pub(super) me: u64,
     pub(super) views: watch::Receiver<Option<PeerView>>,
@@ -79,7 +82,7 @@ impl Topology for PeerTopology {
     async fn cluster(&self) -> Arc<Cluster> {
         let mut views = self.views.clone();
         let led = views.wait_for(|view| view.as_ref().is_some_and(|view| view.leader.is_some()));
-        // Who leads may be known in a moment, and clients take a late answer better than one without a leader.
+        // There may be a leader soon, and clients prefer a late answer to one without a leader.
         let _ = tokio::time::timeout(HOLD, led).await;
         let view = self.views.borrow().clone();
         let leader = view.as_ref().and_then(|view| view.leader);
@@ -88,6 +91,7 @@ impl Topology for PeerTopology {
         let store = |(&id, address): (&u64, &String)| Store {
             id,
             address: address.clone(),
+            version: TIKV_VERSION.into(),
             ..Default::default()
         };
         Arc::new(Cluster {
@@ -102,7 +106,7 @@ impl Topology for PeerTopology {
 
 type Service = PdService<PeerTopology, RaftStorage<Inputs<Word>>>;
 
-/// PD on one member.
+/// The PD of one member. It forwards calls to the service while this member leads.
 #[derive(Clone)]
 pub(super) struct Facade {
     topology: PeerTopology,
@@ -110,7 +114,8 @@ pub(super) struct Facade {
 }
 
 impl Facade {
-    /// PD over this topology; its ledger is in the storage behind `inputs`. Must be called on a tokio runtime.
+    /// Creates a PD with this topology. Its ledger is in the storage behind `inputs`. Call it on a
+    /// tokio runtime.
     pub(super) fn new(topology: PeerTopology, inputs: Inputs<Word>, stop: Stop) -> Self {
         let (sender, leading) = watch::channel(None);
         tokio::spawn(follow(topology.clone(), inputs, stop, sender));
@@ -122,12 +127,12 @@ impl Facade {
         let there = tokio::time::timeout(HOLD, leading.wait_for(Option::is_some)).await;
         let service = there.ok().and_then(|found| found.ok()?.clone());
         service.ok_or_else(|| {
-            Status::unavailable("this member does not lead PD: ask GetMembers who does")
+            Status::unavailable("this member does not lead PD: call GetMembers for its leader")
         })
     }
 }
 
-/// Begins and ends the service with this member's leadership.
+/// Starts the service when this member becomes the leader, and ends it with the leadership.
 async fn follow(
     topology: PeerTopology,
     inputs: Inputs<Word>,
@@ -235,5 +240,19 @@ impl Pd for Facade {
         request: Request<UpdateGcSafePointRequest>,
     ) -> Answered<UpdateGcSafePointResponse> {
         self.service().await?.update_gc_safe_point(request).await
+    }
+
+    async fn update_service_gc_safe_point(
+        &self,
+        request: Request<UpdateServiceGcSafePointRequest>,
+    ) -> Answered<UpdateServiceGcSafePointResponse> {
+        self.service().await?.update_service_gc_safe_point(request).await
+    }
+
+    async fn scatter_region(
+        &self,
+        request: Request<ScatterRegionRequest>,
+    ) -> Answered<ScatterRegionResponse> {
+        Ok(Response::new(self.topology.cluster().await.scatter_region(request.get_ref())))
     }
 }

@@ -1,29 +1,28 @@
-//! What stores ask of each other, and how one address serves several services.
+//! The calls between stores.
 //!
-//! A store says on each stream who it is. Whether it is let in, its [`Neighbours`] say. That is no proof of anything; it is
-//! there so that stores that were mixed up do not talk to each other.
+//! On each stream, a store sends its identity, and [`Neighbours`] decides whether to accept it.
+//! This proves nothing. It only prevents stores of different groups from talking to each other by
+//! mistake.
 
-use std::convert::Infallible;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 
 use proto::raft_serverpb::{Done, RaftMessage, SnapshotChunk};
 use proto::tikvpb::BatchRaftMessage;
 use proto::tikvpb::tikv_server::{Tikv, TikvServer};
 use standalone::server::{MAX_REQUEST_LEN, Stop};
 use tokio::sync::Semaphore;
-use tonic::body::Body;
-use tonic::codegen::{BoxFuture, Service, http};
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::inputs::{Input, Inputs};
 use super::transport::Neighbours;
 
-/// Parts of snapshots that may wait for the loop, from all stores together. They are large, and other inputs are not.
+/// The maximum number of snapshot parts that wait for the loop, from all stores together. They are
+/// large, so they have a lower limit than other inputs.
 const PARTS: usize = 64;
 
-/// The three calls of `tikvpb.Tikv` between stores. Everything else is a client's.
+/// The service with the three calls of `tikvpb.Tikv` between stores. All other calls are for
+/// clients.
 pub struct StoreService<N: Neighbours> {
     neighbours: N,
     inputs: Inputs<N::Word>,
@@ -31,28 +30,28 @@ pub struct StoreService<N: Neighbours> {
     stop: Stop,
 }
 
-/// Whether this is the path of a call between stores.
+/// Returns true if `path` is the path of a call between stores.
 pub fn between_stores(path: &str) -> bool {
     matches!(path, "/tikvpb.Tikv/Raft" | "/tikvpb.Tikv/BatchRaft" | "/tikvpb.Tikv/Snapshot")
 }
 
-/// A number that somebody has put on a request to say who it is.
+/// Returns a number from a request's metadata, such as the sender's id.
 pub fn number(metadata: &MetadataMap, name: &str) -> Option<u64> {
     metadata.get(name)?.to_str().ok()?.parse().ok()
 }
 
 impl<N: Neighbours> StoreService<N> {
-    /// Hands to the loop what the neighbours say, until the stop.
+    /// Creates the service. It passes the messages of other stores to the loop, until `stop`.
     pub fn new(neighbours: N, inputs: Inputs<N::Word>, stop: Stop) -> Self {
         StoreService { neighbours, inputs, parts: Arc::new(Semaphore::new(PARTS)), stop }
     }
 
-    /// The service as tonic's server takes it, with our limit for requests.
+    /// Returns the service for tonic's server, with our limit for requests.
     pub fn into_server(self) -> TikvServer<Self> {
         TikvServer::new(self).max_decoding_message_size(MAX_REQUEST_LEN)
     }
 
-    /// The next item of a stream; `None` at its end.
+    /// Returns the next item of a stream, or `None` at its end.
     async fn next<T>(&self, stream: &mut Streaming<T>) -> Result<Option<T>, Status> {
         tokio::select! {
             biased;
@@ -61,7 +60,7 @@ impl<N: Neighbours> StoreService<N> {
         }
     }
 
-    /// A message goes to the loop, if it is from whom the connection says.
+    /// Passes a message to the loop if its sender matches the connection.
     async fn hand_on(&self, from: u64, message: RaftMessage) {
         if sent_by(from, &message) {
             self.inputs.put(Input::Message(Box::new(message))).await;
@@ -119,40 +118,5 @@ impl<N: Neighbours> Tikv for StoreService<N> {
             }
         }
         Ok(Response::new(Done {}))
-    }
-}
-
-/// Two services on one address: the first has the paths that it takes, the second one the rest.
-#[derive(Clone)]
-pub struct Fork<A, B> {
-    /// Whether a path is the first one's.
-    pub takes: fn(&str) -> bool,
-    /// The first one, which is always ready, as tonic's servers are.
-    pub first: A,
-    /// The second one.
-    pub second: B,
-}
-
-impl<A, B> Service<http::Request<Body>> for Fork<A, B>
-where
-    A: Service<http::Request<Body>, Response = http::Response<Body>, Error = Infallible>,
-    B: Service<http::Request<Body>, Response = http::Response<Body>, Error = Infallible>,
-    A::Future: Send + 'static,
-    B::Future: Send + 'static,
-{
-    type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = BoxFuture<Self::Response, Infallible>;
-
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        self.second.poll_ready(context)
-    }
-
-    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        if (self.takes)(request.uri().path()) {
-            Box::pin(self.first.call(request))
-        } else {
-            Box::pin(self.second.call(request))
-        }
     }
 }

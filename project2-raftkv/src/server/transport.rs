@@ -1,126 +1,175 @@
-//! To other stores: a bounded queue and a connection each.
+//! The transport to other stores: two connections to each, with a bounded queue in front.
 //!
-//! [`Transport::send`] never waits. What does not fit into a store's queue is dropped, and so is what has waited while
-//! its store could not be reached: by then it is stale, and Raft sends again what matters. Where a store is, what is
-//! said at a connection's beginning, and who may come, are the [`Neighbours`]' business.
+//! One connection is for entries, which may be megabytes long. The other one is for the messages
+//! that keep or elect a leader. If they waited behind the entries, the members would hear no
+//! heartbeat for too long, and would elect another leader.
+//!
+//! [`Transport::send`] never waits. A message that does not fit into a store's queue is dropped. So
+//! are the messages that wait while a store cannot be reached. They are outdated by then, and Raft
+//! repeats what matters. [`Neighbours`] knows the address of each store and handles the
+//! introductions on a new connection.
 
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use proto::eraftpb::{Message, MessageType};
 use proto::raft_serverpb::{RaftMessage, SnapshotChunk};
 use proto::tikvpb::BatchRaftMessage;
 use proto::tikvpb::tikv_client::TikvClient;
+use standalone::server::Security;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::TrySendError;
-use tokio::sync::mpsc::{Receiver, Sender, channel};
+use tokio::sync::mpsc::{Sender, channel};
 use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
+use super::endpoint::endpoint;
+use super::frames::Frames;
 use super::inputs::{Input, Inputs};
 use crate::store::SnapStream;
 
-/// Messages that may wait for a store.
+/// The maximum number of messages that wait for a store.
 const QUEUE: usize = 4096;
 
-/// Messages that go into one frame, and frames that may be under way.
-const BATCH: usize = 128;
+/// The maximum number of frames in transit to a store. [`Frames`] limits their size.
 const FRAMES: usize = 16;
 
-/// Chunks of a snapshot that may be under way.
+/// The maximum number of a snapshot's chunks in transit.
 const CHUNKS: usize = 4;
 
-/// Between two attempts to connect.
+/// The first and the longest pause between two attempts to connect.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
-/// How long a snapshot may take, and a connection.
+/// The time limits for sending a snapshot and for connecting.
 const SNAPSHOT: Duration = Duration::from_secs(300);
 const CONNECT: Duration = Duration::from_secs(1);
 
-/// What stores must settle before they talk.
+/// Identifies the stores to each other, before they exchange messages.
 pub trait Neighbours: Send + Sync + 'static {
-    /// What the loop may have to hear of it; see [`Input`].
+    /// Inputs for the loop about this; see [`Input`].
     type Word: Send + 'static;
 
-    /// Where a store is now: asked before each connection, since stores may move.
+    /// Returns the current address of a store. Called before each connection, because stores may
+    /// move.
     ///
     /// # Errors
-    /// Nobody knows, for now. `NotFound`: there is no such store, and the way there is given up until somebody has a
-    /// message for it again.
+    /// The address is currently unknown. `NotFound` means that there is no such store. The
+    /// transport then gives up, until there is a new message for this store.
     fn address_of(&self, store: u64) -> impl Future<Output = Result<String, Status>> + Send;
 
-    /// Says on a request who we are.
-    fn introduce(&self, metadata: &mut MetadataMap);
-
-    /// Who is on the line, if it is somebody whom we let in.
+    /// Returns the endpoint of another store. By default, connections are not encrypted.
     ///
     /// # Errors
-    /// What the other is told. `FailedPrecondition`: it will never be let in.
+    /// The address is invalid.
+    fn endpoint(&self, address: &str) -> Result<Endpoint, tonic::transport::Error> {
+        endpoint(address, &Security::default())
+    }
+
+    /// Adds our identity to a request.
+    fn introduce(&self, metadata: &mut MetadataMap);
+
+    /// Returns the id of the store that sent a request, if it is accepted.
+    ///
+    /// # Errors
+    /// The status for the other store. `FailedPrecondition` means that it will never be accepted.
     fn admit(&self, metadata: &MetadataMap) -> impl Future<Output = Result<u64, Status>> + Send;
 
-    /// This store lets us in.
+    /// Called when this store has accepted us. Returns an input for the loop, if needed.
     fn admitted(&self, _store: u64) -> Option<Self::Word> {
         None
     }
 
-    /// Somebody will never let us in.
+    /// Called when another store will never accept us. Returns an input for the loop, if needed.
     fn rejected(&self, _why: &str) -> Option<Self::Word> {
         None
     }
 }
 
-/// The ways to other stores; one is made when there is something for it.
+/// The purpose of a connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Lane {
+    /// Heartbeats and elections. These messages are small.
+    Leadership,
+    /// Entries, their acknowledgements, and everything else.
+    Entries,
+}
+
+impl Lane {
+    fn of(message: &RaftMessage) -> Lane {
+        match message.message.as_ref().map(Message::msg_type) {
+            Some(
+                MessageType::MsgHeartbeat
+                | MessageType::MsgHeartbeatResponse
+                | MessageType::MsgRequestVote
+                | MessageType::MsgRequestVoteResponse
+                | MessageType::MsgRequestPreVote
+                | MessageType::MsgRequestPreVoteResponse
+                | MessageType::MsgTimeoutNow,
+            ) => Lane::Leadership,
+            _ => Lane::Entries,
+        }
+    }
+}
+
+/// The transport to all other stores. Connections are created when they are needed.
 pub struct Transport<N: Neighbours> {
-    queues: BTreeMap<u64, Sender<RaftMessage>>,
+    queues: BTreeMap<(u64, Lane), Sender<RaftMessage>>,
     line: Arc<Line<N>>,
     runtime: Handle,
 }
 
-/// What it takes to reach a store.
+/// The shared state of all connections.
 struct Line<N: Neighbours> {
     neighbours: N,
     inputs: Inputs<N::Word>,
 }
 
 impl<N: Neighbours> Transport<N> {
-    /// Must be called on a tokio runtime, whose tasks carry it.
+    /// Creates a transport. Call it on a tokio runtime, which will run its tasks.
     pub fn new(neighbours: N, inputs: Inputs<N::Word>) -> Self {
         let (queues, line) = (BTreeMap::new(), Arc::new(Line { neighbours, inputs }));
         Transport { queues, line, runtime: Handle::current() }
     }
 
-    /// The way to a store. It is there from now on, connected as often as it takes, until the transport is dropped, or
-    /// there is no such store.
+    /// Returns the queue for entries to a store, and creates it if necessary. Its task reconnects as
+    /// often as needed, until the transport is dropped or the store does not exist.
     pub fn way(&mut self, to: u64) -> &Sender<RaftMessage> {
-        if !self.queues.contains_key(&to) {
-            // Who sends us messages that name stores which do not exist fills no memory.
+        self.lane(to, Lane::Entries)
+    }
+
+    fn lane(&mut self, to: u64, lane: Lane) -> &Sender<RaftMessage> {
+        if !self.queues.contains_key(&(to, lane)) {
+            // Remove closed queues, so that messages with the ids of stores that do not exist
+            // cannot fill the memory.
             self.queues.retain(|_, queue| !queue.is_closed());
         }
-        self.queues.entry(to).or_insert_with(|| {
+        self.queues.entry((to, lane)).or_insert_with(|| {
             let (queue, waiting) = channel(QUEUE);
-            self.runtime.spawn(self.line.clone().deliver(to, waiting));
+            self.runtime.spawn(self.line.clone().deliver(to, Frames::new(waiting)));
             queue
         })
     }
 
-    /// Sends a message, or drops it.
+    /// Sends a message, or drops it if the queue is full.
     pub fn send(&mut self, message: RaftMessage) {
         let to = message.to_peer.map_or(0, |peer| peer.store_id);
-        match self.way(to).try_send(message) {
+        let lane = Lane::of(&message);
+        match self.lane(to, lane).try_send(message) {
             Ok(()) => {}
             Err(TrySendError::Full(_)) => {
                 tracing::trace!(store = to, "the queue is full: dropped a message");
             }
-            // Given up: the next message finds a new one.
-            Err(TrySendError::Closed(_)) => drop(self.queues.remove(&to)),
+            // The task has given up. The next message creates a new queue.
+            Err(TrySendError::Closed(_)) => drop(self.queues.remove(&(to, lane))),
         }
     }
 
-    /// Sends a snapshot on a stream of its own, and says what became of it.
+    /// Sends a snapshot on a separate stream, and reports the result to the loop.
     pub fn stream(&self, stream: SnapStream) {
         let (region, to) = (stream.message.region_id, stream.to_store());
         let line = self.line.clone();
@@ -136,7 +185,8 @@ impl<N: Neighbours> Transport<N> {
 impl<N: Neighbours> Line<N> {
     async fn connect(&self, store: u64) -> Result<TikvClient<Channel>, Status> {
         let address = self.neighbours.address_of(store).await?;
-        let endpoint = Endpoint::from_shared(format!("http://{address}"))
+        let endpoint = self.neighbours.endpoint(&address);
+        let endpoint = endpoint
             .map_err(|e| Status::invalid_argument(e.to_string()))?
             .connect_timeout(CONNECT)
             .tcp_nodelay(true)
@@ -158,8 +208,8 @@ impl<N: Neighbours> Line<N> {
         }
     }
 
-    /// Delivers what waits for a store, through however many connections it takes.
-    async fn deliver(self: Arc<Self>, store: u64, mut waiting: Receiver<RaftMessage>) {
+    /// Delivers the messages to a store, and reconnects as often as needed.
+    async fn deliver(self: Arc<Self>, store: u64, mut waiting: Frames) {
         let mut pause = BACK_OFF.0;
         while let Err(status) = self.converse(store, &mut waiting, &mut pause).await {
             tracing::debug!(store, error = status.message(), "cannot be reached");
@@ -169,19 +219,20 @@ impl<N: Neighbours> Line<N> {
             self.inputs.put(Input::Unreachable(store)).await;
             sleep(pause).await;
             pause = (pause * 2).min(BACK_OFF.1);
-            // Stale by now.
-            while waiting.try_recv().is_ok() {}
-            if waiting.is_closed() || status.code() == Code::NotFound {
+            // The waiting messages are outdated now.
+            let more = waiting.clear();
+            if !more || status.code() == Code::NotFound {
                 return;
             }
         }
     }
 
-    /// One connection: an introduction, then messages until it breaks. `Ok`: there will be no more.
+    /// Uses one connection: introduces this store, and then sends messages until the connection
+    /// breaks. Returns `Ok` if there will be no more messages.
     async fn converse(
         &self,
         store: u64,
-        waiting: &mut Receiver<RaftMessage>,
+        waiting: &mut Frames,
         pause: &mut Duration,
     ) -> Result<(), Status> {
         let mut client = self.connect(store).await?;
@@ -194,20 +245,14 @@ impl<N: Neighbours> Line<N> {
         tokio::pin!(call);
         let ended = || Status::unavailable("the stream ended");
         loop {
-            let first = tokio::select! {
+            let frame = tokio::select! {
                 done = &mut call => return Err(done.err().unwrap_or_else(ended)),
-                first = waiting.recv() => first,
+                frame = waiting.next() => frame,
             };
-            let Some(first) = first else { return Ok(()) };
-            let mut msgs = vec![first];
-            while msgs.len() < BATCH
-                && let Ok(next) = waiting.try_recv()
-            {
-                msgs.push(next);
-            }
+            let Some(frame) = frame else { return Ok(()) };
             tokio::select! {
                 done = &mut call => return Err(done.err().unwrap_or_else(ended)),
-                sent = frames.send(BatchRaftMessage { msgs }) => sent.map_err(|_| ended())?,
+                sent = frames.send(frame) => sent.map_err(|_| ended())?,
             }
         }
     }
@@ -220,7 +265,7 @@ impl<N: Neighbours> Line<N> {
             let mut parts = stream.source.parts();
             let mut next = Some(first);
             while let Some(chunk) = next {
-                // An error: the receiver hung up, and the call says why.
+                // An error means that the receiver has disconnected. The call returns the reason.
                 if chunks.blocking_send(chunk).is_err() {
                     return Ok(());
                 }
@@ -242,7 +287,7 @@ mod tests {
 
     use super::*;
 
-    /// Knows of no store at all.
+    /// Neighbours that know no store.
     struct Nobody;
 
     impl Neighbours for Nobody {
@@ -262,6 +307,17 @@ mod tests {
     fn message(store_id: u64) -> RaftMessage {
         let to_peer = Some(Peer { store_id, ..Peer::default() });
         RaftMessage { to_peer, ..RaftMessage::default() }
+    }
+
+    #[test]
+    fn a_heartbeat_does_not_wait_behind_entries() {
+        let lane = |kind: MessageType| {
+            let message = Message { msg_type: kind.into(), ..Message::default() };
+            Lane::of(&RaftMessage { message: Some(message), ..RaftMessage::default() })
+        };
+        assert_eq!(lane(MessageType::MsgAppend), Lane::Entries);
+        assert_eq!(lane(MessageType::MsgHeartbeat), Lane::Leadership);
+        assert_eq!(lane(MessageType::MsgRequestVote), Lane::Leadership);
     }
 
     #[tokio::test]

@@ -1,4 +1,4 @@
-//! The threads that do slow work: one writes the log; one writes the data, and one scans and installs.
+//! The threads for slow work: the log writer, the kv writer, and the region worker.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -13,28 +13,29 @@ use crate::error::Error;
 use crate::log_store::{LogBatch, LogStore};
 use crate::store::{KvWrite, LogWrite};
 
-/// How many log writes may wait. Whatever waits is merged into one commit, so that this bounds memory, not speed.
+/// The maximum number of waiting log writes. They are merged into one commit, so this limits memory
+/// and not speed.
 const LOG_QUEUE: usize = 64;
 
-/// How many writes of data may wait: the store asks for one at a time.
+/// The maximum number of waiting writes of data. The store requests one at a time.
 const KV_QUEUE: usize = 1;
 
-/// Up to so many bytes of data are written by whoever asks, if nothing waits for it meanwhile.
+/// The largest write of data that the loop does itself when it is idle, in bytes.
 const SMALL_BYTES: u64 = 16 << 10;
 
-/// How many jobs may wait for the region worker.
+/// The maximum number of jobs that wait for the region worker.
 pub const REGION_QUEUE: usize = 64;
 
-/// Something that was asked for is done. As many can be on their way back as were asked for, and those queues are
-/// bounded; so this one need not be, and must not: a worker that waits for the loop, which waits for the worker, would
-/// wait for ever.
+/// The result of a worker. The queue of results has no bound of its own: there are never more
+/// results than requests, and the queues of requests are bounded. With a bound, a worker could wait
+/// for the loop while the loop waits for the worker, forever.
 #[derive(Debug)]
 pub enum Done<J> {
     /// All log writes up to this one are durable, or the disk failed.
     Log(Result<u64>),
-    /// The write to the data is committed, or the disk failed.
+    /// The write of the data is committed, or the disk failed.
     Kv(Result<()>),
-    /// A job of the region worker.
+    /// A job of the region worker has ended.
     Job(J),
 }
 
@@ -65,32 +66,35 @@ fn write_logs<J>(
         let mut batch = LogBatch::default();
         let mut last = first.id;
         batch.merge(first.batch);
-        // While one commit is under way the next one gathers: the busier the store, the more share an fsync.
+        // Further writes wait during a commit. The busier the store, the more writes share one
+        // fsync.
         for write in incoming.try_iter() {
             last = write.id;
             batch.merge(write.batch);
         }
         let result = log.commit(&batch).map(|()| last);
         let failed = result.is_err();
-        // Nobody listens any more: the store was stopped, and its last promises were not sent.
+        // If the commit failed, the store must stop. If `send` fails, it has stopped already. In
+        // both cases, no message that depends on this write was sent.
         if done.send(Done::Log(result)).is_err() || failed {
             return;
         }
     }
 }
 
-/// The writer of the data: a thread, or the loop itself.
+/// The writer of the data, which uses a thread or the caller's own.
 ///
-/// With a thread the loop goes on while the data is written, which is what counts when there is much to do. With one
-/// client there is nothing else to do, and to hand a few bytes over and back costs more than to write them: two threads
-/// must wake up. So a small write that needs no fsync is done at once, if nothing waits for the loop.
+/// With a thread, the loop continues during the write, which matters under load. With a single
+/// client, the loop has nothing else to do. Waking two threads then costs more than writing a few
+/// bytes. So if the loop is idle, it does a small write without an fsync itself.
 pub struct KvWriter {
     kv: Engine,
     queue: SyncSender<KvWrite>,
 }
 
 impl KvWriter {
-    /// Starts the thread. `took` is told how long each write took, and whether it was synced.
+    /// Starts the thread. `took` is called with the duration of each write, and whether it was
+    /// synced.
     ///
     /// # Errors
     /// The thread cannot be started.
@@ -109,11 +113,11 @@ impl KvWriter {
         Ok(KvWriter { kv, queue })
     }
 
-    /// Writes, or has it written: true if it is done already. `idle`: nothing waits for whoever asks, and nobody else
-    /// writes to this engine.
+    /// Writes the data, or passes it to the thread. Returns true if the write is already complete.
+    /// Set `idle` if no other work waits for the caller and no other thread writes to this engine.
     ///
     /// # Errors
-    /// The disk's, or the writer has ended.
+    /// Any error of the disk, or the writer thread has ended.
     pub fn write(&self, write: KvWrite, idle: bool) -> Result<bool> {
         let small = write.durability == Durability::None && write.batch.bytes() <= SMALL_BYTES;
         if idle && small {
@@ -127,7 +131,8 @@ impl KvWriter {
     }
 }
 
-/// Starts a worker that does one piece of work after the other, with room for so many. It ends when its queue is dropped.
+/// Starts a worker that does one job after the other. Its queue holds up to `room` jobs. The worker
+/// ends when the queue is dropped.
 ///
 /// # Errors
 /// The thread cannot be started.

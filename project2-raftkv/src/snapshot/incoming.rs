@@ -1,4 +1,4 @@
-//! A snapshot on its way in: which parts are here, and whether they are what the label says.
+//! An incoming snapshot: tracks the received parts, and checks them against the label.
 
 use std::collections::BTreeMap;
 
@@ -10,19 +10,19 @@ use super::label;
 use super::part::{self, Part};
 use crate::keys;
 
-/// The most parts that a snapshot may have: what is noted about each stays in memory.
+/// The maximum number of parts of a snapshot. The state of each part is kept in memory.
 const MAX_PARTS: u32 = 1 << 20;
 
-/// What became of a part.
+/// The result of receiving a part.
 #[derive(Debug, PartialEq)]
 pub enum Received {
-    /// It was staged, or was here already.
+    /// The part was staged now or earlier. Other parts are missing.
     Waiting,
-    /// All are here: hand this message to Raft.
+    /// All parts have arrived: pass this message to Raft.
     Complete(Box<RaftMessage>),
-    /// It is damaged; it may come again.
+    /// The part is damaged. The sender may send it again.
     Damaged,
-    /// It does not agree with the parts that are here, or all of them do not agree with the label: forget them.
+    /// The part contradicts the other parts, or all parts together contradict the label: drop them.
     Contradictory,
 }
 
@@ -32,20 +32,21 @@ struct Known {
     len: u64,
 }
 
-/// The parts of one snapshot. They are durable or not, as the data engine likes: after a restart they are dropped, and
-/// the sender begins again.
+/// The parts of one snapshot. They need not be durable: after a restart they are dropped, and the
+/// sender starts again.
 pub struct Incoming {
     message: RaftMessage,
-    /// Index and term of its label.
+    /// The index and term on the label.
     at: (u64, u64),
-    /// How many there are; known with the first of them.
+    /// The number of parts, which is known when the first one has arrived.
     of: Option<u32>,
     parts: BTreeMap<u32, Known>,
     bytes: u64,
 }
 
 impl Incoming {
-    /// Nothing has come yet of the snapshot that this message announces; `None` if it announces none of ours.
+    /// Creates the state for the snapshot in this message, before any part has arrived. Returns
+    /// `None` if the message has no valid label.
     pub fn new(message: RaftMessage) -> Option<Incoming> {
         let snapshot = message.message.as_ref()?.snapshot.as_ref()?;
         let (metadata, _) = label(snapshot)?;
@@ -53,19 +54,19 @@ impl Incoming {
         Some(Incoming { message, at, of: None, parts: BTreeMap::new(), bytes: 0 })
     }
 
-    /// Index and term of the snapshot.
+    /// Returns the index and term of the snapshot.
     pub fn at(&self) -> (u64, u64) {
         self.at
     }
 
-    /// How many bytes are staged.
+    /// Returns the number of staged bytes.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// Takes a part, with the message that it came with: stages it in `kv` if it is new.
+    /// Accepts a part together with its message, and stages it in `kv` if it is new.
     pub fn accept(&mut self, message: RaftMessage, data: &Bytes, kv: &mut WriteBatch) -> Received {
-        // The newest message is the one that counts: its sender may have been elected again since.
+        // Keep the newest message, because its sender may have a newer term now.
         self.message = message;
         let Some(part) = Part::decode(data) else { return Received::Damaged };
         let cf = part.body.first().map_or(usize::MAX, |&cf| usize::from(cf));
@@ -92,8 +93,8 @@ impl Incoming {
         }
     }
 
-    /// Whether sizes and checksums of all parts together are those of the label. A checksum of a whole can be had from
-    /// those of its pieces, so that nothing is read again.
+    /// Returns true if the sizes and checksums of all parts match the label. The checksum of a file
+    /// can be computed from those of its parts, so no data is read again.
     fn as_labelled(&self) -> bool {
         let snapshot = self.message.message.as_ref().and_then(|m| m.snapshot.as_ref());
         let Some((_, data)) = snapshot.and_then(label) else { return false };

@@ -1,19 +1,22 @@
-//! Installing a snapshot: the old data goes, the new data comes, and nobody ever sees half of it.
+//! Installs a snapshot: replaces the old data with the new data, so that no reader ever sees a
+//! mixture.
 //!
-//! A small one is a single durable transaction: old data out, parts in, region, apply state, truncated state, and the
-//! copy of the raft state. A large one would hold the engine's only writer for seconds, and so comes in pieces:
+//! A small snapshot needs a single durable transaction. It removes the old data, and adds the
+//! parts, the region, the apply state with the truncated state, and the copy of the raft state. For
+//! a large one, this would block the engine's only writer for seconds. So it takes several steps:
 //!
 //! ```text
-//!   Applying (durable) -> clear old data -> part 0 in, its staging out -> part 1 ... -> Normal (durable)
+//!   Applying (durable) -> clear data -> move part 0 to the data -> part 1 ... -> Normal (durable)
 //! ```
 //!
-//! Each arrow is a transaction, and the engine falls back to one of them after a crash. Which one can be told from
-//! what is staged: as long as part 0 is there, nothing was loaded, and clearing again is harmless; when it is gone,
-//! clearing is done, and loading goes on with the first part that is left. So [`resume`] needs no notes but the label.
+//! Each step is a transaction, and a crash returns the engine to the end of one step. The staged
+//! parts show which one. While part 0 is still staged, nothing was loaded yet, and clearing the
+//! data again is harmless. If part 0 is gone, the old data was cleared, and loading continues with
+//! the first remaining part. So [`resume`] needs only the label and the raft state.
 //!
-//! What must follow, in this order, is the store's: the log's file is told (cleared, and the same raft state), and only
-//! then is the leader answered. If the crash comes in between, the copy beside the data is ahead of the log's file, and
-//! `peer_storage::open` puts it in its place.
+//! After this, the store updates the log's file (it clears the log and writes the same raft state),
+//! and only then answers the leader. If a crash comes in between, the copy in the data engine is
+//! ahead of the log's file, and `peer_storage::open` uses the copy.
 
 use prost::Message as _;
 use proto::eraftpb;
@@ -29,32 +32,46 @@ use crate::peer_storage::{load, put_region};
 use crate::region::data_spans;
 use crate::{Result, keys};
 
-/// Keys that one transaction removes, at most, when a region is cleared in pieces.
+/// The maximum number of keys that one transaction removes, if a region is cleared in several
+/// steps.
 const CLEAR_KEYS: u64 = 16 << 10;
 
-/// A snapshot whose parts are staged and which Raft has accepted: the work that makes it the region's data.
+/// The installation of a snapshot that Raft has accepted and whose parts are staged.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Install {
     /// The region.
     pub region_id: u64,
     /// The label.
     pub snapshot: eraftpb::Snapshot,
-    /// The raft state as it will be in the log's file: commit and last index are those of the snapshot.
+    /// The raft state that the log's file will have. Its commit index and last index are those of
+    /// the snapshot.
     pub raft_state: RaftLocalState,
-    /// Up to so many staged bytes go in at once.
+    /// The maximum number of staged bytes that are installed in one transaction.
     pub at_once: u64,
-    /// How many bytes are staged.
+    /// The number of staged bytes.
     pub bytes: u64,
 }
 
 impl Install {
-    /// Does it, to the end: the data is durable on return. Run it off the loop.
+    /// Installs the snapshot. The data is durable on return. This can take long, so do not call it
+    /// in the loop.
     ///
-    /// You will need [`Install::finish`], and `pieces` for what is too large; the store has made sure that all parts
-    /// are staged. The small one takes a single [`Engine::write`].
+    /// You will need [`Install::finish`], `is_small`, `pieces`, `load_part` and [`put_region`]. All
+    /// parts are staged. There are two cases:
+    ///
+    /// - At most `at_once` bytes are staged, and the old data is small. Then a single durable
+    ///   [`Engine::write`] replaces all data of the region, in every column family.
+    /// - Otherwise use `pieces`. From the first change until the end, the peer must durably be
+    ///   `PeerState::Applying`. The same first commit has the state that [`resume`] reads after a
+    ///   crash: the snapshot under [`keys::snapshot_install_key`], and the raft state under
+    ///   [`keys::snapshot_raft_state_key`].
+    ///
+    /// In both cases, `finish` adds the state that makes the new data valid. It must be durable at
+    /// the end.
     ///
     /// # Errors
-    /// The disk's, and damage. The store must stop then; the next start resumes.
+    /// Any error of the disk, and damage. The store must then stop, and the next start completes
+    /// the installation.
     pub fn run(&self, kv: &Engine) -> Result<()> {
         // BEGIN SOLUTION 2CB.snap_install
         let (_, data) = label(&self.snapshot).ok_or_else(unlabelled)?;
@@ -91,7 +108,8 @@ impl Install {
         // END SOLUTION
     }
 
-    /// Adds what makes the installed data valid: the peer is normal, and applied up to the snapshot.
+    /// Adds the state that makes the installed data valid: the peer is normal, and has applied all
+    /// entries up to the snapshot. Also removes the staged parts.
     fn finish(&self, batch: &mut WriteBatch, region: &Region) -> Result<()> {
         let (metadata, _) = label(&self.snapshot).ok_or_else(unlabelled)?;
         let (index, term) = (metadata.index, metadata.term);
@@ -112,11 +130,11 @@ impl Install {
     }
 }
 
-/// Finishes an installation that a crash cut short, and removes staged parts that nobody will ask for. To be called
-/// before a region is opened.
+/// Completes an installation that a crash has interrupted, and removes unused staged parts. Call
+/// this before a region is opened.
 ///
 /// # Errors
-/// The disk's, and damage.
+/// Any error of the disk, and damage.
 pub fn resume(kv: &Engine, region_id: u64) -> Result<()> {
     let view = kv.snapshot()?;
     let key = keys::snapshot_install_key(region_id);
@@ -142,7 +160,7 @@ pub fn resume(kv: &Engine, region_id: u64) -> Result<()> {
     Ok(kv.write(&batch, Durability::Immediate)?)
 }
 
-/// Clears and loads, or goes on where it was cut short.
+/// Clears the old data and loads the parts. After a crash, continues where it was interrupted.
 fn pieces(kv: &Engine, region: &Region) -> Result<()> {
     let first = keys::snapshot_part_key(region.id, 0);
     if kv.snapshot()?.get(CF_DEFAULT, &first)?.is_some() {
@@ -152,7 +170,7 @@ fn pieces(kv: &Engine, region: &Region) -> Result<()> {
     Ok(())
 }
 
-/// Removes some old data; false when nothing is left.
+/// Removes some of the old data. Returns false if nothing was left.
 fn clear_some(kv: &Engine, region: &Region) -> Result<bool> {
     let view = kv.snapshot()?;
     let (mut batch, mut left) = (WriteBatch::new(), CLEAR_KEYS);
@@ -170,7 +188,7 @@ fn clear_some(kv: &Engine, region: &Region) -> Result<bool> {
     Ok(!batch.is_empty())
 }
 
-/// Moves the first staged part into the data; false when there is none.
+/// Moves the first staged part into the data. Returns false if there is none.
 fn load_one(kv: &Engine, region_id: u64) -> Result<bool> {
     let mut batch = WriteBatch::new();
     let view = kv.snapshot()?;

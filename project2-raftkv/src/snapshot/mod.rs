@@ -1,27 +1,31 @@
-//! Snapshots: a region's data in place of a log that is no longer there.
+//! Snapshots: a region's data, for a peer that needs truncated log entries.
 //!
-//! A follower that was away for too long needs entries which its leader has dropped. It gets the data itself, and
-//! the log goes on behind it. Five steps, each in a file of its own:
+//! A follower that was away for too long needs entries that its leader has truncated. So it gets
+//! the data itself, and the log continues after it. There are five steps:
 //!
-//! 1. **Build** ([`SnapSource`]). The region worker opens one view of the data engine. Data and apply state in it are of
-//!    one moment, since every apply writes both in one transaction; so the label (index, term, region) is read from
-//!    the same view, and can never promise more than the data holds. Nothing is copied: the view *is* the snapshot,
-//!    read once for sizes and checksums and once more when it is sent.
-//! 2. **Stream**. Raft's `MsgSnapshot` carries the label alone. Before it go the *parts*, pieces of a column family
-//!    with a checksum each ([`part`]), on a connection of their own, so that heartbeats do not stand in line behind
-//!    them.
-//! 3. **Receive** ([`Incoming`]). Parts are staged in the data engine under local keys. They may come twice, in any
-//!    order, from an earlier attempt: what is there is kept, what lacks is waited for. When all are there and their
-//!    checksums agree with the label, `MsgSnapshot` is handed to Raft, which says whether it wants it.
-//! 4. **Install** ([`Install`]). In one transaction if it is small; in pieces under `PeerState::Applying` if it is
-//!    not. A crash in the middle is finished at the next start, before anybody is served.
-//! 5. **Forget**. The sender lets its view go after a while, staged parts go with their installation, or when a newer
-//!    snapshot comes, or at a restart.
+//! 1. **Build** ([`SnapSource`]). The region worker opens one view of the data engine. Data and
+//!    apply state in it match, because every apply writes both in one transaction. The label
+//!    (index, term, region) comes from the same view, so it is always right for the data. Nothing
+//!    is copied: the view *is* the snapshot. It is read once for sizes and checksums, and again
+//!    when it is sent.
+//! 2. **Stream**. Raft's `MsgSnapshot` contains only the label. The *parts* are sent with it. Each
+//!    part has some pairs of one column family and a checksum ([`part`]). Snapshots use a separate
+//!    connection, so that they do not delay heartbeats.
+//! 3. **Receive** ([`Incoming`]). Parts are staged in the data engine under local keys. They may
+//!    arrive several times, in any order, and from an earlier attempt. When all parts have arrived
+//!    and match the label, `MsgSnapshot` goes to Raft, which decides whether to accept the
+//!    snapshot.
+//! 4. **Install** ([`Install`]). A small snapshot is installed in one transaction, and a large one
+//!    in several steps under `PeerState::Applying`. After a crash, the next start completes the
+//!    installation before it serves requests.
+//! 5. **Release**. The sender drops its view after a while. The staged parts are removed by the
+//!    installation, by a newer snapshot, or at a restart.
 //!
-//! What is lost on the way is not asked for again part by part: the sender is told that it failed (or notices that it
-//! takes too long), Raft probes, finds the follower still behind, and sends the snapshot again. TiKV does the same, and
-//! stages in files; we stage in the engine, which makes "these parts are used up and this data is there" one atomic
-//! step without a file system's corner cases, and costs writing the bytes twice.
+//! Lost parts are not requested again. The sender learns that the transfer failed, or it gives up
+//! after a while. Raft then probes, finds that the follower is still behind, and sends the snapshot
+//! again. TiKV does the same, but stages the parts in files. Staging in the engine makes "part
+//! removed, data added" one atomic step and avoids the special cases of a file system. In return,
+//! the bytes are written twice.
 
 mod incoming;
 mod install;
@@ -36,26 +40,27 @@ pub use incoming::{Incoming, Received};
 pub use install::{Install, resume};
 pub use source::{Parts, SnapSource};
 
-/// The format of our snapshots; a receiver refuses another.
+/// The format of our snapshots. A receiver refuses other formats.
 pub const VERSION: u64 = 1;
 
-/// May this snapshot be received and installed now? Asked when its first part arrives. Here there is one region, and it
-/// always may; a store of many regions says no to one that overlaps its neighbours.
+/// Decides whether a snapshot can be received and installed now. It is asked for each part. Here
+/// there is only one region, which is always accepted. A store with many regions refuses a snapshot
+/// that overlaps another region.
 pub trait SnapGate: Send {
-    /// Says whether the region that the snapshot brings may take its place on this store.
+    /// Decides whether the snapshot's region can be placed on this store.
     fn admit(&mut self, region: &Region, label: &eraftpb::SnapshotMetadata) -> Admission;
 }
 
-/// What a [`SnapGate`] says.
+/// The decision of a [`SnapGate`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Admission {
-    /// Receive it.
+    /// Receive the snapshot.
     Now,
-    /// Drop it; the sender will try again, and by then it may be welcome.
+    /// Drop the snapshot. The sender will try again, and it may be accepted then.
     Later,
 }
 
-/// Lets everything in that is for this region.
+/// Accepts every snapshot of this region.
 #[derive(Debug, Clone, Copy)]
 pub struct OneRegion(pub u64);
 
@@ -65,7 +70,7 @@ impl SnapGate for OneRegion {
     }
 }
 
-/// The label of a snapshot; `None` if it is none of ours.
+/// Returns the label of a snapshot, or `None` if it has no valid one.
 pub fn label(
     snapshot: &eraftpb::Snapshot,
 ) -> Option<(eraftpb::SnapshotMetadata, RaftSnapshotData)> {

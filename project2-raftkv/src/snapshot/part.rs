@@ -1,37 +1,37 @@
-//! One part of a snapshot, as bytes: some pairs of one column family.
+//! One part of a snapshot in encoded form: some pairs of one column family.
 //!
 //! ```text
 //!   number u32 | of u32 | crc32 u32 | body:  cf u8 | (key length u32 | key | value length u32 | value)*
 //! ```
 //!
-//! The checksum is of the body. Bytes from the network are believed only after it agrees, and then still read with
-//! care: a sender may be wrong, too.
+//! The checksum covers the body. Even if it matches, the body is decoded with care, because the
+//! sender may be faulty.
 
 use bytes::Bytes;
 use standalone::engine::{CfName, DATA_CFS};
 
 const HEADER: usize = 12;
 
-/// A part that arrived whole.
+/// A part that has arrived completely.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Part {
-    /// Its place, from 0.
+    /// The part's number, starting at 0.
     pub number: u32,
-    /// How many parts there are.
+    /// The number of parts.
     pub of: u32,
     /// The checksum of `body`.
     pub crc: u32,
-    /// The column family's place in [`DATA_CFS`], then the pairs.
+    /// The column family's index in [`DATA_CFS`], followed by the pairs.
     pub body: Bytes,
 }
 
 impl Part {
-    /// A part with this body.
+    /// Creates a part with this body.
     pub fn new(number: u32, of: u32, body: Vec<u8>) -> Self {
         Part { number, of, crc: crc32fast::hash(&body), body: body.into() }
     }
 
-    /// The bytes to send.
+    /// Encodes the part for sending.
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEADER + self.body.len());
         for number in [self.number, self.of, self.crc] {
@@ -41,7 +41,7 @@ impl Part {
         bytes
     }
 
-    /// The part in these bytes; `None` if they are damaged.
+    /// Decodes a part. Returns `None` if the bytes are damaged.
     pub fn decode(bytes: &Bytes) -> Option<Part> {
         let word = |at: usize| Some(u32::from_be_bytes(bytes.get(at..at + 4)?.try_into().ok()?));
         let (number, of, crc) = (word(0)?, word(4)?, word(8)?);
@@ -50,12 +50,12 @@ impl Part {
     }
 }
 
-/// The column family of a part's body.
+/// Returns the column family of a part's body, or `None` if it is invalid.
 pub fn cf(body: &[u8]) -> Option<CfName> {
     DATA_CFS.get(usize::from(*body.first()?)).copied()
 }
 
-/// A body without pairs.
+/// Creates a body without pairs.
 pub fn begin(cf: usize) -> Vec<u8> {
     vec![u8::try_from(cf).unwrap_or(u8::MAX)]
 }
@@ -68,7 +68,7 @@ pub fn push(body: &mut Vec<u8>, key: &[u8], value: &[u8]) {
     }
 }
 
-/// The pairs of a body; `None` if it is malformed.
+/// Returns the pairs of a body, or `None` if it is malformed.
 pub fn pairs(body: &[u8]) -> Option<Vec<(&[u8], &[u8])>> {
     let mut rest = body.get(1..)?;
     let mut found = Vec::new();

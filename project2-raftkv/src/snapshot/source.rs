@@ -1,4 +1,5 @@
-//! A snapshot to be sent: one view of the data engine, and its label.
+//! An outgoing snapshot: a view of the data engine, with its *label* (the index, the term, the
+//! members, the region and the checksums).
 
 use std::collections::VecDeque;
 
@@ -18,8 +19,8 @@ use crate::peer_storage::{conf_state, load, load_region};
 use crate::region::data_spans;
 use crate::{Result, keys};
 
-/// A built snapshot. It holds its view of the engine, and with it pages that the engine could use again otherwise:
-/// drop it when nobody needs it any more.
+/// A built snapshot. Its view keeps old pages of the engine in use, so drop the snapshot when you
+/// no longer need it.
 pub struct SnapSource {
     view: Snapshot,
     region: Region,
@@ -36,14 +37,24 @@ impl std::fmt::Debug for SnapSource {
 }
 
 impl SnapSource {
-    /// Opens a view and labels it. Reads the region's data once; run it off the loop.
+    /// Builds a snapshot: opens a view and creates the label. This reads all of the region's data,
+    /// so do not call it in the loop.
     ///
-    /// You will need one [`Engine::snapshot`], and everything from it: the apply state, the region, the data. (What
-    /// would be wrong with the index that the peer has applied *now*?) [`Parts`] walks the data; sizes and
-    /// checksums per column family go into the label.
+    /// You will need one [`Engine::snapshot`]. Read everything from it: the apply state, the
+    /// region, and the data. The peer may have applied more entries in the meantime, and they are
+    /// not in this view. The label has:
+    ///
+    /// - the index and term of the last applied entry; each apply stores its term as `commit_term`;
+    /// - the members ([`conf_state`]);
+    /// - the region, the [`VERSION`], and the total size of all bodies;
+    /// - for each of [`DATA_CFS`], in this order, the size and the CRC-32 of its bodies together.
+    ///
+    /// `Parts::next_body` returns the bodies. The first byte of a body is the index of its column
+    /// family.
     ///
     /// # Errors
-    /// The disk's, and damage; also when the region has no peer here whose data is whole.
+    /// Any error of the disk, and damage. Also fails if this store has no peer of the region, or if
+    /// the peer is not `Normal`, because its data is then incomplete.
     pub fn build(kv: &Engine, region: u64, part_bytes: usize) -> Result<SnapSource> {
         // BEGIN SOLUTION 2CB.snap_build
         let view = kv.snapshot()?;
@@ -86,7 +97,7 @@ impl SnapSource {
         let metadata = eraftpb::SnapshotMetadata {
             conf_state: Some(conf_state(&region_meta)),
             index,
-            // Each apply writes the entry it ends with as the last one known to be committed.
+            // Each apply stores the term of its last entry as the commit term.
             term: apply_state.commit_term,
         };
         let snapshot =
@@ -95,27 +106,27 @@ impl SnapSource {
         // END SOLUTION
     }
 
-    /// What goes into `MsgSnapshot`: the label.
+    /// Returns the label, which is the content of `MsgSnapshot`.
     pub fn snapshot(&self) -> &eraftpb::Snapshot {
         &self.snapshot
     }
 
-    /// The last entry whose effect is in it.
+    /// Returns the index of the last entry whose effect is in the snapshot.
     pub fn index(&self) -> u64 {
         self.index
     }
 
-    /// The parts, from the first on.
+    /// Returns a reader of all parts, which starts at the first one.
     pub fn parts(&self) -> Parts<'_> {
         Parts::new(&self.view, &self.region, self.part_bytes).of(self.parts)
     }
 }
 
-/// Walks a region's data and cuts it into parts. The same view gives the same parts.
+/// Reads a region's data and splits it into parts. The same view always gives the same parts.
 pub struct Parts<'v> {
     view: &'v Snapshot,
     part_bytes: usize,
-    /// What is still to be walked.
+    /// The ranges that were not read yet.
     ranges: VecDeque<(usize, KeyRange)>,
     cursor: Option<(usize, Cursor)>,
     given: u32,
@@ -135,16 +146,17 @@ impl<'v> Parts<'v> {
         self
     }
 
-    /// The next part; `None` after the last.
+    /// Returns the next part, or `None` after the last one.
     ///
     /// # Errors
-    /// The disk's.
+    /// Any error of the disk.
     pub fn next_part(&mut self) -> Result<Option<Part>> {
         let number = self.given;
         Ok(self.next_body()?.map(|body| Part::new(number, self.of, body)))
     }
 
-    /// The next body. There is always at least one, so that an empty region's snapshot has something to send.
+    /// Returns the next body. There is always at least one, so that the snapshot of an empty region
+    /// has a part to send.
     fn next_body(&mut self) -> Result<Option<Vec<u8>>> {
         let mut body: Option<(usize, Vec<u8>)> = None;
         loop {

@@ -1,19 +1,21 @@
-//! What a store wants done, in the order in which it must be done.
+//! The effects of a store, in the order in which they must be carried out.
 //!
-//! A store decides; whoever drives it has the hands. [`Effect`]s come in a list, and the list *is* the rule: what stands
-//! behind another may rest on it, and if something fails nothing behind it may be done.
+//! A store makes decisions, and its driver carries them out. The driver gets a list of [`Effect`]s,
+//! and their order matters: an effect may depend on all effects before it. If one fails, the ones
+//! after it must not be carried out.
 //!
-//! | effect | may be done elsewhere, later | and comes back as |
+//! | effect | carried out by | reported with |
 //! |---|---|---|
 //! | `Send` | the transport | (`unreachable`) |
 //! | `WriteLog` | the log writer, in order | `log_written` |
 //! | `WriteKv` | the kv writer, one at a time | `kv_written` |
-//! | `Answer`, `Met` | no: now, before what follows | |
+//! | `Answer`, `Met` | the driver itself, before the next effect | |
 //! | `Region` | the region worker, in order | `region_done` |
-//! | `Stream` | the transport, on a connection of its own | `snapshot_sent` |
+//! | `Stream` | the transport, on a separate connection | `snapshot_sent` |
 //!
-//! What rests on work that is done elsewhere is no effect yet: the store holds it until the work comes back. So "a reader
-//! finds what was answered before it came" is no matter of care in a driver.
+//! If an effect depends on work in another thread, the store returns it only after this work was
+//! reported. So a driver cannot break the rule that a reader sees all writes that were answered
+//! before it.
 
 use std::sync::Arc;
 
@@ -27,78 +29,82 @@ use crate::snapshot::{Install, SnapSource};
 use crate::storage::RegionReader;
 use crate::{Refusal, Result};
 
-/// Something to be done.
+/// Work for the driver.
 #[derive(Debug)]
 pub enum Effect {
-    /// Send this, if it can be sent; Raft survives what is lost.
+    /// Send this message if possible. Raft tolerates lost messages.
     Send(Box<RaftMessage>),
-    /// Commit this to the log, after all such before it; then say [`log_written`](super::Store::log_written).
+    /// Commit this to the log, after all earlier log writes. Then call
+    /// [`log_written`](super::Store::log_written).
     WriteLog(LogWrite),
-    /// Commit this to the data; then say [`kv_written`](super::Store::kv_written). No other comes before that.
+    /// Commit this to the data. Then call [`kv_written`](super::Store::kv_written). The store
+    /// requests no other `WriteKv` before that.
     WriteKv(KvWrite),
-    /// Answer, now: [`answer`] does it.
+    /// Send this answer now, with [`answer`].
     Answer(Answer),
-    /// Tell whoever asked about a store's disk.
+    /// Complete the callback of another store's question about its disk.
     Met(Callback<bool>, bool),
-    /// Do this work off the loop, after all such before it; then say [`region_done`](super::Store::region_done).
+    /// Do this job outside the loop, after all earlier ones. Then call
+    /// [`region_done`](super::Store::region_done).
     Region(Box<RegionJob>),
-    /// Send a snapshot: its parts, then this message; then say [`snapshot_sent`](super::Store::snapshot_sent).
+    /// Send a snapshot: this message and all parts. Then call
+    /// [`snapshot_sent`](super::Store::snapshot_sent).
     Stream(Box<SnapStream>),
 }
 
 /// One commit of the log.
 #[derive(Debug)]
 pub struct LogWrite {
-    /// Rises with each.
+    /// The number of the write. It increases with each write.
     pub id: u64,
-    /// What to write.
+    /// The changes.
     pub batch: LogBatch,
 }
 
 /// One commit of the data.
 #[derive(Debug)]
 pub struct KvWrite {
-    /// What to write.
+    /// The changes.
     pub batch: WriteBatch,
-    /// Whether it must survive a crash by itself.
+    /// `Immediate` if the commit must be durable when it returns.
     pub durability: Durability,
 }
 
 impl KvWrite {
-    /// Does it.
+    /// Commits the changes.
     ///
     /// # Errors
-    /// The disk's. The store must stop then.
+    /// Any error of the disk. The store must then stop.
     pub fn run(&self, kv: &Engine) -> Result<()> {
         Ok(kv.write(&self.batch, self.durability)?)
     }
 }
 
-/// Work for the region worker.
+/// A job for the region worker.
 #[derive(Debug)]
 pub enum RegionJob {
     /// Build a snapshot.
     Build {
-        /// Of this region.
+        /// The region.
         region: u64,
-        /// In parts of about this size.
+        /// The approximate size of a part in bytes.
         part_bytes: usize,
     },
     /// Install a snapshot.
     Install(Install),
 }
 
-/// What became of a [`RegionJob`].
+/// The result of a [`RegionJob`].
 #[derive(Debug)]
 pub enum JobDone {
-    /// A snapshot was built, or could not be.
+    /// The result of building a snapshot.
     Built(Result<Arc<SnapSource>>),
-    /// A snapshot was installed.
+    /// The result of installing a snapshot.
     Installed(Result<()>),
 }
 
 impl RegionJob {
-    /// Does the work.
+    /// Does the job.
     pub fn run(&self, kv: &Engine) -> JobDone {
         match self {
             RegionJob::Build { region, part_bytes } => {
@@ -109,32 +115,32 @@ impl RegionJob {
     }
 }
 
-/// A snapshot on its way out.
+/// An outgoing snapshot.
 #[derive(Debug, Clone)]
 pub struct SnapStream {
-    /// `MsgSnapshot` in its envelope: says where to, and what it is.
+    /// `MsgSnapshot` in its envelope, which has the receiver and the label.
     pub message: RaftMessage,
-    /// The parts.
+    /// The snapshot with its parts.
     pub source: Arc<SnapSource>,
 }
 
 impl SnapStream {
-    /// Where to.
+    /// Returns the id of the receiving store.
     pub fn to_store(&self) -> u64 {
         self.message.to_peer.map_or(0, |peer| peer.store_id)
     }
 }
 
-/// Gives an answer. Readers look at the data as it is now: call it in the order of the effects.
+/// Sends an answer. Readers get the data as it is now, so call this in the order of the effects.
 ///
 /// # Errors
-/// The disk's. Those who asked learn that nobody knows.
+/// Any error of the disk. The callers then get an unknown outcome.
 pub fn answer(answer: Answer, kv: &Engine) -> Result<()> {
     match answer {
         Answer::Write(callback, answer) => callback.complete(answer),
         Answer::NoRead(callback, refusal) => callback.complete(Err(refusal)),
         Answer::Grant(callbacks, grant) => {
-            // One view for all of them: none began after it.
+            // All callers share one view, because all of them asked before it was opened.
             let view = Arc::new(kv.snapshot()?);
             for callback in callbacks {
                 let reader = RegionReader::new(view.clone(), grant.region.clone(), grant.term);

@@ -1,49 +1,59 @@
-//! How a store is set up, and every bound that it keeps.
+//! The configuration of a store, and its limits.
 
 use crate::peer::{GcLimits, Micros};
 
-/// Durable entries that a peer keeps in memory for its followers, in bytes.
+/// The size of the durable entries that a peer keeps in memory for its followers, in bytes.
 pub const ENTRY_CACHE_BYTES: usize = 8 << 20;
 
-/// How many bytes may gather for the next commit of the data while one is under way. With more, the store takes no Ready
-/// until it has caught up: it is silent, as a store whose loop wrote the data itself would be.
+/// The amount of data that can wait for the next commit, in bytes, while another commit is running.
+/// Above this, the store takes no Ready until its disk has caught up. Other stores then see a slow
+/// store.
 pub const GATHERED_BYTES: u64 = 64 << 20;
 
-/// How many requests may be held at the desk. A request beyond them is answered at once.
-pub const DESK: usize = 4096;
+/// The maximum number of held requests. Further ones are refused at once.
+pub const HELD_REQUESTS: usize = 4096;
 
-/// How a store is set up.
+/// The former name of [`HELD_REQUESTS`].
+#[deprecated(since = "0.1.1", note = "renamed to `HELD_REQUESTS`")]
+pub const DESK: usize = HELD_REQUESTS;
+
+/// The configuration of a store.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// Who this is.
+    /// The id of this store.
     pub store_id: u64,
-    /// All stores, this one among them. Agreed upon before the first start.
+    /// The ids of all stores, including this one. They are fixed before the first start.
     pub members: Vec<u64>,
-    /// A number that no other disk has, for one that is new. A disk that is not keeps its own.
+    /// The number for a new disk. No other disk may have the same number. An existing disk keeps
+    /// its number.
     pub new_disk: u64,
-    /// The length of a tick. Leases are measured in time, not in the ticks that have come.
+    /// The length of a tick in microseconds. Leases use the real time and not the number of
+    /// received ticks.
     pub tick: Micros,
-    /// The consensus node; its `id` and `applied` are filled in.
+    /// The configuration of the consensus node. The store sets `id` and `applied`.
     pub raft: raftcore::Config,
-    /// When the log is cut.
+    /// The length at which the log is truncated.
     pub gc: GcLimits,
-    /// How long applied data may lie unsynced (R5).
+    /// The maximum time that applied data can stay unsynced (R5).
     pub flush_every: Micros,
-    /// How many bytes of it.
+    /// The maximum amount of unsynced data in bytes.
     pub flush_bytes: u64,
-    /// The size of a snapshot's parts, in bytes.
+    /// The approximate size of a snapshot's parts in bytes.
     pub part_bytes: usize,
-    /// Up to so many bytes a snapshot is installed in one transaction.
+    /// The largest snapshot that is installed in one transaction, in bytes.
     pub install_at_once: u64,
-    /// Ticks after which a snapshot of which nothing was heard counts as lost, and a built one is let go.
+    /// The number of ticks after which a snapshot transfer without a report counts as lost. An
+    /// unused built snapshot is dropped after the same time.
     pub snapshot_patience: u64,
-    /// How long the desk holds a request for which there is no leader, or no room. 0: not at all.
+    /// The maximum time that a request is held if there is no leader or no room for it. With 0, no
+    /// request is held.
     pub hold: Micros,
 }
 
 impl Config {
-    /// Store `store_id` of `members`, as a server wants it with ticks of 50 ms: elections after 300 to 600 ms, PreVote
-    /// and CheckQuorum on. Leases are off: they need CheckQuorum on all members.
+    /// Returns the configuration for store `store_id` of `members` in a server with ticks of 50 ms.
+    /// Election timeouts are 300 to 600 ms, and PreVote and CheckQuorum are on. Leases are off,
+    /// because they need CheckQuorum on all members.
     pub fn new(store_id: u64, members: Vec<u64>) -> Self {
         let raft = raftcore::Config {
             election_tick: 6,

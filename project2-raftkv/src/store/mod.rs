@@ -1,41 +1,49 @@
-//! A store: the loop round its one peer, as a plain struct.
+//! A store: the loop around its only peer, as a plain struct.
 //!
-//! Something happens ([`Store::tick`], [`Store::message`], [`Store::request`], `log_written`, ...), as often as it likes;
-//! then [`Store::poll`] makes a *round* of it and returns what is to be done, as a list of [`Effect`]s. However many
-//! proposals and messages came in between, a round is one commit of the log, and at most one of the data.
+//! The driver reports events ([`Store::tick`], [`Store::message`], [`Store::request`],
+//! `log_written`, ...). Then [`Store::poll`] runs a *round*, and returns the work as a list of
+//! [`Effect`]s. However many proposals and messages have arrived, a round writes all new entries in
+//! one commit of the log, and has at most one commit of the data.
 //!
-//! The list is in the order that makes it safe (rules R1 to R5 of the design):
+//! The order of the list makes it safe (rules R1 to R5 of the crate's documentation):
 //!
 //! ```text
-//!   Send*          what may leave whatever the disk does: a leader's appends, above all
-//!   WriteLog       entries and hard states; `log_written` brings the promises that wait for it
-//!   WriteKv        data and apply state of entries that are durable already (R1); unsynced as a rule, since the log
-//!                  would bring them again (R2). One is under way at a time: what is applied meanwhile gathers, and
-//!                  `kv_written` brings those who wait for it, and the next one
-//!   WriteLog       entries that may go, only when a WriteKv that synced has come back (R4)
-//!   Answer*        writers, whose entries a majority has; readers, whose data is committed
-//!   Region, Stream the slow work
+//!   WriteLog       the removal of old entries, if a synced WriteKv has completed (R4)
+//!   Send*, Stream* messages that do not depend on this store's disk, mainly a leader's appends
+//!   WriteLog       entries and hard states; `log_written` releases the messages that wait for it
+//!   WriteKv        data and apply state of entries that are already durable (R1)
+//!   Answer*        writers whose entries a majority has, and readers whose data is committed
+//!   Region*        snapshots to build or install
 //! ```
 //!
-//! The store has no thread, no socket and no clock. The server's driver and the simulator's adapter both do nothing but
-//! feed it and carry out its effects, in order.
+//! Usually a WriteKv is not synced, because the log can restore its data (R2). Only one runs at a
+//! time. Data that is applied in the meantime is collected for the next one. `kv_written` grants
+//! the reads that waited for it, and allows the next WriteKv.
 //!
-//! Project 3 replaces this loop by one over many peers; what is below it (peers, apply, snapshots) stays.
+//! The store has no thread, no socket and no clock. The server's driver and the simulator's adapter
+//! only pass events to it, and carry out its effects in order.
+//!
+//! Project 3 replaces this loop by one for many peers. The parts below it (peers, apply, snapshots)
+//! stay.
 //!
 //! # Invariants
 //!
-//! - `durable_applied <= applied`: how far the data is durable by itself. The log is never cut behind it.
-//! - Log writes are reported in the order in which they were asked for.
-//! - No reader is let in before the data that it rests on is committed. A writer is answered when its entry is applied into
-//!   the batch that gathers: a majority has it in its logs, so no crash takes it back, and whoever reads it waits for the
-//!   commit. (So a sync of the data, which takes as long as hundreds of writes, holds up readers, and few others: who is
-//!   applied together with a cut of the log, or behind it before that is committed, waits like the cut's proposer.)
-//! - After an error nothing may be done any more: the store is dropped, and opened anew from what is durable.
+//! - `durable_applied <= applied`. `durable_applied` is the last entry whose effect is durable in
+//!   the data engine. The log is never truncated after it.
+//! - Log writes are reported in the order in which they were requested.
+//! - A reader is granted only when its data is committed. A writer is answered earlier, when its
+//!   entry is applied into the next batch. A majority has the entry, so no crash can undo it, and
+//!   every reader waits for the commit. So a sync of the data, which takes as long as hundreds of
+//!   writes, delays readers but few writers. The exceptions are writes that are applied together
+//!   with a truncation of the log, or after it and before its commit. They wait for the commit,
+//!   like the proposer of the truncation.
+//! - After an error, no further effect may be carried out. Drop the store, and open it again from
+//!   the durable data.
 
-pub mod desk;
 mod effect;
 pub mod limits;
 mod open;
+pub mod retry_queue;
 mod rounds;
 mod snapshots;
 mod unsynced;
@@ -45,10 +53,10 @@ use std::collections::{BTreeMap, VecDeque};
 use proto::raft_serverpb::RaftMessage;
 use standalone::engine::{CF_DEFAULT, WriteBatch};
 
-pub use desk::Request;
 pub use effect::{Effect, JobDone, KvWrite, LogWrite, RegionJob, SnapStream, answer};
 pub use limits::Config;
 pub use open::group_id;
+pub use retry_queue::Request;
 pub use unsynced::Unsynced;
 
 use crate::apply::{AdminExec, Applied, Apply, ApplyResult, CompactLog, Compacted};
@@ -59,28 +67,28 @@ use crate::peer::{Answer, Micros, Peer, Read, Round, Write};
 use crate::snapshot::SnapGate;
 use crate::{Refusal, Result, keys, region};
 
-use desk::{Desk, Held};
+use retry_queue::{Held, RetryQueue};
 
-/// A log write that was asked for, and the Ready that it makes durable.
+/// A requested log write, with the Ready that it makes durable.
 struct Writing {
     id: u64,
     ready: Option<u64>,
 }
 
-/// What rests on a commit of the data.
+/// Work that depends on a commit of the data.
 #[derive(Default)]
 struct Resting {
-    /// What was applied into it.
+    /// The results of the applied entries in this commit.
     applied: Vec<ApplyResult<Compacted>>,
-    /// To be done when it is durable, too.
+    /// Effects that must wait until the commit is durable.
     effects: Vec<Effect>,
-    /// How far the data is with it.
+    /// The last applied index in this commit.
     upto: u64,
-    /// Whether it is synced.
+    /// True if the commit is synced.
     synced: bool,
 }
 
-/// One store. See the module.
+/// A store. The module's documentation explains it.
 pub struct Store {
     config: Config,
     peer: Peer<Node>,
@@ -88,15 +96,16 @@ pub struct Store {
     gate: Box<dyn SnapGate>,
     observers: Vec<Box<dyn PeerObserver>>,
     told: Option<PeerView>,
-    desk: Desk,
-    /// What has gathered for the next round.
+    retries: RetryQueue,
+    /// The work that was collected for the next round.
     round: Round,
-    /// What the next commit of the data will hold, and what rests on it.
+    /// The changes for the next commit of the data, and the work that depends on it.
     data: WriteBatch,
     resting: Resting,
-    /// How many results are applied and not answered yet. Nothing behind them is answered before.
+    /// The number of apply results whose writers have no answer yet. The writers of later results
+    /// must wait for them.
     unanswered: usize,
-    /// What rests on the commit that is under way.
+    /// The work that depends on the running commit.
     committing: Option<Resting>,
     outbox: Vec<Effect>,
     began: Micros,
@@ -105,9 +114,9 @@ pub struct Store {
     next_write: u64,
     unsynced: Unsynced,
     durable_applied: u64,
-    /// The log may be cut up to here, once the data is synced.
+    /// The log can be truncated at this index when the data is synced.
     gc_waits: Option<u64>,
-    /// A command to cut the log that is on its way.
+    /// The result of a proposed truncation of the log.
     gc_proposed: Option<Waiter<Applied>>,
     disk: u64,
     known_disks: BTreeMap<u64, u64>,
@@ -116,31 +125,32 @@ pub struct Store {
 }
 
 impl Store {
-    /// Tells this observer from now on; at once, how things are.
+    /// Adds an observer. It gets the current state in the next round, and then all changes.
     pub fn observe(&mut self, observer: Box<dyn PeerObserver>) {
         self.observers.push(observer);
         self.told = None;
     }
 
-    /// The one peer.
+    /// Returns the only peer.
     pub fn peer(&self) -> &Peer<Node> {
         &self.peer
     }
 
-    /// The number of this store's disk: drawn when it was new, and its own ever since.
+    /// Returns the number of this store's disk. It was chosen when the disk was new, and never
+    /// changes.
     pub fn disk(&self) -> u64 {
         self.disk
     }
 
-    /// How many requests wait, for whatever.
+    /// Returns the number of waiting requests.
     pub fn waiting(&self) -> usize {
-        self.desk.len() + self.peer.waiting()
+        self.retries.len() + self.peer.waiting()
     }
 
-    /// Time has passed. Comes once per tick of the consensus node; `now` must not fall.
+    /// Handles one tick of the consensus node. `now` must not decrease.
     ///
     /// # Errors
-    /// The store is broken: see the module.
+    /// The store is broken; see the module's documentation.
     pub fn tick(&mut self, now: Micros) -> Result<()> {
         self.set_now(now);
         self.peer.tick(self.now, &mut self.round)?;
@@ -149,7 +159,7 @@ impl Store {
         Ok(())
     }
 
-    /// A Raft message has come. Whoever received it has checked who sent it.
+    /// Handles a Raft message. The receiver has already checked its sender.
     ///
     /// # Errors
     /// The store is broken.
@@ -157,12 +167,14 @@ impl Store {
         self.peer.step(message)
     }
 
-    /// The transport could not reach this store.
+    /// Reports that the transport could not reach `store`.
     pub fn unreachable(&mut self, store: u64) {
         self.peer.unreachable(store);
     }
 
-    /// A client asks. Its answer is an effect of this or a later round, at the first tick after `deadline` at the latest.
+    /// Handles a request. The answer is an effect of this round or a later one. It comes at the
+    /// first tick after `deadline` at the latest, with one exception. If the peer still leads in
+    /// the term of a write's entry, the write waits until its entry is applied.
     ///
     /// # Errors
     /// The store is broken.
@@ -178,8 +190,8 @@ impl Store {
         };
         let until = deadline.min(self.now.saturating_add(self.config.hold));
         if let Some((why, held)) = self.serve(held) {
-            if desk::may_pass(&why) && until > self.now {
-                if let Err(held) = self.desk.hold(until, held) {
+            if retry_queue::may_pass(&why) && until > self.now {
+                if let Err(held) = self.retries.hold(until, held) {
                     self.refuse(why, held);
                 }
             } else {
@@ -189,15 +201,16 @@ impl Store {
         Ok(())
     }
 
-    /// It is so late: to be said before [`poll`](Self::poll). A lease needs to know before a read relies on it: who was asleep
-    /// for a while may have been replaced, and its ticks do not say so.
+    /// Sets the current time. Call this before [`poll`](Self::poll). The lease needs the time
+    /// before a read relies on it. While the process was paused, another leader may have been
+    /// elected, and the ticks do not show the pause.
     pub fn set_now(&mut self, now: Micros) {
         self.now = self.now.max(now);
         let ticks = (self.now - self.began) / self.config.tick;
         self.peer.node_mut().set_now(ticks);
     }
 
-    /// Hands a request to the peer, or gives it back.
+    /// Passes a request to the peer. Returns it with the reason if the peer refuses it.
     fn serve(&mut self, request: Held) -> Option<(Refusal, Held)> {
         match request {
             Held::Write(write) => {
@@ -216,12 +229,12 @@ impl Store {
         }
     }
 
-    /// Tries again what is held, oldest first, until one is turned away again.
+    /// Tries the held requests again, the oldest first, until one has to be held again.
     fn serve_the_held(&mut self) {
-        while let Some((until, request)) = self.desk.pop() {
+        while let Some((until, request)) = self.retries.pop() {
             let Some((why, request)) = self.serve(request) else { continue };
-            if desk::may_pass(&why) && until > self.now {
-                self.desk.back(until, request);
+            if retry_queue::may_pass(&why) && until > self.now {
+                self.retries.back(until, request);
                 return;
             }
             self.refuse(why, request);
@@ -232,18 +245,18 @@ impl Store {
         let answer = match request {
             Held::Write(write) => {
                 let header = write.request.header.unwrap_or_default();
-                Answer::Write(write.callback, Err(desk::at_last(why, header.region_id)))
+                Answer::Write(write.callback, Err(retry_queue::at_last(why, header.region_id)))
             }
             Held::Read(read) => {
-                Answer::NoRead(read.callback, desk::at_last(why, read.header.region_id))
+                Answer::NoRead(read.callback, retry_queue::at_last(why, read.header.region_id))
             }
         };
         self.round.answers.push(answer);
     }
 
-    /// Another store comes with this disk. The first disk that we meet of a store is its disk for ever: one that comes
-    /// with another has lost its memory, and with it the votes that it gave and the entries that it acknowledged. To
-    /// count it as the voter that it was could elect two leaders in one term. It must come back as a new store.
+    /// Checks the disk of another store. Only the first known disk of a store is accepted. A store
+    /// with another disk has lost its votes and the entries that it acknowledged. If it could vote
+    /// under its old id, there could be two leaders in one term. It must come back as a new store.
     pub fn meet(&mut self, store: u64, disk: u64, callback: Callback<bool>) {
         let known = self.known_disks.get(&store).copied();
         let member = self.config.members.contains(&store) && store != self.config.store_id;
@@ -251,7 +264,7 @@ impl Store {
         if member && known.is_none() {
             self.data.put(CF_DEFAULT, keys::known_disk_key(store), disk.to_be_bytes());
             self.known_disks.insert(store, disk);
-            // Remembered durably before anybody acts on it.
+            // The disk must be remembered durably before the other store gets its answer.
             self.resting.effects.push(Effect::Met(callback, welcome));
             self.resting.synced = true;
         } else {
@@ -259,21 +272,21 @@ impl Store {
         }
     }
 
-    /// Whether this disk was accepted by all other members once. Until then it may be a new disk under an old name, and
-    /// whoever drives the store must feed it nothing but introductions: it could be asked for a vote that it has given
-    /// before, and would not remember.
+    /// Returns true if all other members have accepted this disk at some time. Before that, it may
+    /// be a new disk under an old id. The driver must then pass only [`Request::Meet`] to the
+    /// store. Otherwise a candidate could get a second vote of this member in one term.
     pub fn has_joined(&self) -> bool {
         self.joined || self.config.members.len() == 1
     }
 
-    /// All other members have accepted this store's disk.
+    /// Records that all other members have accepted this store's disk.
     pub fn join(&mut self) {
         self.data.put(CF_DEFAULT, keys::known_disk_key(0), [1]);
         self.resting.synced = true;
         self.joined = true;
     }
 
-    /// The log writer has committed this write.
+    /// Handles the report that all log writes up to `id` are committed.
     ///
     /// # Errors
     /// The store is broken.
@@ -289,7 +302,7 @@ impl Store {
         Ok(())
     }
 
-    /// Campaigns now: for tests, and for a store that is alone and need not wait.
+    /// Starts an election now, for tests and for a store without other members.
     ///
     /// # Errors
     /// The store is broken.
@@ -297,7 +310,7 @@ impl Store {
         Ok(self.peer.node_mut().campaign()?)
     }
 
-    /// Proposes to cut the log, if it is time and no such proposal is on its way.
+    /// Proposes to truncate the log, if it is long and no such proposal is waiting.
     fn cut_the_log(&mut self) {
         if self.gc_proposed.as_mut().is_some_and(|proposed| proposed.try_take().is_none()) {
             return;
@@ -317,14 +330,20 @@ impl Store {
         }
     }
 
-    /// Ends this life in order: everybody who waits is answered.
+    /// Closes the store. The returned effects answer all waiting callers.
     pub fn close(&mut self) -> Vec<Effect> {
         self.peer.close(&mut self.round);
-        while let Some((_, request)) = self.desk.pop() {
+        while let Some((_, request)) = self.retries.pop() {
             self.refuse(region::not_leader(region::FIRST_REGION, None), request);
         }
         let mut effects = std::mem::take(&mut self.outbox);
         effects.extend(self.round.answers.drain(..).map(Effect::Answer));
         effects
     }
+}
+
+/// The former name of [`retry_queue`].
+#[deprecated(since = "0.1.1", note = "renamed to `retry_queue`")]
+pub mod desk {
+    pub use super::retry_queue::{Held, Request, RetryQueue as Desk, at_last, may_pass};
 }

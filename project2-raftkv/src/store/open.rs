@@ -1,4 +1,4 @@
-//! A store opens its disk: whose is it, and what did its last life leave?
+//! Opens a store: checks the identity of its disk, and restores its state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use prost::Message as _;
 use proto::raft_serverpb::{PeerState, StoreIdent};
 use standalone::engine::{CF_DEFAULT, Durability, Engine, WriteBatch};
 
-use super::desk::Desk;
+use super::retry_queue::RetryQueue;
 use super::snapshots::Transfers;
 use super::{Config, Store, Unsynced};
 use crate::apply::{Apply, CompactLog};
@@ -21,10 +21,10 @@ use crate::snapshot::{self, OneRegion};
 use crate::{Result, keys};
 
 impl Store {
-    /// Opens a store on its data engine and its logs: for the first time, or again after a stop or a crash.
+    /// Opens a store on its data engine and its log, for the first time or after a stop or a crash.
     ///
     /// # Errors
-    /// [`Error::Config`], [`Error::WrongStore`], [`Error::Corrupt`], and the disk's.
+    /// [`Error::Config`], [`Error::WrongStore`], [`Error::Corrupt`], and any error of the disk.
     pub fn open(kv: Engine, log: Arc<dyn LogStore>, config: Config, now: Micros) -> Result<Store> {
         if !config.members.contains(&config.store_id) || config.store_id == 0 {
             let (id, members) = (config.store_id, &config.members);
@@ -66,7 +66,7 @@ impl Store {
             config,
             observers: Vec::new(),
             told: None,
-            desk: Desk::default(),
+            retries: RetryQueue::default(),
             round: Round::default(),
             data: WriteBatch::new(),
             resting: super::Resting::default(),
@@ -79,7 +79,8 @@ impl Store {
             next_write: 0,
             unsynced,
             durable_applied: applied,
-            // What the last life was about to remove, if it did not come to it.
+            // Repeat the removal of old log entries, which may not have been completed before the
+            // stop.
             gc_waits: Some(truncated).filter(|&index| index > INIT_INDEX),
             gc_proposed: None,
             disk,
@@ -90,8 +91,9 @@ impl Store {
     }
 }
 
-/// Whose disk is it? A new one is given to this store: the log's side first, then the data's side with the identity
-/// in it, so that a disk with an identity is complete. Returns the disk's number.
+/// Checks the identity of the disk, and returns the disk's number. A new disk gets the identity of
+/// this store. The identity is written last, in one commit with the peer's state in `kv.redb`, so a
+/// disk with an identity is complete.
 fn identify(kv: &Engine, log: &dyn LogStore, config: &Config) -> Result<u64> {
     let view = kv.snapshot()?;
     let ident: Option<StoreIdent> = load(&view, &keys::STORE_IDENT_KEY, "the store's identity")?;
@@ -120,7 +122,8 @@ fn identify(kv: &Engine, log: &dyn LogStore, config: &Config) -> Result<u64> {
     Ok(disk)
 }
 
-/// A number that two different lists of members hardly share (FNV-1a): who they are is what makes them a group.
+/// Returns a number that identifies the group. It is an FNV-1a hash of the members' ids, so
+/// different groups very likely have different numbers.
 pub fn group_id(members: &[u64]) -> u64 {
     let mut sorted = members.to_vec();
     sorted.sort_unstable();

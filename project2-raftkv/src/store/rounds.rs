@@ -1,4 +1,4 @@
-//! One round: what has gathered becomes one list of effects, in the order that makes it safe.
+//! One round: turns the collected work into a list of effects, in a safe order.
 
 use std::mem;
 
@@ -13,11 +13,11 @@ use crate::log_store::{LogBatch, LogOp};
 use crate::observer::PeerView;
 
 impl Store {
-    /// Makes a round. To be called after something has happened; the effects must be carried out in order, and all
+    /// Runs a round. Call it after events were reported. Carry out all effects in their order,
     /// before the next call.
     ///
     /// # Errors
-    /// The store is broken: nothing of this round may be done.
+    /// The store is broken, and no effect of this round may be carried out.
     pub fn poll(&mut self) -> Result<Vec<Effect>> {
         self.serve_the_held();
         while !self.is_full() {
@@ -27,19 +27,24 @@ impl Store {
                 break;
             }
         }
+        self.resting.upto = self.apply.state().applied_index;
+        // Snapshots are built and installed after all other work of the round.
+        let (restore, build) = (self.round.restore.take(), mem::take(&mut self.round.build));
         self.seal();
+        self.begin_transfers(restore, build);
         self.tell_observers();
         Ok(mem::take(&mut self.outbox))
     }
 
-    /// Whether so much waits for the data's disk that no more is taken.
+    /// Returns true if so much data waits for the disk that the store should take no more Readys.
     fn is_full(&self) -> bool {
         self.committing.is_some() && self.data.bytes() >= GATHERED_BYTES
     }
 
-    /// Applies what consensus has handed out, into the round's one batch of data. Writers need not wait for its commit: see
-    /// [`Peer::answer`](crate::peer::Peer::answer). What an admin command changes in the peer is told when the peer
-    /// has changed, and what is behind it in the log then or later.
+    /// Applies the entries from consensus, into the round's only batch of data. Writers need not
+    /// wait for its commit; see [`Peer::answer`](crate::peer::Peer::answer). The proposer of an
+    /// admin command is answered only after the peer has changed. Entries after it in the log are
+    /// answered then or later.
     fn apply_committed(&mut self) -> Result<()> {
         for task in mem::take(&mut self.round.apply) {
             let mut result = self.apply.apply(task, &mut self.data)?;
@@ -54,7 +59,8 @@ impl Store {
         Ok(())
     }
 
-    /// The data is committed: readers see it, and those who waited for that are let in.
+    /// Handles the report that the data is committed. Readers see it now, and the waiting reads are
+    /// granted.
     ///
     /// # Errors
     /// The store is broken.
@@ -78,8 +84,9 @@ impl Store {
         Ok(())
     }
 
-    /// All of what was committed is answered. Those behind it need not wait for their own commit, up to the next
-    /// admin command.
+    /// Answers the writers whose entries were applied after the completed commit, up to the next
+    /// admin command. All earlier writers have their answers, so these need not wait for their own
+    /// commit.
     fn answer_writers(&mut self) {
         let writes =
             self.resting.applied.iter_mut().take_while(|result| result.outcomes.is_empty());
@@ -89,23 +96,26 @@ impl Store {
         }
     }
 
-    /// Turns the round into effects.
+    /// Turns the round's work into effects.
     ///
-    /// You will need `send`, `write_log`, `commit_data` and the round's answers. Which of them rest on which? (The
-    /// module's story has the order.)
+    /// You will need `self.round` (see [`Round`](crate::peer::Round)), `send`, `write_log` with
+    /// `round.ready`, `commit_data`, and [`Effect::Answer`]. The module's documentation has the
+    /// order of the effects. Each effect may depend only on those before it.
     fn seal(&mut self) {
         // BEGIN SOLUTION 2B.round
         let round = mem::take(&mut self.round);
-        // A leader's followers write while it writes; what must wait for its disk is not in here.
+        // Followers write in parallel with their leader. Messages that must wait for this store's
+        // disk are not in the round.
         for message in round.messages {
             self.send(message);
         }
         self.write_log(round.log, round.ready);
-        // R1: what is applied was durable before this round. R2: so it need not be synced now.
+        // R1: the applied entries were durable before this round. R2: so this commit need not be
+        // synced.
         self.commit_data();
-        // Writers' entries are in the logs of a majority, and readers look at what was committed before this round.
+        // The writers' entries are in the logs of a majority, and the readers' data was committed
+        // before this round.
         self.outbox.extend(round.answers.into_iter().map(Effect::Answer));
-        self.begin_transfers(round.restore, round.build);
         // END SOLUTION
     }
 
@@ -118,7 +128,7 @@ impl Store {
         }
     }
 
-    /// Asks for a commit of the log that makes this Ready durable.
+    /// Requests a commit of the log that makes this Ready durable.
     pub(super) fn write_log(&mut self, batch: LogBatch, ready: Option<u64>) {
         if batch.is_empty() {
             return;
@@ -129,10 +139,16 @@ impl Store {
         self.outbox.push(Effect::WriteLog(LogWrite { id, batch }));
     }
 
-    /// Commits the data that has gathered, unless a commit is under way, and syncs it if it is time (R5).
+    /// Requests a commit of the collected data, unless another commit is running.
     ///
-    /// You will need `self.data`, `self.resting`, `self.flush_is_due`, and
-    /// [`Apply::save`](crate::apply::Apply::save): a sync needs something to commit.
+    /// You will need `self.data`, `self.resting` and [`Apply::save`](crate::apply::Apply::save).
+    /// The commit is synced if `self.flush_is_due` says so (R5), or if `resting.synced` is already
+    /// set. A synced commit must not be empty, so save the apply state if there is no other data.
+    /// Without a sync, an empty batch needs no commit. The work in `self.resting` then moves to
+    /// `self.committing`, and [`kv_written`](Self::kv_written) completes it.
+    ///
+    /// `self.unsynced` measures the data since the last sync. Add at least one byte for each
+    /// commit, and clear it with a sync.
     fn commit_data(&mut self) {
         // BEGIN SOLUTION 2B.round
         if self.committing.is_some() {
@@ -140,7 +156,6 @@ impl Store {
         }
         let mut resting = mem::take(&mut self.resting);
         resting.synced |= self.flush_is_due();
-        resting.upto = self.apply.state().applied_index;
         let mut batch = mem::replace(&mut self.data, WriteBatch::new());
         if resting.synced && batch.is_empty() {
             self.apply.save(&mut batch);
@@ -148,7 +163,7 @@ impl Store {
         if batch.is_empty() {
             return;
         }
-        // A page or two.
+        // Even a small commit writes a page or two.
         self.unsynced.add(1, self.now);
         if resting.synced {
             self.unsynced.clear();
@@ -159,7 +174,8 @@ impl Store {
         // END SOLUTION
     }
 
-    /// The data is durable up to here by itself: only that lets the log be cut (R4).
+    /// Handles a completed sync: the data is durable up to this index. Only now can old log entries
+    /// be removed (R4).
     fn on_synced(&mut self, upto: u64) {
         self.durable_applied = self.durable_applied.max(upto);
         if let Some(index) = self.gc_waits.take() {
@@ -169,8 +185,9 @@ impl Store {
         }
     }
 
-    /// R5: every second, every 32 MiB, or when the log waits to be cut; never while a snapshot replaces the data, whose
-    /// own commits come from elsewhere.
+    /// Returns true if a sync is due (R5): after a second, after 32 MiB, or when the log waits to
+    /// be truncated. Never syncs while a snapshot replaces the data, because the installation has
+    /// its own commits.
     fn flush_is_due(&self) -> bool {
         if self.peer.is_installing() {
             return false;

@@ -1,4 +1,4 @@
-//! Snapshots that come and go: what the store keeps about each.
+//! The store's part in sending and receiving snapshots.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -15,25 +15,26 @@ use crate::peer::Restore;
 use crate::snapshot::{Admission, Incoming, Install, Received, label};
 use crate::{Result, keys};
 
-/// Snapshots under way.
+/// The snapshots in transfer.
 #[derive(Default)]
 pub(super) struct Transfers {
     incoming: Option<Incoming>,
-    /// Bytes that lie staged for a snapshot that consensus has accepted.
+    /// The number of staged bytes of a snapshot that consensus has accepted.
     staged: u64,
-    /// The installation that runs, or waits for the last parts to be committed, and what goes into the log when it is
-    /// done.
+    /// The current installation, and the changes of the log that follow it. It may still wait until
+    /// the last parts are committed.
     restoring: Option<(Install, LogBatch)>,
-    /// It waits.
+    /// True if the installation waits.
     restore_waits: bool,
-    /// Ticks since a snapshot was sent to a store of which nothing was heard.
+    /// For each receiver that has not reported yet, the ticks since its snapshot was sent.
     sent: BTreeMap<u64, u64>,
-    /// Ticks for which a built snapshot was held.
+    /// The number of ticks since the built snapshot was last used.
     held: u64,
 }
 
 impl Store {
-    /// A part of a snapshot has come, with the message that it belongs to. Whoever received it has checked who sent it.
+    /// Handles a part of a snapshot, with the message that it belongs to. The receiver has already
+    /// checked its sender.
     ///
     /// # Errors
     /// The store is broken.
@@ -47,7 +48,8 @@ impl Store {
             return Ok(());
         }
         if metadata.index <= self.peer.status().committed {
-            // Of no use, but its sender waits for a word. Consensus knows which; once is enough.
+            // The snapshot is not needed, but its sender waits for an answer. Consensus creates the
+            // answer, and one is enough.
             let first = part.get(..4) == Some(&[0; 4]);
             return if first { self.peer.step_snapshot(message) } else { Ok(()) };
         }
@@ -58,7 +60,7 @@ impl Store {
         let incoming = self.transfers.incoming.take();
         let mut incoming = match incoming {
             Some(known) if known.at() > at => {
-                // A late part of an older one.
+                // This is a late part of an older snapshot.
                 self.transfers.incoming = Some(known);
                 return Ok(());
             }
@@ -78,7 +80,7 @@ impl Store {
                 self.transfers.staged = incoming.bytes();
                 self.peer.step_snapshot(*message)?;
                 if !self.peer.node().has_snapshot() {
-                    // Consensus had no use for it.
+                    // Consensus did not need the snapshot.
                     self.forget_parts();
                 }
             }
@@ -92,7 +94,7 @@ impl Store {
         self.transfers.staged = 0;
     }
 
-    /// Asks for the slow work of a round.
+    /// Requests the slow work of a round.
     pub(super) fn begin_transfers(&mut self, restore: Option<Restore>, build: bool) {
         if build {
             let (region, part_bytes) = (self.peer.region().id, self.config.part_bytes);
@@ -105,7 +107,7 @@ impl Store {
             self.transfers.restoring = Some((install, then));
             self.transfers.restore_waits = true;
         }
-        // The worker looks for the parts in the data, and finds what is committed.
+        // The worker reads the parts from the data engine, so they must be committed.
         if self.committing.is_none()
             && mem::take(&mut self.transfers.restore_waits)
             && let Some((install, _)) = &self.transfers.restoring
@@ -114,7 +116,7 @@ impl Store {
         }
     }
 
-    /// The region worker has done a job.
+    /// Handles the result of the region worker's job.
     ///
     /// # Errors
     /// The store is broken.
@@ -136,7 +138,8 @@ impl Store {
         }
     }
 
-    /// The data is there, durably: apply goes on from it, and the log's file is told.
+    /// Handles a completed installation. The data is durable, so apply continues from it, and the
+    /// log's file is updated.
     fn installed(&mut self) {
         let Some((install, then)) = self.transfers.restoring.take() else { return };
         let Some((metadata, data)) = label(&install.snapshot) else { return };
@@ -156,7 +159,7 @@ impl Store {
         self.write_log(then, ready);
     }
 
-    /// Consensus sends a snapshot: its parts go on a connection of their own.
+    /// Sends a snapshot for consensus. Its parts use a separate connection.
     pub(super) fn stream(&mut self, message: RaftMessage) {
         let Some(to) = message.to_peer.map(|peer| peer.store_id) else { return };
         let snapshot = message.message.as_ref().and_then(|message| message.snapshot.as_ref());
@@ -168,18 +171,18 @@ impl Store {
                 self.transfers.held = 0;
                 self.outbox.push(Effect::Stream(Box::new(SnapStream { message, source })));
             }
-            // It was let go in the meantime. Consensus will ask again.
+            // The built snapshot was dropped in the meantime. Consensus will request a new one.
             None => self.peer.snapshot_sent(to, false),
         }
     }
 
-    /// The transport has brought a snapshot to this store, or has lost it.
+    /// Reports whether the snapshot to store `to` has arrived or was lost.
     pub fn snapshot_sent(&mut self, to: u64, arrived: bool) {
         self.transfers.sent.remove(&to);
         self.peer.snapshot_sent(to, arrived);
     }
 
-    /// Gives up on what takes too long.
+    /// Ends transfers and drops snapshots that take too long.
     pub(super) fn tick_transfers(&mut self) {
         let patience = self.config.snapshot_patience;
         for (to, mut ticks) in mem::take(&mut self.transfers.sent) {
@@ -187,7 +190,8 @@ impl Store {
             if ticks < patience {
                 self.transfers.sent.insert(to, ticks);
             } else {
-                // If it has arrived after all, its receiver has said so, and this changes nothing.
+                // If the snapshot has arrived after all, its receiver has acknowledged it, and this
+                // report has no effect.
                 self.peer.snapshot_sent(to, false);
             }
         }

@@ -1,33 +1,35 @@
-//! Rule R5: applied data does not lie unsynced for long.
+//! Rule R5: applied data must not stay unsynced for long.
 //!
-//! A sync writes all pages that have changed, and while it goes on nothing more is committed: whoever wants to read what
-//! was applied meanwhile waits, and so does what stands behind a change of a region, or a cut of its log. Stores that
-//! share a disk, as in a playground, would wait for each other if they synced in the same moment. So each has moments
-//! of its own, which its number spreads over the interval.
+//! A sync writes all changed pages, and no other commit runs until it ends. Reads of newly applied
+//! data wait for it, and so do writes after a change of the region or a truncation of its log.
+//! Several stores may share a disk, for example in a playground. If they synced at the same time,
+//! they would delay each other. So each store syncs at a different point of the interval, which
+//! depends on its id.
 
 use crate::peer::Micros;
 
-/// What was committed to the data and not synced.
+/// The amount of committed data that is not synced yet.
 pub struct Unsynced {
     every: Micros,
     most: u64,
-    /// How far this store's moments lie behind the interval's beginnings.
+    /// The offset of this store's sync times within the interval.
     phase: Micros,
     bytes: u64,
-    /// When the first of them came. Nothing, while there are none.
+    /// The time of the first unsynced write. Valid only if `bytes` is above 0.
     since: Micros,
 }
 
 impl Unsynced {
-    /// Nothing, on this store. A sync is due after so long, or so many bytes.
+    /// Creates an empty measurement for this store. A sync is due after the time `every`, or after
+    /// `most` bytes.
     pub fn new(store_id: u64, every: Micros, most: u64) -> Self {
-        // Multiples of the golden ratio keep apart, however many there are.
+        // Multiples of the golden ratio are spread evenly, for any number of stores.
         let millionths = store_id % 1_000_000 * 618_034 % 1_000_000;
         let phase = every.saturating_mul(millionths) / 1_000_000;
         Unsynced { every: every.max(1), most, phase, bytes: 0, since: 0 }
     }
 
-    /// So many bytes more. (A small write counts, too: each is a page or two.)
+    /// Adds this many bytes. (Add at least 1 for a small write, which also changes a page or two.)
     pub fn add(&mut self, bytes: u64, now: Micros) {
         if self.is_empty() {
             self.since = now;
@@ -35,17 +37,18 @@ impl Unsynced {
         self.bytes += bytes;
     }
 
-    /// Everything is synced.
+    /// Records that everything is synced.
     pub fn clear(&mut self) {
         self.bytes = 0;
     }
 
-    /// Whether there is nothing.
+    /// Returns true if there is no unsynced data.
     pub fn is_empty(&self) -> bool {
         self.bytes == 0
     }
 
-    /// Whether it is time: one of this store's moments has passed since the first of them, or they are many.
+    /// Returns true if a sync is due. Either this store's sync time has passed since the first
+    /// unsynced write, or there is too much data.
     pub fn is_due(&self, now: Micros) -> bool {
         let moment = |at: Micros| at.saturating_add(self.phase) / self.every;
         !self.is_empty() && (moment(now) > moment(self.since) || self.bytes >= self.most)

@@ -1,35 +1,37 @@
-//! How a test sets up a store.
+//! The settings with which a test starts a store.
 
 use serde::{Deserialize, Serialize};
 use sim::cluster::setup::Setup;
 
-/// What a store is told at its start, beside who it is. Times in ticks or microseconds, sizes in bytes.
+/// The settings of a store, except for its id. Times are in ticks or microseconds, sizes in bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreConfig {
-    /// All stores of the group.
+    /// The ids of all stores of the group.
     pub members: Vec<u64>,
-    /// Ticks without a leader before a store campaigns, at least.
+    /// The minimum number of ticks without a leader before a store campaigns.
     pub election_tick: u64,
-    /// PreVote and CheckQuorum. Extra credit: off in graded tests, see [`with_extras`](crate::with_extras).
+    /// True if PreVote and `CheckQuorum` are on. Extra credit: off in graded tests, see
+    /// [`with_extras`](crate::with_extras).
     pub disciplined: bool,
-    /// Reads by lease. Extra credit.
+    /// True if reads use leases. Extra credit.
     pub lease_read: bool,
-    /// The log is cut at so many applied entries ...
+    /// The number of applied entries at which the log is truncated.
     pub gc_entries: u64,
-    /// ... or at so many bytes.
+    /// The size at which the log is truncated, in bytes.
     pub gc_bytes: u64,
     /// The size of a snapshot's parts.
     pub part_bytes: usize,
-    /// Up to so many bytes a snapshot is installed in one transaction.
+    /// The largest snapshot that is installed in one transaction.
     pub install_at_once: u64,
-    /// Ticks after which a snapshot of which nothing was heard is given up.
+    /// Ticks after which a snapshot without any response counts as lost.
     pub snapshot_patience: u64,
-    /// How long a request is held for which there is no leader, in microseconds.
+    /// The maximum time to hold a request without a leader, in microseconds.
     pub hold: u64,
 }
 
 impl StoreConfig {
-    /// A group of `count` stores with small limits: what matters happens often.
+    /// Returns the settings for `count` stores. The limits are small, so that truncations and
+    /// snapshots happen often.
     pub fn new(count: u64) -> Self {
         StoreConfig {
             members: (1..=count).collect(),
@@ -45,16 +47,16 @@ impl StoreConfig {
         }
     }
 
-    /// A world of these stores.
+    /// Returns the setup of a world with these stores.
     pub fn setup(&self) -> Setup {
         let bytes = postcard::to_stdvec(self).expect("a plain struct has bytes");
         Setup::new(self.members.len() as u64, |_| bytes.clone())
     }
 
-    /// What [`StoreConfig::setup`] put there.
+    /// Decodes the settings that [`StoreConfig::setup`] has encoded.
     ///
     /// # Errors
-    /// When it was somebody else.
+    /// The bytes are not from [`StoreConfig::setup`].
     pub fn decode(bytes: &[u8]) -> Result<Self, postcard::Error> {
         postcard::from_bytes(bytes)
     }

@@ -1,4 +1,4 @@
-//! What the world's clients say to a store, and what stores say to each other.
+//! The requests of simulated clients, and the messages between stores.
 
 use prost::Message as _;
 use proto::eraftpb::{Entry, Message, MessageType};
@@ -16,12 +16,13 @@ use sim::history::{Op, OpResult};
 /// The raw API on region 1.
 pub struct RawDialect;
 
-/// As a scenario wants it.
+/// Returns the dialect in the form that a scenario needs.
 pub fn dialect() -> Box<dyn Dialect> {
     Box::new(RawDialect)
 }
 
-/// The context of a request to the peer on this store: what a client with a fresh map says.
+/// Returns the context of a request to the peer on this store, as a client with a current region
+/// map sends it.
 pub fn context(to: NodeId) -> Context {
     Context {
         region_id: 1,
@@ -34,7 +35,7 @@ pub fn context(to: NodeId) -> Context {
 impl Dialect for RawDialect {
     fn request(&mut self, _: u64, op: &Op, to: NodeId) -> (String, Vec<u8>) {
         let context = Some(context(to));
-        // Linearizable with compare-and-swap: what a client has to ask for.
+        // Clients must set this to make their writes linearizable with compare-and-swap.
         let for_cas = true;
         match op.clone() {
             Op::Get(key) => {
@@ -72,7 +73,7 @@ impl Dialect for RawDialect {
                 };
                 ("RawScan".into(), request.encode_to_vec())
             }
-            // The raw API has none.
+            // The raw API has no transactions.
             Op::Txn(_) => ("Txn".into(), Vec::new()),
         }
     }
@@ -100,7 +101,7 @@ impl Dialect for RawDialect {
             }),
             Op::Txn(_) => return Answer::Nonsense("the raw API has no transactions".into()),
         };
-        answer.unwrap_or_else(|e| Answer::Nonsense(format!("the response does not decode: {e}")))
+        answer.unwrap_or_else(|e| Answer::Nonsense(format!("the response cannot be decoded: {e}")))
     }
 
     fn message(&mut self, _: NodeId, _: NodeId, channel: Channel, bytes: &[u8]) -> MessageInfo {
@@ -136,7 +137,7 @@ impl Dialect for RawDialect {
     }
 }
 
-/// What a response means to a client.
+/// Interprets a response as a client does.
 fn judge(error: Option<errorpb::Error>, text: &str, result: OpResult) -> Answer {
     let Some(error) = error else {
         return if text.is_empty() { Answer::Result(result) } else { Answer::Refused(text.into()) };
@@ -147,14 +148,14 @@ fn judge(error: Option<errorpb::Error>, text: &str, result: OpResult) -> Answer 
     if error.stale_command.is_some() {
         return Answer::Retry("stale command".into());
     }
-    Answer::Nonsense(format!("a region error that nothing has earned: {}", error.message))
+    Answer::Nonsense(format!("unexpected region error: {}", error.message))
 }
 
 fn rubbish(error: &prost::DecodeError) -> MessageInfo {
     MessageInfo { kind: "rubbish".into(), text: error.to_string(), ..MessageInfo::default() }
 }
 
-/// A message in the compact notation.
+/// Formats a message in the compact notation.
 fn describe(message: &Message) -> String {
     let entries: Vec<String> =
         message.entries.iter().map(|Entry { index, term, .. }| format!("{index}@{term}")).collect();

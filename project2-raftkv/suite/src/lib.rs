@@ -1,13 +1,17 @@
-//! The graded tests of the raftstore: stages 2B and 2C. They link no code of the student's.
+//! The graded tests of the raftstore: stages 2B and 2C. They do not link the student's code.
 //!
-//! Two vocabularies. The small tests ask one part of a store after the other, in the order in which they are built
-//! ([`parts`]). The others make a world (`sim::world`) of stores that are known only by the bytes they send, write and
-//! answer, break what they like, and ask the checkers.
+//! There are two kinds of tests. The part tests call one part of a store at a time, in the order in
+//! which students build the parts ([`parts`]). The other tests run whole stores in a simulated
+//! world (`sim::world`). They see only the bytes that the stores send, write and answer. They
+//! inject faults, and the world's checkers verify the results.
 //!
-//! - [`parts`]: the vocabulary and the tools of the small tests; [`parts2b`], [`parts2c`]: those tests.
-//! - [`config`]: how a test sets up a store; opaque to the world.
-//! - [`dialect`]: the raw API and Raft's messages, for the world that knows neither.
-//! - [`stage2b`], [`stage2c`]: the tests of whole stores. Each one's doc comment is the long form of its failure text.
+//! - [`parts`]: the protocol and the tools of the part tests; [`parts2b`], [`parts2c`]: those
+//!   tests.
+//! - [`config`]: the settings with which a test starts a store; opaque to the world.
+//! - [`dialect`]: the raw API and Raft's messages, for the world, which knows neither.
+//! - [`stage2b`], [`stage2c`]: the tests of whole stores.
+//!
+//! The doc comment of a test begins with the rule that it checks. The rest explains a failure.
 
 pub mod config;
 pub mod dialect;
@@ -21,18 +25,19 @@ use parts::protocol::Parts;
 use sim::cluster::protocol::Cluster;
 use sim::harness::Test;
 
-/// The graded tests of single parts.
+/// Returns the graded tests of single parts.
 pub fn part_tests() -> Vec<Test<Parts>> {
     [parts2b::tests(), parts2c::tests()].into_iter().flatten().collect()
 }
 
-/// Whether the stores are to be set up as the binary sets them up, with the extra credit of stage 2X: PreVote and
-/// `CheckQuorum` in each test, and the tests of leases besides. Graded runs are without: `TINYKV_EXTRA=1 cargo test -p raftkv`.
+/// Returns true if the tests include the extra credit of stage 2X. All stores then use PreVote and
+/// `CheckQuorum`, as the binary does, and the tests of leases run, too. Graded runs do not include
+/// it. To include it, run `TINYKV_EXTRA=1 cargo test -p raftkv`.
 pub fn with_extras() -> bool {
     std::env::var_os("TINYKV_EXTRA").is_some()
 }
 
-/// The graded tests of whole stores.
+/// Returns the graded tests of whole stores.
 pub fn tests() -> Vec<Test<Cluster>> {
     let extra = if with_extras() { stage2b::extra_tests() } else { Vec::new() };
     [stage2b::tests(), extra, stage2c::tests()].into_iter().flatten().collect()

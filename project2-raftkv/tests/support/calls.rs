@@ -1,4 +1,4 @@
-//! Clients' calls: project 1's handlers over the replicated storage, on a seeded executor.
+//! Runs clients' calls: project 1's handlers on the replicated storage, in a seeded executor.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,7 +15,7 @@ use standalone::latches::Latches;
 use standalone::raw::{RawApi, Response, respond};
 use standalone::{Error, Result};
 
-type Asked = Arc<Mutex<Vec<(Request, Micros)>>>;
+type Requests = Arc<Mutex<Vec<(Request, Micros)>>>;
 type Outcome = (u64, std::result::Result<ByteBuf, Status>);
 type Ended = Arc<Mutex<Vec<Outcome>>>;
 
@@ -28,26 +28,26 @@ impl Clock for Seconds {
     }
 }
 
-/// Where the handlers of one call put what they ask of the store.
-struct Desk {
-    asked: Asked,
+/// Collects the store requests of one call's handler.
+struct CallInbox {
+    asked: Requests,
     deadline: Micros,
 }
 
-impl Inbox for Desk {
+impl Inbox for CallInbox {
     async fn send(&self, request: Request) {
         self.asked.lock().unwrap_or_else(PoisonError::into_inner).push((request, self.deadline));
     }
 }
 
-/// The calls of one life.
+/// The calls of one run of a store.
 pub struct Calls {
     executor: Executor,
     latches: Latches,
     clock: Arc<Seconds>,
-    asked: Asked,
+    asked: Requests,
     ended: Ended,
-    /// Calls without an answer, and until when they must have one.
+    /// Calls without an answer, and their deadlines.
     open: BTreeMap<u64, Micros>,
 }
 
@@ -57,7 +57,7 @@ impl Calls {
             executor: Executor::new(seed),
             latches: Latches::new(),
             clock: Arc::default(),
-            asked: Asked::default(),
+            asked: Requests::default(),
             ended: Ended::default(),
             open: BTreeMap::new(),
         }
@@ -67,10 +67,10 @@ impl Calls {
         self.clock.0.store(now / 1_000_000, Ordering::Relaxed);
     }
 
-    /// Begins a call; it goes on in [`Calls::run`].
+    /// Begins a call. [`Calls::run`] continues it.
     pub fn begin(&mut self, id: u64, method: &str, bytes: &[u8], deadline: Micros) {
-        let desk = Desk { asked: self.asked.clone(), deadline };
-        let storage = Arc::new(RaftStorage::new(desk));
+        let inbox = CallInbox { asked: self.asked.clone(), deadline };
+        let storage = Arc::new(RaftStorage::new(inbox));
         let api = RawApi::new(storage, self.latches.clone(), self.clock.clone());
         self.open.insert(id, deadline);
         macro_rules! serve {
@@ -106,24 +106,24 @@ impl Calls {
         self.ended.lock().unwrap_or_else(PoisonError::into_inner).push((id, Err(status)));
     }
 
-    /// Lets handlers go on until all of them wait.
+    /// Runs the handlers until all of them wait.
     pub fn run(&mut self) {
         self.executor.run(1_000_000);
     }
 
-    /// What handlers have asked of the store.
+    /// Removes and returns the handlers' new requests to the store.
     pub fn take_asked(&self) -> Vec<(Request, Micros)> {
         std::mem::take(&mut *self.asked.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// The answers that are ready. A call that was answered before gets no second one.
+    /// Returns the answers that are ready. A call that has been answered before gets no second one.
     pub fn take_ended(&mut self) -> Vec<Outcome> {
         let ended = std::mem::take(&mut *self.ended.lock().unwrap_or_else(PoisonError::into_inner));
         ended.into_iter().filter(|(id, _)| self.open.remove(id).is_some()).collect()
     }
 
-    /// The calls whose client's patience is over. Their handlers go on: a write that was begun must end, and holds its
-    /// latches until then.
+    /// Returns the calls whose deadline has passed. Their handlers continue: a write that has begun
+    /// must end, and holds its latches until then.
     pub fn take_overdue(&mut self, now: Micros) -> Vec<u64> {
         let late: Vec<u64> =
             self.open.iter().filter(|(_, deadline)| **deadline <= now).map(|(id, _)| *id).collect();

@@ -1,4 +1,4 @@
-//! What a store says about its insides.
+//! Reports the internal state of a store to the checkers.
 
 use raftcore::Role as RaftRole;
 use raftkv::Store;
@@ -13,7 +13,8 @@ pub fn inspect(store: &Store, kv: &Engine, look: &Look) -> Inspected {
     let node = peer.node();
     let log = &node.raft().log;
     if node.has_snapshot() || peer.is_installing() {
-        // Its log is a snapshot already, its data is not: neither is worth a word until both are.
+        // The log already matches the snapshot, but the data does not. Report nothing until both
+        // match.
         return Inspected::default();
     }
     let truncated = node.store().truncated();

@@ -1,4 +1,4 @@
-//! What stands between the suite and this crate.
+//! The adapters between the suite and this crate.
 
 mod calls;
 mod look;

@@ -1,4 +1,4 @@
-//! The subject of the small tests: the parts of this crate, each asked directly.
+//! The subject of the part tests: it passes each input to one part of this crate.
 
 use std::sync::Arc;
 
@@ -19,7 +19,8 @@ use raftkv::storage::RegionReader;
 use raftkv::store::answer;
 use raftkv::{Error, Refusal, Result, cmd, keys};
 use raftkv_suite::parts::protocol::{
-    Dump, Effect, Entry, File, Input, Opened, Outcome, Parts, Round as Shown, State, Stop, Told,
+    ClientAnswer, Dump, Effect, Entry, File, Input, Opened, Outcome, Parts, Round as Shown, State,
+    Stop,
 };
 use serde_bytes::ByteBuf;
 use sim::disk::RecordingDisk;
@@ -38,7 +39,7 @@ use super::plain::{
 /// The region of all tests.
 const REGION: u64 = 1;
 
-/// What lies on the bench.
+/// The parts under test.
 #[derive(Default)]
 pub struct Bench {
     open: Option<Open>,
@@ -59,7 +60,9 @@ struct Open {
     apply: Option<Apply<CompactLog>>,
     peer: Option<Peer<Node>>,
     waiting: Vec<(u32, Waits)>,
-    /// What was handed out for the log, and is not committed.
+    /// The output of a round that has not ended.
+    round: Round,
+    /// Log operations that are not committed yet.
     pending: LogBatch,
     source: Option<SnapSource>,
 }
@@ -75,7 +78,7 @@ impl Subject<Parts> for Bench {
                 Err(error) => Effect::Done(Err(error.to_string())),
             },
             (input, Some(open)) => open.handle(input),
-            (_, None) => panic!("the judge asks for parts that it did not put there"),
+            (_, None) => panic!("the judge must open the parts first"),
         };
         let disks = self.open.iter().flat_map(|open| &open.disks);
         let ops = disks
@@ -111,18 +114,19 @@ impl Open {
             apply: None,
             peer: None,
             waiting: Vec::new(),
+            round: Round::default(),
             pending: LogBatch::default(),
             source: None,
         })
     }
 
     fn peer(&mut self) -> &mut Peer<Node> {
-        self.peer.as_mut().expect("the judge starts a peer first")
+        self.peer.as_mut().expect("the judge must start a peer first")
     }
 
     fn storage(&self) -> &PeerStorage {
         let of_peer = || self.peer.as_ref().map(|peer| peer.node().storage());
-        self.storage.as_ref().or_else(of_peer).expect("the judge opens the storage first")
+        self.storage.as_ref().or_else(of_peer).expect("the judge must open the storage first")
     }
 
     fn put(&self, key: Vec<u8>, value: Vec<u8>) -> Result<()> {
@@ -196,8 +200,14 @@ impl Open {
                 let taken = self.peer().read(read);
                 self.taken(number, taken, Waits::Read(waiter))
             }
+            Input::ReadyAndMore => {
+                let mut round = std::mem::take(&mut self.round);
+                let taken = self.peer().handle_ready(&mut round);
+                self.round = round;
+                done(taken.map(drop))
+            }
             Input::Ready => {
-                let mut round = Round::default();
+                let mut round = std::mem::take(&mut self.round);
                 match self.peer().handle_ready(&mut round) {
                     Ok(more) => self.show(round, more),
                     Err(error) => Effect::Done(Err(error.to_string())),
@@ -293,7 +303,7 @@ impl Open {
         let entries: Vec<eraftpb::Entry> =
             entries.into_iter().map(super::plain::log_entry).collect();
         let hard = hard.map(|(term, vote, commit)| eraftpb::HardState { term, vote, commit });
-        let storage = self.storage.as_mut().expect("the judge opens the storage first");
+        let storage = self.storage.as_mut().expect("the judge must open the storage first");
         storage.append(&mut self.pending, &entries, hard.as_ref());
         if commit {
             let batch = std::mem::take(&mut self.pending);
@@ -303,7 +313,7 @@ impl Open {
     }
 
     fn start(&mut self, me: u64, max_uncommitted: u64) -> Result<()> {
-        let storage = self.storage.take().expect("the judge opens the storage first");
+        let storage = self.storage.take().expect("the judge must open the storage first");
         let applied = self.apply.as_ref().map_or(0, |apply| apply.state().applied_index);
         let config = raftcore::Config {
             applied,
@@ -328,7 +338,7 @@ impl Open {
         Effect::Taken(taken.map_err(|turned| refused(&turned.why)))
     }
 
-    /// A round as plain values; its answers are given.
+    /// Sends the answers of a round, and converts the round to the suite's type.
     fn show(&mut self, round: Round, more: bool) -> Effect {
         let ops = round.log.ops.iter().map(plain_op).collect();
         let sync = round.log.sync;
@@ -357,19 +367,19 @@ impl Open {
         }))
     }
 
-    fn take_told(&mut self) -> Vec<(u32, Told)> {
+    fn take_told(&mut self) -> Vec<(u32, ClientAnswer)> {
         let mut told = Vec::new();
         self.waiting.retain_mut(|(number, waits)| {
             let answer = match waits {
                 Waits::Write(waiter) => waiter.try_take().map(|answer| match answer {
-                    Some(Ok(_)) => Told::Written,
-                    Some(Err(why)) => Told::Refused(refused(&why)),
-                    None => Told::Abandoned,
+                    Some(Ok(_)) => ClientAnswer::Written,
+                    Some(Err(why)) => ClientAnswer::Refused(refused(&why)),
+                    None => ClientAnswer::Abandoned,
                 }),
                 Waits::Read(waiter) => waiter.try_take().map(|answer| match answer {
-                    Some(Ok(reader)) => Told::Granted(reader.region().id, reader.term()),
-                    Some(Err(why)) => Told::Refused(refused(&why)),
-                    None => Told::Abandoned,
+                    Some(Ok(reader)) => ClientAnswer::Granted(reader.region().id, reader.term()),
+                    Some(Err(why)) => ClientAnswer::Refused(refused(&why)),
+                    None => ClientAnswer::Abandoned,
                 }),
             };
             let waits_on = answer.is_none();
@@ -380,17 +390,17 @@ impl Open {
     }
 
     fn apply(&mut self, entries: Vec<Entry>) -> Result<Outcome> {
-        let apply = self.apply.as_mut().expect("the judge opens the storage first");
+        let apply = self.apply.as_mut().expect("the judge must open the storage first");
         let entries = entries.into_iter().map(super::plain::log_entry).collect();
         let mut batch = WriteBatch::new();
         let result = apply.apply(ApplyTask { region: REGION, entries }, &mut batch)?;
         self.kv.write(&batch, Durability::Immediate)?;
-        let fate = |(index, term, answer): (u64, u64, raftkv::apply::Applied)| {
+        let entry = |(index, term, answer): (u64, u64, raftkv::apply::Applied)| {
             (index, term, answer.err().as_ref().map(refused))
         };
         Ok(Outcome {
             applied: result.applied_index,
-            entries: result.entries.into_iter().map(fate).collect(),
+            entries: result.entries.into_iter().map(entry).collect(),
             cuts: result.outcomes.iter().map(|Compacted(at)| (at.index, at.term)).collect(),
         })
     }
@@ -410,7 +420,7 @@ impl Open {
     }
 
     fn parts(&self) -> Result<Vec<ByteBuf>> {
-        let source = self.source.as_ref().expect("the judge builds a snapshot first");
+        let source = self.source.as_ref().expect("the judge must build a snapshot first");
         let (mut parts, mut found) = (source.parts(), Vec::new());
         while let Some(part) = parts.next_part()? {
             found.push(part.encode().into());

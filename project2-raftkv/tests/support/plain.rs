@@ -1,4 +1,4 @@
-//! The crate's values as the suite's, and back.
+//! Converts values between this crate and the suite.
 
 use prost::Message as _;
 use proto::eraftpb::{self, HardState};

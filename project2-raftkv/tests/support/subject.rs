@@ -1,4 +1,4 @@
-//! The subject: one life of one store, answering the world.
+//! The subject of the world tests: one run of one store.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,10 +20,10 @@ use standalone::engine::{CF_DEFAULT, Engine, Options};
 use super::calls::Calls;
 use super::look::inspect;
 
-/// So short that it is full every now and then.
+/// A small size, so that the journal is often full.
 const JOURNAL_BYTES: usize = 4 << 10;
 
-/// Work that the world has not let happen yet.
+/// Work that waits until the world runs it.
 enum Job {
     Log(LogWrite),
     Kv(KvWrite),
@@ -31,7 +31,7 @@ enum Job {
     Stream(Box<SnapStream>),
 }
 
-/// A life, from its `Open` on.
+/// One run of a store, from its `Open` on.
 #[derive(Default)]
 pub struct Life {
     running: Option<Running>,
@@ -61,7 +61,7 @@ impl Subject<Cluster> for Life {
             _ if self.stopped.is_some() => return Vec::new(),
             event => match &mut self.running {
                 Some(running) => running.handle(event, input.now),
-                None => panic!("the world asks a store that it did not open"),
+                None => panic!("the world must open a store first"),
             },
         };
         if let Err(error) = done {
@@ -107,8 +107,11 @@ fn config(open: &Open) -> Config {
     config
 }
 
-/// The server makes a store in a directory of another name, and renames that when it is whole; so a crash in the middle of
-/// the very first start leaves nothing. A world's files have no directory: here a file says that the others are whole.
+/// Marks the files of a store as complete.
+///
+/// The server creates a store in a directory with a temporary name, and renames it when it is
+/// complete. So a crash during the very first start leaves no store. A simulated world has no
+/// directories, so this file shows that the others are complete.
 const WHOLE: &str = "whole";
 
 fn forget_half_made(recorder: &Recorder) {
@@ -148,7 +151,7 @@ impl Running {
         self.calls.set_now(now);
         self.store.set_now(now);
         match event {
-            // Nothing happens to a store that is looked at: what it would do belongs to its next event.
+            // A look must not change a store: its pending work belongs to the next event.
             Event::Open(_) | Event::Look => return Ok(()),
             Event::Tick => self.store.tick(now)?,
             Event::Message { from, channel, bytes } => {
@@ -173,7 +176,7 @@ impl Running {
     }
 
     fn message(&mut self, from: u64, channel: Channel, bytes: &Bytes) -> Result<()> {
-        // The envelope must say what the connection says.
+        // The envelope must name the sender of the connection.
         let sent_by = |message: &RaftMessage| message.from_peer.is_some_and(|p| p.store_id == from);
         match channel {
             Channel::Snapshot => {
@@ -214,7 +217,7 @@ impl Running {
         }
     }
 
-    /// Handlers, then the store, then its effects; until nothing more can be done now.
+    /// Runs the handlers, then the store, then its effects, until nothing more can be done now.
     fn go_on(&mut self, now: Micros) -> Result<()> {
         loop {
             self.calls.run();
@@ -243,7 +246,7 @@ impl Running {
             Wanted::WriteKv(write) => self.ask(Lane::Apply, Job::Kv(write)),
             Wanted::Answer(given) => {
                 answer(given, &self.kv)?;
-                // At once, so that the reply stands in the journal where it left.
+                // Reply at once, so that the effects are recorded in the right order.
                 self.calls.run();
                 self.reply();
             }

@@ -9,8 +9,11 @@ use standalone::server::interrupted;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 
-/// Hands out ids and timestamps, knows all stores and regions, and moves peers so that the load is even and nothing is
-/// lost. Speaks TiKV's `pdpb.PD`.
+/// Runs the scheduler of a cluster (TiKV's PD).
+///
+/// It assigns ids and timestamps, and tracks all stores and regions. It moves replicas between
+/// stores to balance the load and to replace lost ones. Clients and stores reach it through TiKV's
+/// `pdpb.PD` service.
 #[derive(Parser)]
 #[command(version)]
 struct Args {
@@ -41,7 +44,8 @@ async fn run(settings: &Settings) -> Result<(), Box<dyn std::error::Error + Send
     let interrupted = interrupted()?;
     let scheduler = Scheduler::start(settings).await?;
     let (addr, status_addr) = (scheduler.addr(), scheduler.status_addr());
-    // One line for programs that start us; the rest is log. A reader that hung up is no reason to end.
+    // Programs that start the scheduler read this line from stdout; the log goes to stderr. If the
+    // reader has closed the pipe, ignore the error.
     let data = settings.data.display();
     let _ = writeln!(io::stdout(), "ready addr={addr} status-addr={status_addr} data={data}");
     let failed = tokio::select! {

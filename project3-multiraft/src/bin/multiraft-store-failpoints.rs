@@ -1,4 +1,4 @@
-//! `multiraft-store` with places at which it can be made to die; see `multiraft::failpoints`. For tests.
+//! `multiraft-store` with failpoints, for tests; see `multiraft::failpoints`.
 
 #[path = "multiraft-store.rs"]
 mod store;
@@ -6,7 +6,7 @@ mod store;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    // What `FAILPOINTS` says holds as long as this lives.
+    // The settings in `FAILPOINTS` apply until this value is dropped.
     let _scenario = fail::FailScenario::setup();
     store::main()
 }

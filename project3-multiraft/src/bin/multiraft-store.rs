@@ -6,15 +6,17 @@ use std::sync::Arc;
 
 use clap::Parser;
 use multiraft::raftstore::server::{Clients, Flags, Handles, Served, Settings, StoreServer};
-use proto::tikvpb::tikv_server::TikvServer;
 use raftkv::server::runtime;
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
-use standalone::server::{MAX_REQUEST_LEN, SystemClock, TikvService, interrupted};
+use standalone::server::{SystemClock, TikvService, interrupted};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 
-/// Holds peers of regions, and serves TiKV's raw API. Needs a scheduler: `multiraft-scheduler`.
+/// Runs one store of a cluster.
+///
+/// The store holds replicas of many regions and serves TiKV's raw API. It needs a running
+/// scheduler: start `multiraft-scheduler` first.
 #[derive(Parser)]
 #[command(version)]
 struct Args {
@@ -22,7 +24,7 @@ struct Args {
     flags: Flags,
 }
 
-/// The whole program; `multiraft-store-failpoints` begins here, too.
+/// Runs the program. `multiraft-store-failpoints` calls this, too.
 pub fn main() -> ExitCode {
     let flags = Args::parse().flags;
     let done = Settings::read(flags).map_err(Into::into).and_then(|settings| {
@@ -45,7 +47,8 @@ async fn run(settings: &Settings) -> Result<(), Box<dyn std::error::Error + Send
     let interrupted = interrupted()?;
     let mut store = StoreServer::start(settings, Vec::new(), raw_calls).await?;
     let (id, addr, status_addr) = (store.id(), store.addr(), store.status_addr());
-    // One line for programs that start us; the rest is log. A reader that hung up is no reason to end.
+    // Programs that start the store read this line from stdout; the log goes to stderr. If the
+    // reader has closed the pipe, ignore the error.
     let data = settings.data.display();
     let _ =
         writeln!(io::stdout(), "ready id={id} addr={addr} status-addr={status_addr} data={data}");
@@ -58,9 +61,9 @@ async fn run(settings: &Settings) -> Result<(), Box<dyn std::error::Error + Send
     }
 }
 
-/// Project 1's calls, over the replicated storage.
+/// Serves project 1's raw API from the replicated storage.
 fn raw_calls(handles: Handles) -> Served<impl Clients> {
     let api = RawApi::new(handles.storage, Latches::new(), Arc::new(SystemClock));
-    let clients = TikvServer::new(TikvService::new(api)).max_decoding_message_size(MAX_REQUEST_LEN);
+    let clients = TikvService::new(api).with_stop(handles.stop).into_server();
     Served { clients, pages: axum::Router::new() }
 }

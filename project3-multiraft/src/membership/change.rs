@@ -1,4 +1,4 @@
-//! A change of members is proposed, here or by a follower.
+//! Proposing a change of members, on the leader or through a follower.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -12,9 +12,14 @@ use super::node::MemberNode;
 impl<S: Storage> MemberNode<S> {
     /// Proposes to change one member; see [`MembershipNode`](super::MembershipNode).
     ///
-    /// You will need `may_change`, `must_go_to`, `transfer_leader`, `raw.propose_entry` and
-    /// `pending_conf_index`. The data of the entry are the change's bytes (`encode_to_vec`). Who does not lead passes
-    /// the proposal on as it is; the leader will look at it.
+    /// The data of the entry is the encoded change (`encode_to_vec`). A leader first checks that it
+    /// may append the change, and whether it must hand over leadership instead. In that case it
+    /// starts the transfer and returns [`Error::HandsOver`]. After an append it remembers the index
+    /// of the change. A follower forwards the proposal without checking it: the leader will check
+    /// it.
+    ///
+    /// You will need `refuse_while_handing_over`, `may_change`, `must_go_to`, `transfer_leader`,
+    /// `raw.propose_entry` and `pending_conf_index`.
     ///
     /// # Errors
     /// Nothing was appended.
@@ -37,10 +42,12 @@ impl<S: Storage> MemberNode<S> {
         // END SOLUTION
     }
 
-    /// Whether this leader may append this change now.
+    /// Checks that this leader may append this change now.
     ///
-    /// You will need `pending_conf_index`, `log.applied()` and [`conf::changed`]. There are two reasons against
-    /// it.
+    /// There are two reasons to refuse: an earlier change that may not be applied yet, and a change
+    /// that the group cannot make.
+    ///
+    /// You will need `pending_conf_index`, `log.applied()` and [`conf::changed`].
     fn may_change(&self, change: &ConfChange) -> Result<()> {
         // BEGIN SOLUTION 3A.propose
         let raft = self.raw.raft();
@@ -52,16 +59,19 @@ impl<S: Storage> MemberNode<S> {
         // END SOLUTION
     }
 
-    /// If leadership must go to another node before this change is proposed: to which.
+    /// Returns the node that must take over leadership before this change is proposed, if there is
+    /// one.
     fn must_go_to(&self, change: &ConfChange) -> Option<u64> {
         if change.node_id == self.raw.raft().id() { self.last_other_voter(change) } else { None }
     }
 
-    /// The change is one of this leader itself. If it takes its vote away, and there is one other voter: that one.
+    /// Returns the only other voter, if this change takes away this leader's own vote and leaves
+    /// that voter alone.
     ///
-    /// Why not let it go? The removal needs both to be committed. If the leader applies it and is destroyed before the
-    /// other one has heard that it is committed, the other still counts two voters, and asks the dead for its
-    /// vote for ever. With three voters, the two that stay have a majority of the old group, too.
+    /// Such a leader must hand over first. Both voters must commit the removal. Suppose the leader
+    /// applies the removal and is destroyed before the other voter learns of the commit. The other
+    /// voter still counts two voters, and waits forever for the vote of a destroyed node. With
+    /// three voters this cannot happen: the two that stay are a majority of the old group.
     ///
     /// You will need [`conf::changed`] and the core's `conf_state`.
     fn last_other_voter(&self, change: &ConfChange) -> Option<u64> {
@@ -75,12 +85,13 @@ impl<S: Storage> MemberNode<S> {
         // END SOLUTION
     }
 
-    /// A follower has passed these proposals on. Those that are changes, and may not be made, are replaced by entries
-    /// that do nothing; the others stay as they are. Returns the place of the change that stays, if one does.
+    /// Filters proposals that a follower forwarded. A change that may not be made is replaced by an
+    /// empty entry (`Entry::default()`); all other entries stay as they are. Returns the position
+    /// in `entries` of the change that stays, if there is one.
     ///
-    /// You will need `may_change` and `must_go_to`; [`ConfChange::decode`] for an entry of type
-    /// `EntryConfChange`; an `EntryConfChangeV2` is joint consensus, and nothing that this node can do. How many
-    /// changes may one message bring?
+    /// You will need `may_change`, `must_go_to`, and [`ConfChange::decode`] for an entry of type
+    /// `EntryConfChange`. An `EntryConfChangeV2` belongs to joint consensus, which this node does
+    /// not support. How many changes may one message bring?
     pub(super) fn sift(&self, entries: &mut [Entry]) -> Option<u64> {
         // BEGIN SOLUTION 3A.sift
         let mut kept = None;
@@ -96,7 +107,8 @@ impl<S: Storage> MemberNode<S> {
             if good && kept.is_none() {
                 kept = Some(place);
             } else {
-                // The place stays taken: others behind it keep theirs.
+                // Replace the entry instead of removing it, so that later entries keep their
+                // positions.
                 *entry = Entry::default();
             }
         }

@@ -1,5 +1,5 @@
-//! The arithmetic of members: what a change makes of a group, what it means when it is applied, and what it means for a
-//! campaign when it is not.
+//! Computes the members after a change, and applies changes to the node. Also decides which
+//! committed but unapplied entries keep a node from campaigning.
 
 use std::collections::BTreeSet;
 
@@ -9,21 +9,22 @@ use raftcore::{NOBODY, Storage};
 use super::error::{Error, Result};
 use super::node::MemberNode;
 
-/// The group after this change. No node is voter and learner at once.
+/// Returns the group after this change. A node is never voter and learner at once.
 ///
-/// | change | of a voter | of a learner | of a stranger |
+/// | change | of a voter | of a learner | of another node |
 /// |---|---|---|---|
-/// | `AddNode` | nothing | promoted | a voter |
-/// | `AddLearnerNode` | loses its vote | nothing | a learner |
-/// | `RemoveNode` | gone | gone | nothing |
+/// | `AddNode` | no effect | becomes a voter | becomes a voter |
+/// | `AddLearnerNode` | loses its vote, becomes a learner | no effect | becomes a learner |
+/// | `RemoveNode` | removed | removed | no effect |
 ///
-/// Node 0 is nobody: a change of it does nothing. (Whoever refuses a change when it is applied puts 0 in its place.)
+/// A change of node 0 does nothing. (A store that refuses a change while applying it sets the
+/// change's node to 0.) The lists of the result are in ascending order.
 ///
-/// You will need a set of `conf.voters` and one of `conf.learners`; the lists of the answer are in rising order.
+/// You will need a set of `conf.voters` and one of `conf.learners`.
 ///
 /// # Errors
-/// [`Error::BadChange`] for a type that is not known, and if no voter would be left: such a group could never
-/// decide anything again, not even to take somebody in.
+/// [`Error::BadChange`] for an unknown type of change, and if no voter would be left. A group
+/// without voters could never decide anything again, not even to add a member.
 pub fn changed(conf: &ConfState, change: &ConfChange) -> Result<ConfState> {
     // BEGIN SOLUTION 3A.apply
     let kind = ConfChangeType::try_from(change.change_type);
@@ -51,19 +52,21 @@ pub fn changed(conf: &ConfState, change: &ConfChange) -> Result<ConfState> {
     // END SOLUTION
 }
 
-/// Whether a node may campaign while this entry is committed, and not applied here: the core asks this of each
-/// (`raftcore::Config::campaign_gate`).
+/// Returns true if a node may campaign while this entry is committed but not yet applied here. The
+/// core calls this for each such entry (`raftcore::Config::campaign_gate`).
 pub fn harmless(entry: &Entry) -> bool {
-    // Whoever campaigns counts votes by its own members. If a change of them is committed, there may be a leader
-    // already that counts by the new ones.
+    // A candidate counts the votes of the members that it knows from applied changes. Once a change
+    // is committed, the new members may already have elected another leader.
     entry.entry_type == i32::from(EntryType::EntryNormal)
 }
 
 impl<S: Storage> MemberNode<S> {
-    /// A change is applied: from now on it counts; see [`MembershipNode`](super::MembershipNode).
+    /// Applies a committed change, which takes effect now; see
+    /// [`MembershipNode`](super::MembershipNode).
     ///
-    /// You will need [`changed`] and `raw.set_conf`, on every node, not only on a leader: the next leader is one
-    /// of the others. What becomes of a transfer whose transferee has no vote any more?
+    /// Do this on every node, not only on a leader: any other node may lead next. You will need
+    /// [`changed`] and `raw.set_conf`. What must happen to a transfer whose transferee loses its
+    /// vote?
     ///
     /// # Errors
     /// [`Error::BadChange`], or the storage failed.

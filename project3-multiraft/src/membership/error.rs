@@ -1,62 +1,64 @@
-//! Why members do not change now, or leadership does not go over, sorted by who must act.
+//! The errors of changes and transfers, grouped by who must act.
 //!
 //! | who acts | variants |
 //! |---|---|
-//! | the caller, at another node | [`Error::HandsOver`], `Error::Raft(NoLeader)` |
-//! | the caller, a little later | [`Error::ChangePending`], [`Error::InJoint`], [`Error::CannotLead`], `Error::Raft(Refused)` |
-//! | whoever asked for it: it never makes sense | [`Error::BadChange`] |
+//! | the caller: ask another node | [`Error::HandsOver`], `Error::Raft(NoLeader)` |
+//! | the caller: try again later | [`Error::ChangePending`], [`Error::InJoint`], [`Error::CannotLead`], `Error::Raft(Refused)` |
+//! | the author of the request: it can never succeed | [`Error::BadChange`] |
 //! | the driver: stop this node | `Error::Raft(Storage)` |
 
-/// The module's result.
+/// A result with this module's [`Error`].
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Why not. All are definite, but a storage that failed: nothing was appended, nobody was told.
+/// The reason why a change or a transfer was refused. All errors except a failed storage are
+/// definite: nothing was appended or sent.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The core refuses.
+    /// The core refused the request, or its storage failed.
     #[error(transparent)]
     Raft(#[from] raftcore::Error),
 
-    /// An earlier change may be in the log and not applied, or this leader has not applied an entry of its term.
-    /// Try again when `applied` has reached `pending`.
+    /// An earlier change may be in the log but not applied, or this leader has not applied an entry
+    /// of its own term. Try again when `applied` has reached `pending`.
     #[error(
         "a change may be under way: everything up to {pending} must be applied, and {applied} is"
     )]
     ChangePending {
-        /// Where the last change may be.
+        /// An index at or after the last change in the log.
         pending: u64,
-        /// What is applied here.
+        /// The last index that is applied here.
         applied: u64,
     },
 
-    /// The group is in a joint configuration: it must leave that before the next change.
+    /// The group is in a joint configuration, which it must leave before the next change.
     #[error("the group has two halves, and must leave the old one before the next change")]
     InJoint,
 
-    /// The leader would lose its own vote, and only one other voter is there, or several change at once: it hands over
-    /// first. Ask there.
+    /// The change would take away this leader's vote, so the leader hands over first. This happens
+    /// if only one other voter exists, or if several members change at once. Send the request to
+    /// the new leader.
     #[error("this leader cannot give up its vote before it has handed over to {to}")]
     HandsOver {
-        /// Who is to lead.
+        /// The node that takes over.
         to: u64,
     },
 
-    /// No group can do that. Deterministic: every replica finds the same.
+    /// No group can make this change. Deterministic: every replica returns the same error.
     #[error("bad change: {0}")]
     BadChange(&'static str),
 
-    /// Leadership cannot go to this node, for now or for ever.
+    /// This node cannot take over leadership, either now or at all.
     #[error("node {id} cannot take over: {why}")]
     CannotLead {
-        /// Which node.
+        /// The node's id.
         id: u64,
-        /// Why not.
+        /// The reason.
         why: &'static str,
     },
 }
 
 impl Error {
-    /// True when the request surely had no effect.
+    /// Returns true if the request certainly had no effect.
     pub fn is_definite(&self) -> bool {
         match self {
             Error::Raft(error) => error.is_definite(),

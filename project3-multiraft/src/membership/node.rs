@@ -1,4 +1,4 @@
-//! The node: a core, and what a leader must remember beside it.
+//! The node: the core, and the state that a leader needs for changes and transfers.
 
 use bytes::Bytes;
 use proto::eraftpb::{EntryType, Message, MessageType};
@@ -8,34 +8,35 @@ use raftkv::peer_storage::PeerStorage;
 
 use super::conf;
 
-/// The node that this project's peers drive.
+/// The consensus node of this project's peers.
 pub type Node = MemberNode<PeerStorage>;
 
-/// A Raft node whose members change, and whose leader can hand over. See the module.
+/// A Raft node whose members can change and whose leader can hand over. See the module.
 ///
-/// - `led`, `pending_conf_index` and the transfer belong together: all are of the leadership in term `led`, and are
-///   begun anew by [`look`](Self::look) when there is another one.
+/// - `led`, `pending_conf_index` and the transfer belong to one leadership, that of term `led`.
+///   [`look`](Self::look) resets them when a leadership begins or ends.
 #[derive(Debug)]
 pub struct MemberNode<S: Storage> {
     pub(super) raw: RawNode<S>,
-    /// The term that this node led when it last looked; 0: it did not lead.
+    /// The term that this node led at the last [`look`](Self::look), or 0 if it did not lead.
     pub(super) led: u64,
-    /// The last change in the log is here or before. Means something on a leader only.
+    /// An index at or after the last change in the log. Valid on a leader only.
     pub(super) pending_conf_index: u64,
-    /// To whom leadership is being handed over; 0: to nobody.
+    /// The node that is to take over leadership, or 0.
     pub(super) transferee: u64,
-    /// Ticks since that began. `0 .. election_tick`
+    /// Ticks since the transfer began. `0 .. election_tick`
     pub(super) transfer_elapsed: u64,
-    /// MsgTimeoutNow was sent in this leadership: somebody may campaign any time, and no lease is good any more.
+    /// True once this leadership has sent a `MsgTimeoutNow`. From then on another node may campaign
+    /// at any time, so no lease is safe.
     pub(super) let_go: bool,
 }
 
 impl<S: Storage> MemberNode<S> {
-    /// A node that starts from what its storage holds. If that names no members, the node waits until somebody's
-    /// snapshot does, and never campaigns meanwhile.
+    /// Creates a node from the state in its storage. If the storage lists no members, the node
+    /// waits for a snapshot that does, and never campaigns before.
     ///
     /// # Errors
-    /// A configuration that cannot be used, or a storage that failed.
+    /// The configuration cannot be used, or the storage failed.
     pub fn new(config: Config, store: S) -> raftcore::Result<Self> {
         let config = Config { campaign_gate: Some(conf::harmless), ..config };
         Ok(MemberNode {
@@ -48,12 +49,14 @@ impl<S: Storage> MemberNode<S> {
         })
     }
 
-    /// Something has happened to the core. If another leadership has begun, or this one has ended, what belonged to the
-    /// last one is void.
+    /// Resets the state that belongs to one leadership, if a leadership has begun or ended. Called
+    /// after every input to the core.
     ///
-    /// You will need `self.raw.raft()` (`role`, `term`, `log.last_index`) and `led`. A leader that was just elected
-    /// does not know whether there is a change in the tail of its log. What must it take for one? And it proposes
-    /// none before it has applied an entry of its own term; the first of those is in its log already.
+    /// A new leader does not know whether the tail of its log contains an unapplied change. It also
+    /// must not propose a change before it has applied an entry of its own term. The first such
+    /// entry is already in its log. Which `pending_conf_index` covers both?
+    ///
+    /// You will need `self.raw.raft()` (`role`, `term`, `log.last_index`) and `led`.
     pub(super) fn look(&mut self) {
         // BEGIN SOLUTION 3A.look
         let raft = self.raw.raft();
@@ -62,8 +65,9 @@ impl<S: Storage> MemberNode<S> {
             return;
         }
         self.led = leads;
-        // Thesis 4.1, and Ongaro's correction of 2015: not before an entry of this term is committed. We wait
-        // until it is applied here, so that with it everything before it is, too.
+        // Thesis 4.1, with Ongaro's correction of 2015: no change before an entry of this term is
+        // committed. Waiting until it is applied here means that all earlier entries are applied
+        // too.
         self.pending_conf_index = raft.log.last_index();
         self.transferee = NOBODY;
         self.transfer_elapsed = 0;
@@ -71,13 +75,13 @@ impl<S: Storage> MemberNode<S> {
         // END SOLUTION
     }
 
-    /// One tick of the logical clock.
+    /// Advances the logical clock by one tick.
     ///
     /// # Errors
     /// The storage failed.
     pub fn tick(&mut self) -> raftcore::Result<()> {
         if self.has_left() {
-            // Its group must be able to do without it: no heartbeats, so that somebody else runs.
+            // A removed leader sends no heartbeats, so that a remaining member campaigns.
             return Ok(());
         }
         self.raw.tick()?;
@@ -88,10 +92,10 @@ impl<S: Storage> MemberNode<S> {
         Ok(())
     }
 
-    /// A message from another node has arrived.
+    /// Handles a message from another node.
     ///
     /// # Errors
-    /// The message was refused, and nothing has changed; or the storage failed.
+    /// The message was refused and nothing has changed, or the storage failed.
     pub fn step(&mut self, mut m: Message) -> raftcore::Result<()> {
         let (kind, from) = (MessageType::try_from(m.msg_type), m.from);
         match kind {
@@ -115,7 +119,7 @@ impl<S: Storage> MemberNode<S> {
         Ok(())
     }
 
-    /// Campaigns now, if nothing speaks against it.
+    /// Campaigns now, if this node may.
     ///
     /// # Errors
     /// The storage failed.
@@ -128,51 +132,50 @@ impl<S: Storage> MemberNode<S> {
     /// Proposes a command.
     ///
     /// # Errors
-    /// Nothing was appended; [`raftcore::Error::Refused`] while leadership is being handed over.
+    /// Nothing was appended. [`raftcore::Error::Refused`] while leadership is being handed over.
     pub fn propose(&mut self, context: Bytes, data: Bytes) -> raftcore::Result<()> {
         self.refuse_while_handing_over()?;
         self.raw.propose_entry(EntryType::EntryNormal, context, data)
     }
 
-    /// Leases may be won again, unless somebody was told to campaign.
+    /// Allows the node to obtain leases again, unless it has told another node to campaign.
     pub fn resume_lease(&mut self) {
         if !self.let_go {
             self.raw.resume_lease();
         }
     }
 
-    /// The last change in a leader's log is at this index or before it.
+    /// Returns an index at or after the last change in a leader's log.
     pub fn pending_conf_index(&self) -> u64 {
         self.pending_conf_index
     }
 
-    /// To whom leadership is being handed over.
+    /// Returns the node that this leader is handing over to.
     pub fn transferee(&self) -> Option<u64> {
         (self.transferee != NOBODY).then_some(self.transferee)
     }
 
-    /// The core, to look at.
+    /// Returns the core, read-only.
     pub fn raft(&self) -> &Raft<S> {
         self.raw.raft()
     }
 
-    /// The core's driver's side: Readys, reports and reads go there as they are.
+    /// Returns the driver's interface to the core. Use it directly for Readys, reports and reads.
     pub fn raw(&self) -> &RawNode<S> {
         &self.raw
     }
 
-    /// As [`raw`](Self::raw).
+    /// Returns the driver's interface to the core, mutably.
     pub fn mut_raw(&mut self) -> &mut RawNode<S> {
         &mut self.raw
     }
 
-    /// Whether this node leads.
     pub(super) fn leads(&self) -> bool {
         self.led != 0
     }
 
-    /// Whether this node leads a group that it does not belong to any more. It serves the others with what it has,
-    /// and ends with its peer.
+    /// Returns true if this node leads a group that it was removed from. It still answers the other
+    /// members, until its peer is destroyed.
     fn has_left(&self) -> bool {
         self.leads() && !self.raw.raft().progress().contains_key(&self.raw.raft().id())
     }

@@ -1,7 +1,9 @@
-//! What project 3's peers drive: a consensus node that can change its members and hand over.
+//! The interface between project 3's peers and their consensus node.
 //!
-//! [`MembershipNode`] is project 2's [`RaftNode`] and more, so that a `Peer` drives both kinds. Ours is [`Node`]; in
-//! `grader/oracle` raft-rs stands behind the same trait. The names are raft-rs's.
+//! [`MembershipNode`] extends project 2's [`RaftNode`] with changes of members and transfer of
+//! leadership, so that project 2's `Peer` can drive either kind of node. This project's
+//! implementation is [`Node`]; `grader/oracle` implements the same trait with raft-rs. The names
+//! are raft-rs's.
 
 use proto::eraftpb::{ConfChange, ConfState};
 use raftcore::ProgressState;
@@ -10,69 +12,73 @@ use raftkv::node::RaftNode;
 use super::error::Result;
 use super::node::Node;
 
-/// What a leader knows of one member.
+/// A leader's knowledge of one member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MemberStatus {
-    /// Which.
+    /// The member's node id.
     pub id: u64,
-    /// It has no vote.
+    /// True if the member has no vote.
     pub learner: bool,
-    /// It has everything up to here.
+    /// The member's log matches the leader's up to this index.
     pub match_index: u64,
-    /// A snapshot is on its way to it.
+    /// True while a snapshot is on its way to the member.
     pub snapshot: bool,
 }
 
-/// A consensus node whose members change.
+/// A consensus node whose members can change.
 pub trait MembershipNode: RaftNode {
-    /// Proposes to change one member. On a leader the entry, of type `EntryConfChange`, is then the last one of its
-    /// log; on a follower it was sent to the leader, no more.
+    /// Proposes to change one member. On a leader, the entry of type `EntryConfChange` is then the
+    /// last one of its log. On a follower, the proposal was only sent to the leader.
     ///
     /// # Errors
     /// Nothing was appended; see [`Error`](super::Error).
     fn propose_conf_change(&mut self, change: &ConfChange) -> Result<()>;
 
-    /// A change is applied: from now on it counts. Every replica calls this for each committed entry of type
-    /// `EntryConfChange`, *before* [`RaftNode::advance_apply_to`] of its index, and keeps the answer durably, as the
-    /// members that its storage tells on a restart. A change of node 0 does nothing, and so does one that finds
-    /// everything as it should be.
+    /// Applies a committed change, which takes effect now. Every replica calls this for each
+    /// committed entry of type `EntryConfChange`, *before* it calls [`RaftNode::advance_apply_to`]
+    /// with the entry's index. The caller stores the result durably: after a restart, the storage
+    /// must report these members. A change of node 0 does nothing, and neither does a change that
+    /// is already in effect.
     ///
     /// # Errors
-    /// [`Error::BadChange`](super::Error::BadChange): nothing has changed, on any replica. Or the storage failed.
+    /// [`Error::BadChange`](super::Error::BadChange): nothing has changed, on any replica. Or the
+    /// storage failed.
     fn apply_conf_change(&mut self, change: &ConfChange) -> Result<ConfState>;
 
-    /// Begins to hand leadership over to this member. A follower passes the wish on to its leader. Whether it
-    /// happened shows in [`RaftNode::status`], or does not within an election timeout.
+    /// Begins to hand leadership over to this member. A follower forwards the request to its
+    /// leader. If the transfer succeeds, [`RaftNode::status`] shows it within an election timeout.
     ///
     /// # Errors
-    /// It will not happen; see [`Error`](super::Error).
+    /// The transfer will not happen; see [`Error`](super::Error).
     fn transfer_leader(&mut self, to: u64) -> Result<()>;
 
-    /// The members, as of the last change that was applied, or of the snapshot that was restored.
+    /// Returns the members as of the last applied change or restored snapshot.
     fn conf_state(&self) -> ConfState;
 
-    /// On a leader: the last change is at this index, or before it. A change may be proposed when this is applied.
+    /// Returns an index at or after the last change in a leader's log. The next change may be
+    /// proposed once this index is applied.
     fn pending_conf_index(&self) -> u64;
 
-    /// To whom this leader is handing over.
+    /// Returns the node to which this leader is transferring leadership, if any.
     fn transferee(&self) -> Option<u64>;
 
-    /// On a leader: what it knows of each member, itself included. Empty on others.
+    /// Returns the leader's knowledge of each member, itself included. On other nodes, the list is
+    /// empty.
     fn members(&self) -> Vec<MemberStatus>;
 
-    /// Ends the lease until [`resume_lease`](Self::resume_lease), or until this leadership ends; see
-    /// `raftcore::lease`. Does nothing on a node without leases.
+    /// Suspends the lease until [`resume_lease`](Self::resume_lease) or the end of this leadership;
+    /// see `raftcore::lease`. Does nothing on a node without leases.
     fn suspend_lease(&mut self) {}
 
-    /// Leases may be won again.
+    /// Allows the node to obtain leases again.
     fn resume_lease(&mut self) {}
 
-    /// Whether this node receives the log and has no vote.
+    /// Returns true if this node receives the log but has no vote.
     fn is_learner(&self) -> bool {
         self.conf_state().learners.contains(&self.id())
     }
 
-    /// This node.
+    /// Returns this node's id.
     fn id(&self) -> u64;
 }
 

@@ -1,4 +1,4 @@
-//! A leader hands over (thesis 3.10).
+//! Transfer of leadership (thesis 3.10).
 //!
 //! ```text
 //!  transfer_leader(3)     n1 leads, takes no proposals          n3 has all of n1's log
@@ -8,8 +8,8 @@
 //!        +------------------- an election timeout, at most -------------+
 //! ```
 //!
-//! The wish may come to a follower, which passes it on: then `from` of the MsgTransferLeader is not who sent it, but who
-//! shall lead. So it is in etcd and in raft-rs.
+//! A request may reach a follower, which forwards it. `from` of the `MsgTransferLeader` is then not
+//! the sender but the node that is to lead, as in etcd and raft-rs.
 
 use proto::eraftpb::{Message, MessageType};
 use raftcore::{NOBODY, ProgressState, Storage};
@@ -21,16 +21,20 @@ impl<S: Storage> MemberNode<S> {
     /// Begins to hand over to this member; see [`MembershipNode`](super::MembershipNode).
     ///
     /// # Errors
-    /// It will not happen.
+    /// The transfer will not happen.
     pub fn transfer_leader(&mut self, to: u64) -> Result<()> {
         if self.leads() { self.begin_transfer(to) } else { self.pass_on(to) }
     }
 
-    /// This leader begins to hand over.
+    /// Begins a transfer on the leader.
     ///
-    /// You will need `can_lead`, `abort_transfer`, `transferee`, `transfer_elapsed` and `maybe_let_go`. The same wish
-    /// twice is one wish: the clock runs on. A wish for somebody else replaces the first, and a wish for this node
-    /// itself, which leads, only ends it.
+    /// - Repeating a request changes nothing: the timeout continues.
+    /// - A request for another node replaces the first one.
+    /// - A request for this node, which leads already, only cancels a transfer.
+    /// - A request that fails changes nothing: a transfer that is under way continues.
+    /// - The transferee may have the whole log already.
+    ///
+    /// You will need `can_lead`, `abort_transfer`, `transferee` and `maybe_let_go`.
     fn begin_transfer(&mut self, to: u64) -> Result<()> {
         // BEGIN SOLUTION 3A.transfer
         if to == self.transferee {
@@ -40,7 +44,7 @@ impl<S: Storage> MemberNode<S> {
             self.abort_transfer();
             return Ok(());
         }
-        // First of all: a wish that cannot be granted must leave no trace.
+        // Check first: a refused request must not cancel the current transfer.
         self.can_lead(to)?;
         self.abort_transfer();
         self.transferee = to;
@@ -49,11 +53,12 @@ impl<S: Storage> MemberNode<S> {
         // END SOLUTION
     }
 
-    /// Whether leadership may go to this node, now.
+    /// Checks that this node can take over leadership now. It must
     ///
-    /// Only to a voter; not while a snapshot is on its way to it, since it would not catch up in time; and only if it has
-    /// the last change of members in its log, up to `pending_conf_index`. (Else it could be the one that is about to
-    /// be removed, and would find out when it leads.)
+    /// - be a voter,
+    /// - not be waiting for a snapshot, because it would not catch up in time, and
+    /// - have the last change of members in its log, up to `pending_conf_index`. Otherwise it might
+    ///   be the node that this change removes, and would learn that only as a leader.
     ///
     /// You will need the core's `conf_state` and `progress`.
     pub(super) fn can_lead(&self, id: u64) -> Result<()> {
@@ -74,17 +79,19 @@ impl<S: Storage> MemberNode<S> {
         // END SOLUTION
     }
 
-    /// If the transferee has everything, it is told to campaign.
+    /// Tells the transferee to campaign, once it has the whole log.
     ///
-    /// You will need `transferee`, the core's `progress` and `log.last_index`, and `raw.send`, which adds sender and
-    /// term. Whoever has a lease must have given it up before: voters do not refuse a campaign that the leader
-    /// asked for.
+    /// You will need `transferee`, the core's `progress` and `log.last_index`, and `raw.send`,
+    /// which fills in the sender and the term. First give up the lease: call `raw.suspend_lease`,
+    /// and set `let_go`, which keeps the lease from being resumed. Voters accept a campaign that
+    /// the leader asked for, even during a lease.
     pub(super) fn maybe_let_go(&mut self) {
         // BEGIN SOLUTION 3A.let_go
         let raft = self.raw.raft();
         let Some(progress) = raft.progress().get(&self.transferee) else { return };
         if progress.match_index < raft.log.last_index() {
-            // An append is on its way, or will be: see `Progress`. Its answer brings us back here.
+            // An append is on its way or will be sent: see `Progress`. Its response calls this
+            // function again.
             return;
         }
         self.raw.suspend_lease();
@@ -97,16 +104,17 @@ impl<S: Storage> MemberNode<S> {
         // END SOLUTION
     }
 
-    /// Nobody takes over: this leader goes on.
+    /// Cancels the transfer. This node continues to lead.
     pub(super) fn abort_transfer(&mut self) {
         self.transferee = NOBODY;
         self.transfer_elapsed = 0;
     }
 
-    /// A tick of a leader that is handing over.
+    /// Counts one tick of a transfer, and gives up after an election timeout. Otherwise a
+    /// transferee that has crashed would make this leader refuse proposals forever.
     ///
-    /// You will need `transfer_elapsed`, `abort_transfer` and `self.raw.raft().config().election_tick`. A transferee
-    /// that is dead would make this leader refuse proposals for ever.
+    /// You will need `transfer_elapsed`, `abort_transfer` and
+    /// `self.raw.raft().config().election_tick`.
     pub(super) fn tick_transfer(&mut self) {
         // BEGIN SOLUTION 3A.give_up
         self.transfer_elapsed += 1;
@@ -116,8 +124,11 @@ impl<S: Storage> MemberNode<S> {
         // END SOLUTION
     }
 
+    /// Refuses proposals while leadership is being handed over: with each new entry the transferee
+    /// would be behind again.
+    ///
     /// # Errors
-    /// While leadership is being handed over: one more entry, and the transferee is behind again.
+    /// [`raftcore::Error::Refused`] during a transfer.
     pub(super) fn refuse_while_handing_over(&self) -> raftcore::Result<()> {
         if self.transferee == NOBODY {
             return Ok(());
@@ -125,10 +136,12 @@ impl<S: Storage> MemberNode<S> {
         Err(raftcore::Error::Refused("leadership is being handed over"))
     }
 
-    /// A MsgTransferLeader has arrived: `m.from` shall lead.
+    /// Handles a `MsgTransferLeader`, which asks that `m.from` become the leader.
     ///
-    /// You will need `transfer_leader`. A wish that was uttered in another term is out of date. One that cannot be
-    /// granted is no error of whoever brought it.
+    /// Ignore a message from another term, and one that is addressed to another node (`m.to` may be
+    /// 0). A request that is refused is not an error here; a failed storage is.
+    ///
+    /// You will need `transfer_leader`.
     pub(super) fn hear_transfer(&mut self, m: &Message) -> raftcore::Result<()> {
         // BEGIN SOLUTION 3A.pass_on
         let raft = self.raw.raft();
@@ -142,9 +155,10 @@ impl<S: Storage> MemberNode<S> {
         // END SOLUTION
     }
 
-    /// A follower passes the wish on to its leader.
+    /// Forwards a request for a transfer to the leader.
     ///
-    /// You will need `raw.send`, which leaves `from` as it is if it is set.
+    /// You will need `raw.send`, which keeps `from` if it is set. Without a known leader, return
+    /// `NoLeader`.
     fn pass_on(&mut self, to: u64) -> Result<()> {
         // BEGIN SOLUTION 3A.pass_on
         let raft = self.raw.raft();

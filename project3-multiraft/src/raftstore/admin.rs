@@ -1,16 +1,17 @@
-//! Commands that change a region: its members, its range.
+//! Admin commands that change a region: its members or its range.
 //!
-//! Each is checked twice. A leader that *proposes* one looks at the region as it is then; that costs nothing and says no
-//! early. When the entry is *applied*, earlier entries may have changed the region, so that everything is asked again, on
-//! every replica alike. What is refused there has no effect, and no trace in the epoch.
+//! Each command is checked twice. The leader checks it against the current region before it
+//! *proposes* it. This refuses an invalid command before it enters the log. But earlier entries may
+//! change the region before the entry is *applied*. So every replica repeats all checks then, with
+//! the same result. A command that is refused then has no effect, and the epoch stays as it was.
 //!
-//! | changes | raises | for whom it matters |
+//! | change | raises | concerns |
 //! |---|---|---|
-//! | the range (split) | `version`, by one for each new region | who reads and writes |
-//! | the members | `conf_ver`, by one | who changes members, and who gets messages from members of old |
+//! | the range (split) | `version`, by one for each new region | reads and writes |
+//! | the members | `conf_ver`, by one | changes of members, and messages from removed members |
 //!
-//! What a command writes goes into the batch that holds the entry's apply state: a crash leaves both or neither, and no
-//! entry is executed twice.
+//! The writes of a command go into the same batch as the entry's apply state. After a crash, the
+//! disk has both or neither, so no entry is executed twice.
 
 use prost::Message as _;
 use proto::eraftpb::{ConfChange, ConfChangeType};
@@ -28,42 +29,47 @@ use raftkv::region;
 use super::death::remembered;
 use super::keys::is_boundary;
 
-/// What an applied command means for the peer.
+/// The effect of an applied command on the peer.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Changed {
-    /// The log starts later.
+    /// The log was truncated.
     Compacted(Compacted),
-    /// The members are others.
+    /// The members changed.
     Members {
-        /// What the consensus node must be told.
+        /// The change to pass to the consensus node.
         change: ConfChange,
-        /// The region after it.
+        /// The region after the change.
         region: Region,
     },
-    /// The region is several now.
+    /// The region was split.
     Split {
-        /// All of them, from left to right. One has the old id.
+        /// All parts, from left to right. One of them has the old id.
         regions: Vec<Region>,
     },
 }
 
-/// The admin commands of a store of many regions: project 2's, and those that change regions.
+/// Executes the admin commands of a store with many regions: project 2's, and those that change a
+/// region.
 #[derive(Debug, Clone, Copy)]
 pub struct RegionAdmin {
-    /// Whose store this is: a peer whose own removal is applied is dead from that moment on.
+    /// The id of this store. A peer whose own removal is applied counts as destroyed from that
+    /// entry on.
     pub store_id: u64,
 }
 
 impl RegionAdmin {
-    /// This store's peer of the region. If there is none, its removal came before, and what an entry behind that would leave on
-    /// the disk is nobody's.
+    /// Returns this store's peer of the region.
+    ///
+    /// Fails if an earlier entry has removed the peer. Later entries must then leave nothing on the
+    /// disk, because no peer would own it.
     fn own(self, region: &Region) -> Result<Peer, Refusal> {
         let own = region.peers.iter().find(|peer| peer.store_id == self.store_id);
         own.copied().ok_or_else(|| Refusal::Later("the peer was removed".into()))
     }
 }
 
-/// The command that a log entry of this change carries, so that whoever applies it can tell what was meant.
+/// Returns the log entry's form of a change of members. Its context is the whole command, because a
+/// replica that applies the entry needs to know the new peer's store.
 pub fn conf_change(request: &RaftCmdRequest, change: &ChangePeerRequest) -> ConfChange {
     ConfChange {
         change_type: change.change_type,
@@ -73,12 +79,13 @@ pub fn conf_change(request: &RaftCmdRequest, change: &ChangePeerRequest) -> Conf
     }
 }
 
-/// A split in the only form that is executed.
+/// Returns the splits of a `BatchSplit`, the only form of a split that is executed.
 pub fn splits(request: &AdminRequest) -> Option<&BatchSplitRequest> {
     (request.cmd_type() == AdminCmdType::BatchSplit).then_some(request.splits.as_ref()).flatten()
 }
 
-/// Refuses a request for other members than the region has: unlike a write, a change of members must know the last one.
+/// Refuses a request that does not name the region's current `conf_ver`. Unlike a write, a change
+/// of members must be based on the latest members.
 ///
 /// # Errors
 /// `EpochNotMatch`.
@@ -90,19 +97,25 @@ pub fn check_conf_ver(region: &Region, named: Option<&RegionEpoch>) -> Result<()
     }
 }
 
-/// The region after this change, with its epoch raised.
+/// Returns the region after this change of members, with `conf_ver` raised by one.
 ///
-/// You will need `ConfChangeType` and [`PeerRole`]. A peer that is added may be there already: as a learner it is promoted,
-/// as what it is to become it is a mistake, and so is another peer on a store that has one. Who is to be removed must be
-/// there, with just this id. What changes nothing must raise nothing: that is what the refusals are for.
+/// The change must name a peer and its store, both not 0.
+///
+/// - Adding a voter or a learner: the store must not have a peer of the region yet. The one
+///   exception is to add a learner again as a voter, which promotes it.
+/// - Removing a peer: the region must have it, with the same id on the same store. At least one
+///   voter must be left.
+/// - Everything else is refused. So a change that would change nothing does not raise `conf_ver`.
+///
+/// You will need `ConfChangeType` and [`PeerRole`].
 ///
 /// # Errors
-/// [`Refusal::Invalid`], alike on every replica.
+/// [`Refusal::Invalid`], the same on every replica.
 pub fn with_change(region: &Region, change: &ChangePeerRequest) -> Result<Region, Refusal> {
     // BEGIN SOLUTION 3B.conf_apply
     let refuse = |why: String| Err(Refusal::Invalid(why));
     let Some(peer) = change.peer.filter(|peer| peer.id != 0 && peer.store_id != 0) else {
-        return refuse("a change of members names a peer and its store".into());
+        return refuse("a change of members must name a peer and its store".into());
     };
     let mut after = region.clone();
     let here = after.peers.iter().position(|other| other.store_id == peer.store_id);
@@ -135,18 +148,23 @@ pub fn with_change(region: &Region, change: &ChangePeerRequest) -> Result<Region
     // END SOLUTION
 }
 
-/// Refuses splits that make no sense.
+/// Refuses invalid splits.
 ///
-/// You will need [`is_boundary`]. The keys must rise, and each must be truly inside what is left of the region: a key at
-/// the very start would leave an empty region. Every new region needs an id, and a peer for each peer of the old one.
+/// - There must be at least one key, and the keys must be strictly ascending.
+/// - Each key must lie inside the region, after its start: a split at the start would leave an
+///   empty region.
+/// - Each key must be a boundary ([`is_boundary`]).
+/// - Each new region needs an id of its own (not 0, not the old region's), and one peer id for each
+///   peer of the old region.
 ///
 /// # Errors
-/// [`Refusal::Invalid`], or `KeyNotInRegion` for a key that is not inside.
+/// `KeyNotInRegion` for a key that is not inside the region or not ascending; otherwise
+/// [`Refusal::Invalid`].
 pub fn check_split(region: &Region, splits: &BatchSplitRequest) -> Result<(), Refusal> {
     // BEGIN SOLUTION 3B.split_check
     let refuse = |why: String| Err(Refusal::Invalid(why));
     if splits.requests.is_empty() {
-        return refuse("a split without a key".into());
+        return refuse("a split needs at least one key".into());
     }
     let mut last = &region.start_key;
     for split in &splits.requests {
@@ -155,14 +173,14 @@ pub fn check_split(region: &Region, splits: &BatchSplitRequest) -> Result<(), Re
             return Err(region::position_not_in_region(region, key));
         }
         if !is_boundary(key) {
-            return refuse("a region begins at an encoded key only".into());
+            return refuse("a region must begin at an encoded key".into());
         }
         if split.new_region_id == 0
             || split.new_region_id == region.id
             || split.new_peer_ids.len() != region.peers.len()
         {
             return refuse(format!(
-                "a new region needs an id of its own, and {} ids of peers",
+                "a new region needs an id of its own and {} peer ids",
                 region.peers.len()
             ));
         }
@@ -172,11 +190,13 @@ pub fn check_split(region: &Region, splits: &BatchSplitRequest) -> Result<(), Re
     // END SOLUTION
 }
 
-/// The regions that these splits make of one, from left to right.
+/// Returns the regions that these splits make of one region, from left to right.
 ///
-/// You will need the boundaries: old start, the keys, old end. One part keeps the old id and the old peers: the last one if
-/// `right_derive`, else the first. The others get the ids of their requests, in order, and peers on the same stores in the
-/// same roles. All of them are of one, new version.
+/// The boundaries are the old start, the keys and the old end. One part keeps the old id and the
+/// old peers: the last part if `right_derive` is set, otherwise the first. The other parts take
+/// their region ids and peer ids from the requests, in order. Their peers are on the same stores
+/// and have the same roles. All parts have the same new version: the old one plus the number of
+/// splits.
 pub fn parts(region: &Region, splits: &BatchSplitRequest) -> Vec<Region> {
     // BEGIN SOLUTION 3B.split_apply
     let mut epoch = region.region_epoch.unwrap_or_default();
@@ -203,11 +223,14 @@ pub fn parts(region: &Region, splits: &BatchSplitRequest) -> Vec<Region> {
     // END SOLUTION
 }
 
-/// Executes a split: the regions that it makes, from left to right.
+/// Executes a split and returns its regions, from left to right.
 ///
-/// You will need [`check_split`] once more, [`parts`], `put_region` for the part that keeps the id, and `put_first` for
-/// those that are new: their peers begin here, and must be found after a crash. The scope's region is the one that keeps
-/// the id, from this entry on.
+/// Entries before this one may have changed the region, so check the split again. Write all parts
+/// to the batch: `put_region` stores the part that keeps the old id, and `put_first` stores a new
+/// region with its first apply state, so that a restart finds it. From this entry on, the scope's
+/// region is the part that keeps the id.
+///
+/// You will need [`check_split`], [`parts`], `put_region` and `put_first`.
 fn execute_split(
     scope: &mut AdminScope<'_>,
     request: &AdminRequest,
@@ -215,7 +238,7 @@ fn execute_split(
     // BEGIN SOLUTION 3B.split_apply
     let Some(splits) = splits(request) else {
         let kind = request.cmd_type();
-        return Err(Refusal::Invalid(format!("{kind:?} is no command for a log entry")));
+        return Err(Refusal::Invalid(format!("{kind:?} cannot be executed from a log entry")));
     };
     check_split(scope.region, splits)?;
     let regions = parts(scope.region, splits);
@@ -232,11 +255,11 @@ fn execute_split(
 }
 
 impl RegionAdmin {
-    /// Whether a leader may propose this command, made for the region as `header` says. Who changes members or cuts a
-    /// region must know its members as they are.
+    /// Checks that a leader may propose this command, which was made for the region of `header`. A
+    /// change of members or a split must name the current `conf_ver`.
     ///
     /// # Errors
-    /// `EpochNotMatch`, and as the command's own check.
+    /// `EpochNotMatch`, and the errors of the command's own check.
     pub fn check_at(
         &self,
         region: &Region,
@@ -269,7 +292,7 @@ impl AdminExec for RegionAdmin {
                 with_change(region, &request.change_peer.unwrap_or_default()).map(drop)
             }
             AdminCmdType::TransferLeader => Ok(()),
-            kind => Err(Refusal::Invalid(format!("{kind:?} is no command of this store"))),
+            kind => Err(Refusal::Invalid(format!("this store does not support {kind:?}"))),
         }
     }
 
@@ -291,27 +314,34 @@ impl AdminExec for RegionAdmin {
 
     /// Executes a change of members.
     ///
-    /// You will need the entry's data, a [`ConfChange`], and its context, the command ([`conf_change`] put it there);
-    /// [`check_conf_ver`], [`with_change`], `put_region`, `self.own` and `remembered`. A peer whose own removal is applied is a
-    /// tombstone from this entry on, which remembers who died: the power may go before `destroy` writes its own. An entry
-    /// for nobody (node 0) was neutralised on its way, and does nothing.
+    /// The entry's data is a [`ConfChange`]. Its context is the command, as [`conf_change`] encoded
+    /// it. An entry for node 0 changes nothing: refuse it with [`Refusal::Later`]. Check `conf_ver`
+    /// and the change again, because earlier entries may have changed the region.
+    ///
+    /// Write the changed region to the batch, and make it the scope's region. If this entry removes
+    /// the store's own peer, write a tombstone instead, made by `remembered`. It names the removed
+    /// peer: the power may fail before `destroy` writes its own tombstone. If the peer was removed
+    /// before, execute nothing.
+    ///
+    /// You will need [`check_conf_ver`], [`with_change`], `put_region`, `self.own` and
+    /// `remembered`.
     fn conf_change(
         &mut self,
         scope: &mut AdminScope<'_>,
     ) -> Result<(AdminResponse, Option<Changed>), Refusal> {
         // BEGIN SOLUTION 3B.conf_apply
         let broken = |what: &dyn std::fmt::Display| {
-            Refusal::Invalid(format!("an entry that changes members does not say how: {what}"))
+            Refusal::Invalid(format!("cannot decode a change of members: {what}"))
         };
         let change = ConfChange::decode(scope.entry.data.clone()).map_err(|e| broken(&e))?;
         if change.node_id == 0 {
-            return Err(Refusal::Later("another change was under way".into()));
+            return Err(Refusal::Later("another change of members was under way".into()));
         }
         let command = RaftCmdRequest::decode(change.context.clone()).map_err(|e| broken(&e))?;
         let named = command.header.unwrap_or_default().region_epoch;
         check_conf_ver(scope.region, named.as_ref())?;
         let request = command.admin_request.and_then(|admin| admin.change_peer);
-        let request = request.ok_or_else(|| broken(&"no command in it"))?;
+        let request = request.ok_or_else(|| broken(&"it has no command"))?;
         let me = self.own(scope.region)?;
         let after = with_change(scope.region, &request)?;
         match self.own(&after) {

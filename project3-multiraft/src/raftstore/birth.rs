@@ -1,21 +1,23 @@
-//! Peers that messages create, and messages from another time.
+//! Creating peers in response to messages, and handling outdated messages.
 //!
-//! A member is added: the leader writes to a store that has never heard of the region. There the first message creates a
-//! peer without data (*uninitialised*: it knows its own id and nothing else), and the leader's snapshot gives it the rest.
+//! When a member is added, the leader sends messages to a store that does not know the region yet.
+//! The first message creates a peer without data there. Such a peer is *uninitialized*: it knows
+//! only its own id. The leader's snapshot gives it the rest.
 //!
-//! But messages may be old. The sender may have been removed since, and not know it; the receiver may have been removed,
-//! and must not come back: an empty log and an empty vote in the name of a member that had both would break the group. So
-//! everything is looked at first:
+//! But a message may be outdated. Its sender may have been removed without knowing it. Its receiver
+//! may have been removed, and must not be created again. An empty log and vote, under the id of a
+//! member that had both, would break the group. So the store checks each message first:
 //!
-//! | the message | what is done |
+//! | message | action |
 //! |---|---|
-//! | is for a peer that died here, or for one before it | dropped; if its sender was removed, too, it is told |
-//! | is for a younger peer than the one that lives here | ours is obsolete, and destroyed |
-//! | comes from somebody who was a member before our epoch | the sender is told: a *tombstone message* |
-//! | is a tombstone message for ours, of a newer epoch | ours is destroyed |
-//! | is a first word for an unknown region | a peer is born, if there is room |
+//! | for a peer destroyed here, or an earlier one | drop it; if the sender was removed, tell it |
+//! | for a newer peer than the one here | destroy the obsolete peer here |
+//! | the same, but for a region with another range | drop it: two regions have one id (`ids`) |
+//! | from a peer that was removed before our epoch | send the sender a *tombstone message* |
+//! | a tombstone message for our peer, with a newer epoch | destroy our peer |
+//! | a first message for an unknown region | create a peer, if there is room |
 //!
-//! Ids of peers rise: who is added again to a store has a larger one.
+//! Peer ids grow: a peer that is added to a store again has a larger id.
 
 use proto::eraftpb::MessageType;
 use proto::metapb::{Peer as Member, Region};
@@ -30,12 +32,12 @@ use super::replica::Replica;
 use super::{Effect, MultiStore};
 use crate::membership::MembershipNode;
 
-/// Ticks between two complaints about the crowd.
+/// Ticks between two warnings about too many uninitialized peers.
 const COMPLAINS: u64 = 600;
 
-/// Whether a message may be the first that a new peer gets: a request to vote, or the heartbeat of a leader who knows
-/// nothing of it yet.
-fn is_first_word(message: &RaftMessage) -> bool {
+/// Returns true if a message may be the first one to a new peer: a vote request, or a heartbeat of
+/// a leader that does not know the peer's log yet.
+pub(super) fn is_first_word(message: &RaftMessage) -> bool {
     let Some(message) = &message.message else { return false };
     match message.msg_type() {
         MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => true,
@@ -54,11 +56,22 @@ fn conf_ver(message: &RaftMessage) -> u64 {
 }
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Looks at a message before any peer sees it, and gives it back if its peer should have it.
+    /// Checks a message before any peer sees it. Returns the message if the region's peer here must
+    /// handle it.
     ///
-    /// You will need `self.bury_if_told` for tombstone messages, `self.extra` for talk between stores, `self.destroy` for a
-    /// peer that is obsolete, `self.tell_removed` for a sender that was removed, and `self.maybe_born`. The table above
-    /// says which when. Not every tombstone may speak: `knows_members` says which.
+    /// The table of this module lists the cases. Also note:
+    ///
+    /// - Drop a message without a sender or a receiver, and one for another store.
+    /// - A peer here, or a tombstone, shows that a sender was removed if its members do not include
+    ///   the sender, and its `conf_ver` is newer than that of the message. The peer must be
+    ///   initialized, and the tombstone must know its members (`knows_members`).
+    /// - If a newer peer has replaced ours, destroy ours with the epoch of the message, and drop
+    ///   the message.
+    /// - A message for our peer passes only if `has_room` allows it.
+    ///
+    /// You will need `self.destroy_if_told` for tombstone messages, `self.extra` for messages
+    /// between stores, `self.destroy` for an obsolete peer, `self.tell_removed` for a removed
+    /// sender, `self.has_room`, and `self.maybe_born` for a region without a peer here.
     pub(super) fn admit(&mut self, message: RaftMessage) -> Result<Option<RaftMessage>> {
         // BEGIN SOLUTION 3B.admit
         let (Some(from), Some(to)) = (message.from_peer, message.to_peer) else { return Ok(None) };
@@ -66,7 +79,7 @@ impl<N: MembershipNode> MultiStore<N> {
             return Ok(None);
         }
         if message.is_tombstone {
-            self.bury_if_told(&message);
+            self.destroy_if_told(&message);
             return Ok(None);
         }
         if message.extra_msg.is_some() {
@@ -78,7 +91,7 @@ impl<N: MembershipNode> MultiStore<N> {
                 return Ok(None);
             }
             if to.id > replica.me.id {
-                // Ours was removed, and another was added in its place.
+                // Our peer was removed, and another one was added in its place.
                 self.destroy(message.region_id, message.region_epoch);
                 return Ok(None);
             }
@@ -105,17 +118,23 @@ impl<N: MembershipNode> MultiStore<N> {
         // END SOLUTION
     }
 
-    /// Whether the peer with this id, or one after it, died on this store.
+    /// Returns true if this peer, or one with a larger id, was destroyed on this store.
     pub(super) fn died_here(&self, region: u64, peer: u64) -> bool {
         let own = |member: &&Member| member.store_id == self.config.store_id;
         let dead = self.tombstones.get(&region).and_then(|dead| dead.peers.iter().find(own));
         dead.is_some_and(|dead| dead.id >= peer)
     }
 
-    /// Creates a peer without data for a region that this store does not know, or says no.
+    /// Creates an uninitialized peer for a region that this store does not know. Returns false if
+    /// the message must not create one.
     ///
-    /// You will need `is_first_word`, `died_here`, `self.burying`, `has_room`, and `self.blank`. What would it mean for the
-    /// group if a peer that was removed here began again with an empty log, and voted?
+    /// Only a first message to a peer with an id may do so, and only if there is room. A destroyed
+    /// peer must not return: what would happen to its group if it voted with an empty log? While
+    /// the data of an earlier peer is still being removed, no peer may be created either. The new
+    /// peer stores the range that the message names in `claimed`.
+    ///
+    /// You will need `is_first_word`, `died_here`, `self.burying`, `has_room` and
+    /// `self.create_uninitialized`.
     fn maybe_born(&mut self, message: &RaftMessage) -> Result<bool> {
         // BEGIN SOLUTION 3B.birth
         let Some(to) = message.to_peer else { return Ok(false) };
@@ -129,7 +148,7 @@ impl<N: MembershipNode> MultiStore<N> {
         if !self.has_room(message) {
             return Ok(false);
         }
-        self.blank(region, to)?;
+        self.create_uninitialized(region, to)?;
         if let Some(replica) = self.replicas.get_mut(&region) {
             replica.claimed = (message.start_key.to_vec(), message.end_key.to_vec());
         }
@@ -137,9 +156,12 @@ impl<N: MembershipNode> MultiStore<N> {
         // END SOLUTION
     }
 
-    /// Whether a message to a peer without data may pass. As long as another region with data lies where its region
-    /// claims to lie (most often its parent, whose split has not been applied here), only requests to vote do: an answer
-    /// to anything else would make its leader send a snapshot for which there is no room.
+    /// Returns true if a message to an uninitialized peer may pass.
+    ///
+    /// The message names its region's range. While another initialized region overlaps that range,
+    /// only vote requests pass. The other region is usually the parent, whose split is not applied
+    /// here yet. An answer to any other message would make the leader send a snapshot, for which
+    /// there is no room.
     fn has_room(&mut self, message: &RaftMessage) -> bool {
         let region = message.region_id;
         if !self.replicas.contains_key(&region) && self.is_crowded(message) {
@@ -150,7 +172,8 @@ impl<N: MembershipNode> MultiStore<N> {
             Some(replica) if replica.is_initialised() => return true,
             Some(replica) => {
                 if is_first_word(message) {
-                    // Its region may have been cut since the last one, and there may be room for what is left.
+                    // The region may have been split since the last message. There may be room for
+                    // its new range.
                     replica.claimed = named;
                 }
                 replica.claimed.clone()
@@ -167,19 +190,21 @@ impl<N: MembershipNode> MultiStore<N> {
         there.is_empty()
     }
 
-    /// Whether there are too many peers without data for one more. Each costs memory and a look at every tick, until its
-    /// leader's snapshot comes; and who sends first words for regions that nobody else knows never sends one. Who is turned
-    /// away for the crowd is no worse off than one whose message was lost: it says its first word again.
+    /// Returns true if there are too many uninitialized peers to create another one.
+    ///
+    /// Each of them uses memory and time at every tick until its leader's snapshot arrives. A
+    /// sender that invents regions never sends a snapshot. A message that is refused here is like a
+    /// lost one: its sender repeats it.
     fn is_crowded(&mut self, message: &RaftMessage) -> bool {
         let from = message.from_peer.map_or(0, |from| from.store_id);
         let (mut all, mut theirs) = (0, 0);
         for replica in self.replicas.values().filter(|replica| !replica.is_initialised()) {
             all += 1;
-            theirs += usize::from(replica.born_by == from);
+            theirs += usize::from(replica.created_by == from);
         }
         let limit = self.config.max_blanks;
         let crowded = all >= limit || theirs >= limit.div_ceil(4);
-        // Whoever causes this causes it often: once in a while is enough to know.
+        // A sender that causes this does it often, so limit the warnings.
         if crowded && self.ticks >= self.complains_at {
             self.complains_at = self.ticks + COMPLAINS;
             tracing::warn!(
@@ -188,26 +213,27 @@ impl<N: MembershipNode> MultiStore<N> {
                 theirs,
                 all,
                 limit,
-                "too many peers without data: a message for a region that is not here gives birth to none"
+                "too many uninitialized peers: dropped a message for an unknown region"
             );
         }
         crowded
     }
 
-    /// A peer without data: an empty log, and what an earlier one like it has promised.
-    fn blank(&mut self, region: u64, me: Member) -> Result<()> {
-        let storage = peer_storage::blank(self.log.clone(), region)?;
+    /// Creates an uninitialized peer. Its log is empty, and it keeps the term and vote of an
+    /// earlier uninitialized peer.
+    pub(super) fn create_uninitialized(&mut self, region: u64, me: Member) -> Result<()> {
+        let storage = peer_storage::create_uninitialized(self.log.clone(), region)?;
         let node = self.node(me.id, 0, storage)?;
         let peer = Peer::new(node, me, 0, self.hint_ticks());
         let nothing = Region { id: region, ..Default::default() };
         let apply = Apply::new(nothing, RaftApplyState::default(), self.admin());
         let life = self.new_life();
         self.replicas.insert(region, Replica::new(peer, apply, life, self.now));
-        tracing::info!(region, peer = me.id, "born, without data");
+        tracing::info!(region, peer = me.id, "created an uninitialized peer");
         Ok(())
     }
 
-    /// Tells a peer that it is no member any more.
+    /// Tells a peer that it is no longer a member.
     pub(super) fn tell_removed(&mut self, region: &Region, to: Member) {
         self.tell(region, to, RaftMessage { is_tombstone: true, ..Default::default() });
     }
@@ -225,8 +251,9 @@ impl<N: MembershipNode> MultiStore<N> {
         })));
     }
 
-    /// Somebody says that our peer is no member any more. It must know a newer configuration than we do.
-    fn bury_if_told(&mut self, message: &RaftMessage) {
+    /// Handles a tombstone message, which says that our peer was removed. It is ignored unless its
+    /// `conf_ver` is newer than ours.
+    pub(super) fn destroy_if_told(&mut self, message: &RaftMessage) {
         let Some(replica) = self.replicas.get(&message.region_id) else { return };
         let ours = message.to_peer.is_some_and(|to| to.id == replica.me.id);
         if ours && conf_ver(message) > replica.conf_ver() {
@@ -234,7 +261,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Asks the others whether our peer still belongs to them, if it has not heard of a leader for long.
+    /// Asks the other members whether our peer is still a member, if it has had no leader for long.
     pub(super) fn ask_whether_stale(&mut self, region: u64) {
         let every = self.config.stale_ticks;
         let Some(replica) = self.replicas.get(&region) else { return };
@@ -244,7 +271,8 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// The same at once, because somebody claims the place of our peer's region.
+    /// Asks the same question earlier than `ask_whether_stale`, because another region claims this
+    /// region's range.
     fn suspect(&mut self, region: u64) {
         let Some(replica) = self.replicas.get(&region) else { return };
         let quiet = replica.peer.leaderless() > self.config.raft.election_tick;
@@ -275,7 +303,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Talk between stores about a peer.
+    /// Handles a message between stores about a peer.
     fn extra(&mut self, message: &RaftMessage) {
         let kind = message.extra_msg.as_ref().map(ExtraMessage::r#type);
         match kind {
@@ -285,7 +313,8 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// A peer asks whether it still belongs to its region. Who knows better says so; who does not is silent.
+    /// Answers a peer that asks whether it is still a member. Only a store that knows of its
+    /// removal answers.
     fn answer_stale(&mut self, message: &RaftMessage) {
         let Some(from) = message.from_peer else { return };
         let known = match self.replicas.get(&message.region_id) {
@@ -299,7 +328,7 @@ impl<N: MembershipNode> MultiStore<N> {
         if newer && !known.peers.iter().any(|member| member.id == from.id) {
             self.tell_removed(&known, from);
         } else {
-            // It may sleep while its leader is gone.
+            // Our peer may be asleep while its leader has failed.
             self.wake(message.region_id);
         }
     }

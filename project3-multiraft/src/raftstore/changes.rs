@@ -1,10 +1,16 @@
-//! Changes of members, and what an applied change means for the peer.
+//! Proposing changes of members, and the effects of an applied change on its peer.
 //!
-//! An entry is *applied* in two steps. First it is executed into the batch that gathers for the data's next commit, and
-//! [`Apply`] knows the region as the entry leaves it; those who only wrote are answered, unless somebody before them in
-//! the log is not. When that batch is committed (synced, if a region has changed: R3), the peer learns of it: readers are
-//! let in, the region, the members, the parts of a split. In between the peer is what it was, like one whose disk is slow;
-//! what it proposes meanwhile is checked again when it is applied.
+//! An entry is *applied* in two steps:
+//!
+//! 1. It is executed into the batch for the data's next commit. From then on, [`Apply`] has the
+//!    region as the entry leaves it. Clients that only wrote get their answer now, unless an
+//!    earlier write in the log still waits for its answer.
+//! 2. The batch is committed, and synced if a region has changed (R3). Now the peer learns of the
+//!    change: the new region, its members, the parts of a split. Reads that waited for the entry
+//!    can continue.
+//!
+//! Between the two steps, the peer still has the old region, like a peer with a slow disk. Its
+//! proposals from that time are checked again when they are applied.
 
 use bytes::Bytes;
 use proto::eraftpb::{ConfChange, HardState};
@@ -25,7 +31,7 @@ use crate::failpoints;
 use crate::membership::MembershipNode;
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Applies what consensus has handed out, into the data that gathers.
+    /// Executes committed entries into the batch for the data's next commit.
     pub(super) fn apply_committed(&mut self, region: u64) -> Result<()> {
         for task in std::mem::take(&mut self.round.apply) {
             let here = self.replicas.get_mut(&region).filter(|replica| !replica.removed);
@@ -36,20 +42,22 @@ impl<N: MembershipNode> MultiStore<N> {
             let life = replica.life;
             let changes = |outcome: &Changed| !matches!(outcome, Changed::Compacted(_));
             if result.outcomes.iter().any(changes) {
-                // R3: nobody hears of it before it is durable.
+                // R3: nothing may act on the change before it is durable.
                 self.resting.synced = true;
                 replica.changing += 1;
-                // On another store the parts of a split may have leaders before they have one here.
+                // On other stores, the parts of a split may have leaders earlier than here.
                 replica.peer.node_mut().suspend_lease();
             }
             if result.outcomes.is_empty() && replica.unanswered == 0 {
-                // A majority has these entries: their writers need not wait for the data. Behind a change they must, since
-                // an entry that is refused for its sake tells of the change; and behind them all others, since whoever
-                // waits before an entry that is answered has lost its place.
+                // A majority has these entries, so their clients need not wait for the data. After
+                // a change they must wait: an entry that is refused because of the change would
+                // reveal it. All later entries must then wait, too. A client that still waits when
+                // a later entry is answered is told that its entry was replaced.
                 replica.peer.answer(std::mem::take(&mut result.entries), &mut self.round);
             } else {
                 replica.unanswered += 1;
             }
+            self.leave_out_taken(region, &mut result.outcomes);
             for outcome in &result.outcomes {
                 self.foresee(region, outcome);
             }
@@ -58,7 +66,8 @@ impl<N: MembershipNode> MultiStore<N> {
         Ok(())
     }
 
-    /// What must be in the very batch that holds a change.
+    /// Records the removal of peers before the change is committed: in `removed`, or as a tombstone
+    /// in the batch.
     fn foresee(&mut self, region: u64, outcome: &Changed) {
         let own = |peer: &&Member| peer.store_id == self.config.store_id;
         match outcome {
@@ -73,8 +82,9 @@ impl<N: MembershipNode> MultiStore<N> {
                 failpoints::reached("apply_before_split");
                 for part in regions.iter().filter(|part| part.id != region) {
                     let Some(me) = part.peers.iter().find(own) else { continue };
-                    if self.is_still_born(part.id, me.id) {
-                        // It stays dead, whatever the split has written, and whenever the power goes.
+                    if self.was_removed_before_split(part.id, me.id) {
+                        // The peer stays destroyed, even though the split has written its first
+                        // state, and even if the power fails now.
                         let dead = self.remembers(part);
                         put_region(&mut self.data, &dead, PeerState::Tombstone);
                     }
@@ -83,14 +93,14 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// The data of this is committed: its peer learns of it.
+    /// Tells a peer that the data of its applied entries is committed.
     pub(super) fn applied(
         &mut self,
         region: u64,
         life: u64,
         mut result: ApplyResult<Changed>,
     ) -> Result<()> {
-        // Not another peer that was born in its place meanwhile.
+        // Skip this result if another peer has replaced the one that applied the entries.
         let here = self.replicas.get_mut(&region).filter(|replica| replica.life == life);
         let Some(replica) = here else { return Ok(()) };
         replica.unanswered -= u32::from(!result.entries.is_empty());
@@ -101,8 +111,9 @@ impl<N: MembershipNode> MultiStore<N> {
             observer.applied(region, result.applied_index, result.written);
         }
         let outcomes = std::mem::take(&mut result.outcomes);
-        // Consensus learns of its members before it learns that they are applied. And a read that waits for this index was
-        // asked of the region as it was: it must not be let in to what is left of it.
+        // Consensus must learn of new members before it learns that the change is applied. A read
+        // that waits for this index was meant for the old region. The peer must refuse it instead
+        // of reading from the smaller region.
         let mut changed = false;
         for outcome in &outcomes {
             match outcome {
@@ -141,7 +152,7 @@ impl<N: MembershipNode> MultiStore<N> {
             Ok(_) => Ok(()),
             Err(crate::membership::Error::Raft(error)) => Err(error.into()),
             Err(error) => Err(raftkv::Error::Corrupt(format!(
-                "region {}: consensus refuses a change that was applied: {error}",
+                "region {}: the consensus node refuses an applied change of members: {error}",
                 replica.region().id
             ))),
         }
@@ -168,10 +179,14 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// A change of members becomes an entry of its own kind.
+    /// Proposes a change of members, as an entry of type `EntryConfChange`. Returns the write with
+    /// the reason if it is refused.
     ///
-    /// You will need `admin::conf_change`, `node_mut().propose_conf_change`, `refusal_of` for its errors, and `Peer::expect`:
-    /// under which index and term will the fate of this entry be known?
+    /// The client waits for its entry to be applied. `Peer::expect` needs the entry's index and
+    /// term for that: after the proposal, the entry is the last one of the log.
+    ///
+    /// You will need `admin::conf_change`, `node_mut().propose_conf_change`, `refusal_of` for its
+    /// errors, and `Peer::expect`.
     pub(super) fn change_members(
         &mut self,
         header: RaftRequestHeader,
@@ -191,10 +206,13 @@ impl<N: MembershipNode> MultiStore<N> {
         // END SOLUTION
     }
 
-    /// The members of a region are others, durably. (Its peer and its consensus node know already.)
+    /// Reacts to a durable change of a region's members. The region's peer and consensus node know
+    /// of it already.
     ///
-    /// You will need the map, and `heartbeat_in`: the scheduler and its clients learn of it from the next heartbeat. If this
-    /// store's peer is no member any more, its life is over: `self.destroy`.
+    /// Update the map. Send a heartbeat at once (`heartbeat_in`), because the scheduler and the
+    /// clients learn of the change from it. If this store's peer is no longer a member, destroy it.
+    ///
+    /// You will need the map, `heartbeat_in` and `self.destroy`.
     fn on_members(&mut self, region: Region) {
         // BEGIN SOLUTION 3B.conf_change
         let id = region.id;
@@ -209,12 +227,18 @@ impl<N: MembershipNode> MultiStore<N> {
         // END SOLUTION
     }
 
-    /// A region is several now, durably: the one with the old id has shrunk (its peer knows already), and the peer of each of
-    /// the others is born.
+    /// Reacts to a durable split. The region with the old id is smaller now, and its peer knows
+    /// that already. Each of the other regions gets a peer.
     ///
-    /// You will need the map (in which order do you enter them, so that no two ever overlap?), and `self.born` for those
-    /// that are new. If this store leads the old region, it should lead the new ones as well, at once: its clients are
-    /// there. Nobody else knows them yet, so that campaigning is all it takes.
+    /// - No two regions in the map may overlap at any time. In which order do you enter them?
+    /// - All parts get an equal share of the old region's `size`. Reset the old region's `grown`
+    ///   and `splitting`, and send its heartbeat at once (`heartbeat_in`).
+    /// - If this store leads the old region, it should lead the new ones at once, because clients
+    ///   already use this store. No other peer of them is a candidate yet, so it is enough to
+    ///   campaign.
+    /// - A leader also reports the split to the scheduler (`ToScheduler::ReportSplit`).
+    ///
+    /// You will need the map, `self.born`, `self.campaign` and `self.to_scheduler`.
     fn on_split(&mut self, old: u64, regions: Vec<Region>) -> Result<()> {
         // BEGIN SOLUTION 3B.split_ready
         let Some(replica) = self.replicas.get_mut(&old) else { return Ok(()) };
@@ -243,25 +267,35 @@ impl<N: MembershipNode> MultiStore<N> {
         // END SOLUTION
     }
 
-    /// The peer of a region that a split has made. False: it had died here before it was born, and stays dead.
+    /// Creates the peer of a region that a split has made. Returns false if this store gets no
+    /// peer: it is not among the members, or its peer was destroyed before
+    /// (`was_removed_before_split`). In the second case, `discard_split_data` removes the data.
     ///
-    /// You will need `peer_storage::born` with what an uninitialised peer may have promised (in memory, if it lives; else
-    /// in the log), `self.after_data` and `self.born` for its first raft state, and `Replica::new`. The data's side is
-    /// durable. If the one without data was asked for a vote, the new one keeps the question: the answer may have been on its way.
+    /// The data's part is durable already. The log's part is missing: the region's first raft state
+    /// goes into `self.after_data`, which must be synced. Add the region, the peer's life and the
+    /// number 0 to `self.born`.
+    ///
+    /// The new peer replaces an uninitialized one, and must keep its term and vote. The term and
+    /// vote are in the old peer's storage if that peer exists, otherwise in the log. If the old
+    /// peer has not answered a vote request yet, the new peer keeps the request (`asked`).
+    ///
+    /// You will need `peer_storage::create_from_split`, `self.node`, `self.close_peer` and
+    /// `Replica::new`. Afterward, the region is in `replicas`, the map and `busy`, and no longer in
+    /// `tombstones`.
     fn born(&mut self, region: &Region, size: u64) -> Result<bool> {
         // BEGIN SOLUTION 3B.split_ready
         let own = |peer: &&proto::metapb::Peer| peer.store_id == self.config.store_id;
         let Some(me) = region.peers.iter().find(own).copied() else { return Ok(false) };
-        if self.is_still_born(region.id, me.id) {
-            return Ok(self.still_born(region, me.id));
+        if self.was_removed_before_split(region.id, me.id) {
+            return Ok(self.discard_split_data(region, me.id));
         }
         let promised = match self.replicas.get(&region.id) {
-            Some(blank) => *blank.peer.node().storage().raft_state(),
+            Some(old) => *old.peer.node().storage().raft_state(),
             None => self.log.state(region.id)?.unwrap_or_default(),
         };
-        let asked = self.replicas.get_mut(&region.id).and_then(|blank| blank.asked.take());
+        let asked = self.replicas.get_mut(&region.id).and_then(|old| old.asked.take());
         let promised: HardState = promised.hard_state.unwrap_or_default();
-        let storage = peer_storage::born(self.log.clone(), region.clone(), promised);
+        let storage = peer_storage::create_from_split(self.log.clone(), region.clone(), promised);
         let state = *storage.raft_state();
         self.after_data.ops.push(LogOp::State { region: region.id, state });
         self.after_data.sync = true;
@@ -282,31 +316,32 @@ impl<N: MembershipNode> MultiStore<N> {
         // END SOLUTION
     }
 
-    /// Whether the peer that a split would give us was removed before the split came here: another one has its place, or
-    /// it died.
-    fn is_still_born(&self, region: u64, peer: u64) -> bool {
+    /// Returns true if the peer that a split would create here was removed before this store
+    /// applied the split. Then a newer peer has its place, or it was destroyed.
+    pub(super) fn was_removed_before_split(&self, region: u64, peer: u64) -> bool {
         match self.replicas.get(&region) {
-            Some(blank) => blank.me.id > peer,
+            Some(present) => present.me.id > peer,
             None => self.died_here(region, peer),
         }
     }
 
-    /// What a tombstone says of a region that was split off after our peer of it had died.
+    /// Returns the region for the tombstone of a peer that was destroyed before its region was
+    /// split off here.
     fn remembers(&self, region: &Region) -> Region {
         let conf_ver = |region: &Region| region.region_epoch.map_or(0, |epoch| epoch.conf_ver);
         let before = self.tombstones.get(&region.id);
         before.filter(|dead| conf_ver(dead) > conf_ver(region)).unwrap_or(region).clone()
     }
 
-    /// What the split would have given to a dead peer is removed.
-    fn still_born(&mut self, region: &Region, peer: u64) -> bool {
+    /// Removes the data that the split would have given to a destroyed peer.
+    pub(super) fn discard_split_data(&mut self, region: &Region, peer: u64) -> bool {
         let remembered = self.remembers(region);
         put_region(&mut self.data, &remembered, PeerState::Tombstone);
         self.resting.synced = true;
         self.tombstones.insert(region.id, remembered);
         self.burying.insert(region.id);
         self.resting.jobs.push(Job::Destroy(region.clone()));
-        tracing::info!(region = region.id, peer, "split off, and was removed before");
+        tracing::info!(region = region.id, peer, "the peer was removed before its split");
         false
     }
 }

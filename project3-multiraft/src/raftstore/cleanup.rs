@@ -1,18 +1,19 @@
-//! Removing data, in pieces: a region may be large, and the engine has one writer.
+//! Removes data in pieces, because a region may be large and the engine has only one writer.
 
 use proto::metapb::Region;
 use raftkv::region::data_spans;
 use raftkv::{Result, keys};
 use standalone::engine::{CF_DEFAULT, DATA_CFS, Direction, Durability, Engine, WriteBatch};
 
-/// Keys that one transaction removes, at most.
+/// The maximum number of keys that one transaction removes.
 const PIECE: u64 = 4096;
 
-/// Removes all that a dead peer has left in the data engine but its tombstone. The last piece is durable, and takes the
-/// apply state with it: as long as that is there, this must be done again.
+/// Removes all data of a destroyed peer from the data engine, except its tombstone. The last piece
+/// is durable and removes the apply state. As long as the apply state exists, a restart must call
+/// this again.
 ///
 /// # Errors
-/// The disk's.
+/// The engine cannot read or write its file.
 pub fn destroy(kv: &Engine, region: &Region) -> Result<()> {
     sweep(kv, region)?;
     let mut last = WriteBatch::new();
@@ -22,10 +23,11 @@ pub fn destroy(kv: &Engine, region: &Region) -> Result<()> {
     Ok(kv.write(&last, Durability::Immediate)?)
 }
 
-/// Removes the data in the region's range. A region without members was never here, and has no range.
+/// Removes the data in the region's range, without waiting for the disk. Does nothing for an
+/// uninitialized region, which has no range.
 ///
 /// # Errors
-/// The disk's.
+/// The engine cannot read or write its file.
 pub fn sweep(kv: &Engine, region: &Region) -> Result<()> {
     if region.region_epoch.is_none_or(|epoch| epoch.version == 0) {
         return Ok(());

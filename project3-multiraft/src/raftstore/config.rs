@@ -1,51 +1,55 @@
-//! How a store of many regions is set up.
+//! The settings of a store with many regions.
 
 use proto::metapb::Region;
 use raftkv::peer::{GcLimits, Micros};
 
-/// How a store is set up. Times in ticks or microseconds, sizes in bytes.
+/// The settings of a store. Times are in ticks or microseconds, sizes in bytes.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// Who this is. Given by the scheduler, once, to one disk.
+    /// The store's id. The scheduler assigns it once, to one disk.
     pub store_id: u64,
-    /// Which cluster it belongs to.
+    /// The id of the store's cluster.
     pub cluster_id: u64,
-    /// The regions that exist before the first start, if the cluster begins on this store. A disk that is in use
-    /// already ignores them.
+    /// The first regions of a cluster that begins on this store. Ignored if the disk is already in
+    /// use.
     pub first_regions: Vec<Region>,
-    /// The length of a tick. Leases are measured in time, not in the ticks that have come.
+    /// The length of a tick. Leases are measured in time, not in elapsed ticks.
     pub tick: Micros,
-    /// The consensus nodes; `id`, `applied`, `age` and `seed` are filled in for each.
+    /// The settings of the consensus nodes. `id`, `applied`, `age` and `seed` are set for each
+    /// node.
     pub raft: raftcore::Config,
-    /// When a log is cut.
+    /// The limits at which a log is truncated.
     pub gc: GcLimits,
-    /// How long applied data may lie unsynced (R5).
+    /// The longest time that applied data stays unsynced (R5).
     pub flush_every: Micros,
-    /// How many bytes of it.
+    /// The maximum number of applied bytes that stay unsynced.
     pub flush_bytes: u64,
     /// The size of a snapshot's parts.
     pub part_bytes: usize,
-    /// Up to so many bytes a snapshot is installed in one transaction.
+    /// The largest snapshot that is installed in one transaction.
     pub install_at_once: u64,
-    /// Ticks after which a snapshot of which nothing was heard counts as lost, and a built one is let go.
+    /// Ticks after which a snapshot without any response counts as lost. An unused snapshot is
+    /// released after the same time.
     pub snapshot_patience: u64,
-    /// How long a request is held for which there is no leader, or no room. 0: not at all.
+    /// The time for which a request is held while there is no leader or no room for it. 0 disables
+    /// holding.
     pub hold: Micros,
-    /// A region that has grown to this is cut into two.
+    /// The size at which a region is split in two.
     pub split_bytes: u64,
-    /// Ticks between two heartbeats of a leader to the scheduler. A change is told at once.
+    /// Ticks between two heartbeats of a leader to the scheduler. A change is reported at once.
     pub heartbeat_ticks: u64,
-    /// Ticks without a leader after which a peer asks the others whether it still belongs to them.
+    /// Ticks without a leader after which a peer asks the other members whether it is still one of
+    /// them.
     pub stale_ticks: u64,
-    /// Ticks without work after which a region goes to sleep; 0: never.
+    /// Ticks without work after which a region goes to sleep. 0 disables sleeping.
     pub sleep_ticks: u64,
-    /// Peers without data that may live here at a time. One store's messages may give birth to a quarter of them: one that
-    /// invents regions must not take the others' room.
+    /// The maximum number of uninitialized peers. The messages of one store can create a quarter of
+    /// them, so that a store which invents regions leaves room for others.
     pub max_blanks: usize,
 }
 
 impl Config {
-    /// A store as a server wants it, with ticks of 50 ms.
+    /// Returns the defaults of a server, with ticks of 50 ms.
     pub fn new(store_id: u64, cluster_id: u64) -> Self {
         let base = raftkv::store::Config::new(store_id, Vec::new());
         Config {

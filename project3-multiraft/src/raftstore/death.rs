@@ -1,13 +1,15 @@
-//! Peers that must go: their own removal is applied, somebody who knows better says so, or another was put in their place.
+//! Destroying peers. A peer is destroyed when its own removal is applied, when a newer
+//! configuration says that it was removed, or when another peer has replaced it.
 //!
 //! ```text
-//!   1. kv    tombstone, durably          from now on this peer id is dead here, whatever arrives
+//!   1. kv    tombstone, durably          from now on, this peer id is never used again
 //!   2. log   cleared                     never before 1: the log holds the vote
-//!   3. kv    the data, in pieces; with the last of it the apply state, durably
+//!   3. kv    the data, in pieces; the apply state goes with the last piece, durably
 //! ```
 //!
-//! Each begins when the one before it is durable. A crash behind 1 leaves a tombstone with an apply state: at the next start
-//! the rest is done again. Until 3 is over nobody is born in the region, or the clearing would meet a new peer's log.
+//! Each step begins when the one before it is durable. After a crash between 1 and 3, the disk has
+//! a tombstone and an apply state: the next start finishes the rest. Until 3 is done, no peer is
+//! created in the region. Otherwise steps 2 and 3 would remove the log and data of a new peer.
 
 use proto::metapb::{Region, RegionEpoch};
 use proto::raft_serverpb::PeerState;
@@ -18,13 +20,20 @@ use super::{Job, MultiStore};
 use crate::membership::MembershipNode;
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// This peer's life is over. `told` is the epoch of who said so, if that was not the log.
+    /// Destroys this peer. `told` is the epoch of the message that caused this; `None` if the log
+    /// did.
     ///
-    /// You will need `self.close_peer` (it answers whoever waits), `remembered`, `put_region` with a tombstone into
-    /// `self.data`, and [`Job::Destroy`]. What must be durable before what? What rests on the data's next commit goes into
-    /// `self.resting`: changes of the log, jobs, and whether it must be synced at all. One whose snapshot is being
-    /// installed goes when that is done: the installation would write over its tombstone. And one whose region is changing
-    /// goes when that is durable: only then does it know what it leaves behind. For both there is `doomed`.
+    /// First close the peer (`self.close_peer`): that answers all waiting requests. Record a
+    /// tombstone on the disk and in `self.tombstones`, and the region in `self.burying`. Then
+    /// follow the three steps of this module. Work that waits for the data's next commit goes into
+    /// `self.resting`: log operations, jobs, and the flag `synced`.
+    ///
+    /// Two kinds of peer cannot be destroyed yet; set `doomed` for them:
+    ///
+    /// - A peer that is installing a snapshot: the installation would overwrite its tombstone.
+    /// - A peer whose region is changing: the range to remove is known only after the commit.
+    ///
+    /// You will need `remembered`, `put_region` and [`Job::Destroy`].
     pub(super) fn destroy(&mut self, region: u64, told: Option<RegionEpoch>) {
         // BEGIN SOLUTION 3B.destroy
         let Some(replica) = self.replicas.get_mut(&region) else { return };
@@ -46,11 +55,11 @@ impl<N: MembershipNode> MultiStore<N> {
         // END SOLUTION
     }
 
-    /// Takes a peer out of the store, and answers all that waits for it.
+    /// Removes a peer from the store's memory, and answers all requests that wait for it.
     pub(super) fn close_peer(&mut self, region: u64) {
         let Some(mut replica) = self.replicas.remove(&region) else { return };
         replica.peer.close(&mut self.round);
-        while let Some((_, request)) = replica.desk.pop() {
+        while let Some((_, request)) = replica.retries.pop() {
             self.refuse(raftkv::region::region_not_found(region), request);
         }
         self.map.remove(region);
@@ -59,21 +68,24 @@ impl<N: MembershipNode> MultiStore<N> {
         self.busy.remove(&region);
     }
 
-    /// The data of a dead peer is gone.
-    pub(super) fn buried(&mut self, region: u64) {
+    /// Reports that a destroyed peer's data is removed.
+    pub(super) fn destroyed(&mut self, region: u64) {
         self.burying.remove(&region);
     }
 }
 
-/// Whether a tombstone knows who was a member at its epoch, and so may tell others that they are none. One whose peer died
-/// because somebody said so, from a configuration that it never saw, does not: who is a member there may have been added
-/// after all that it has seen.
+/// Returns true if a tombstone knows the members at its epoch, and so can tell other peers that
+/// they were removed.
+///
+/// A peer that was destroyed because of a message has never seen the message's configuration. Its
+/// tombstone does not know the members: a peer that it does not list may have been added later.
 pub(super) fn knows_members(tombstone: &Region) -> bool {
     tombstone.peers.len() > 1
 }
 
-/// What a tombstone remembers: the region as it was last known, the dead peer among its members, and the newest epoch that
-/// anybody has told of (as far as the members go). At an epoch that it was only told of it knows of no other member.
+/// Returns the region for a tombstone: the last known region, with the destroyed peer among its
+/// members. It has the newest `conf_ver` that is known, from the region or from a message (`told`).
+/// If the `conf_ver` comes from the message, the destroyed peer is the only member.
 pub(super) fn remembered(
     region: &Region,
     me: proto::metapb::Peer,
@@ -81,7 +93,8 @@ pub(super) fn remembered(
 ) -> Region {
     let mut tombstone = region.clone();
     if let Some(told) = told {
-        // Not the version: a peer without data has no range, and must not seem to have one.
+        // Do not take the version: an uninitialized peer has no range, and must not seem to have
+        // one.
         let epoch = tombstone.region_epoch.get_or_insert_default();
         if told.conf_ver > epoch.conf_ver {
             epoch.conf_ver = told.conf_ver;

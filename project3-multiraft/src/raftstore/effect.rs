@@ -1,5 +1,6 @@
-//! What a store wants done, in the order in which it must be done. As in project 2 (`raftkv::store::Effect`): the list is
-//! the rule; and what rests on work that is done elsewhere is no effect yet, the store holds it until the work comes back.
+//! The effects that a store requests. They must be carried out in the order of the list, as in
+//! project 2 (`raftkv::store::Effect`). Work that depends on an unfinished effect is not in the
+//! list yet: the store holds it until that effect is reported as done.
 
 use std::sync::Arc;
 
@@ -14,79 +15,87 @@ use standalone::engine::Engine;
 
 use super::{cleanup, split_check};
 
-/// Something to be done.
+/// An action that the store's driver must carry out.
 #[derive(Debug)]
 pub enum Effect {
-    /// Send this, if it can be sent; Raft survives what is lost.
+    /// Send this message. It may be lost: Raft tolerates that.
     Send(Box<RaftMessage>),
-    /// Commit this to the log, after all such before it; then say [`log_written`](super::MultiStore::log_written).
+    /// Commit this to the log, after all earlier log writes. Then call
+    /// [`log_written`](super::MultiStore::log_written).
     WriteLog(LogWrite),
-    /// Commit this to the data; then say [`kv_written`](super::MultiStore::kv_written). No other comes before that.
+    /// Commit this to the data. Then call [`kv_written`](super::MultiStore::kv_written). There is
+    /// no other `WriteKv` until then.
     WriteKv(KvWrite),
-    /// Answer, now: `raftkv::store::answer` does it.
+    /// Answer a request now, with `raftkv::store::answer`.
     Answer(Answer),
-    /// Do this work off the loop, after all such before it; then say [`job_done`](super::MultiStore::job_done).
+    /// Run this job outside the loop, after all earlier jobs. Then call
+    /// [`job_done`](super::MultiStore::job_done).
     Job(Box<Job>),
-    /// Send a snapshot: its parts, then this message; then say [`snapshot_sent`](super::MultiStore::snapshot_sent).
+    /// Send a snapshot: first its parts, then this message. Then call
+    /// [`snapshot_sent`](super::MultiStore::snapshot_sent).
     Stream(Box<SnapStream>),
-    /// Tell the scheduler, or ask it.
+    /// Send this to the scheduler.
     Scheduler(Box<ToScheduler>),
 }
 
-/// What a store says to the scheduler. Answers come back as inputs; one that never comes is asked for again.
+/// A message to the scheduler. Its response comes back as an input. If a response is lost, the
+/// store asks again.
 #[derive(Debug, Clone, PartialEq)]
 pub enum ToScheduler {
-    /// A leader tells how its region is. [`operator`](super::MultiStore::operator) brings what is to be done about it.
+    /// A leader's heartbeat for its region. The response goes to
+    /// [`operator`](super::MultiStore::operator).
     Region(pdpb::RegionHeartbeatRequest),
-    /// Ids for a split. [`split_ids`](super::MultiStore::split_ids) brings them.
+    /// A request for the ids of a split. The response goes to
+    /// [`split_ids`](super::MultiStore::split_ids).
     AskSplit(pdpb::AskBatchSplitRequest),
-    /// A split is done.
+    /// A report that a split is done.
     ReportSplit(pdpb::ReportBatchSplitRequest),
 }
 
-/// Work for the region worker. It does one after the other, in the order in which it was called for, which is what keeps "delete
-/// the old data" before "install the new" where one region leaves and it or another one comes.
+/// Work for the region worker, which runs one job after the other, in the order of the requests.
+/// The order matters if one region replaces another: the old data must be deleted before the new
+/// data is installed.
 #[derive(Debug)]
 pub enum Job {
     /// Build a snapshot.
     Build {
-        /// Of this region.
+        /// The region.
         region: u64,
-        /// In parts of about this size.
+        /// The approximate size of a part, in bytes.
         part_bytes: usize,
     },
     /// Install a snapshot.
     Install(Install),
-    /// Remove a dead peer's data.
+    /// Remove the data of a destroyed peer.
     Destroy(Region),
-    /// Remove data that a region has left behind by becoming smaller.
+    /// Remove data that no longer belongs to a region, because the region has become smaller.
     Sweep(Region),
-    /// Measure a region, and look for a place to cut it.
+    /// Measure a region, and find a key at which to split it.
     SplitCheck {
-        /// The region, as it was when this was asked.
+        /// The region at the time of the request.
         region: Region,
-        /// Cut it if it is at least so large.
+        /// The size at which the region is split, in bytes.
         split_bytes: u64,
     },
 }
 
-/// What became of a [`Job`].
+/// The result of a [`Job`].
 #[derive(Debug)]
 pub enum JobDone {
-    /// A snapshot of this region was built, or could not be.
+    /// The snapshot of this region, or the error from building it.
     Built(u64, Result<Arc<SnapSource>>),
     /// A snapshot of this region was installed.
     Installed(u64, Result<()>),
-    /// The dead peer's data is gone.
+    /// The data of a destroyed peer was removed.
     Destroyed(u64, Result<()>),
-    /// What was left behind is gone.
+    /// The data that no longer belonged to a region was removed.
     Swept(Result<()>),
-    /// The region's size, and where to cut it.
+    /// The region's size, and the key at which to split it.
     Measured(Region, Result<split_check::Measured>),
 }
 
 impl Job {
-    /// Does the work.
+    /// Runs the job.
     pub fn run(&self, kv: &Engine) -> JobDone {
         match self {
             Job::Build { region, part_bytes } => {

@@ -1,15 +1,16 @@
-//! Where a region may be cut.
+//! The keys at which a region can be split.
 //!
-//! Official raw clients route by the bare key, transactional ones by its memcomparable encoding, and both read one map.
-//! That works if every boundary is itself an encoding; the price is that raw keys which share their first eight bytes
-//! cannot be cut apart.
+//! Official raw clients route by the plain key, transactional clients by its memcomparable
+//! encoding. Both use the same region map. That works if every boundary is itself an encoding. The
+//! cost: raw keys that share their first eight bytes cannot be separated by a split.
 
 use standalone::keys::RAW_PREFIX;
 
 const GROUP: usize = 8;
 
-/// The memcomparable encoding: groups of eight bytes, each followed by `ff`; the last one padded with zeros and followed
-/// by `ff` less the number of these. Order is kept.
+/// Returns the memcomparable encoding of a key, which keeps the order of keys. It consists of
+/// groups of eight bytes, each followed by `ff`. The last group is padded with zeros, and followed
+/// by `ff` minus the number of these zeros.
 pub fn encode(key: &[u8]) -> Vec<u8> {
     let mut encoded = Vec::with_capacity((key.len() / GROUP + 1) * (GROUP + 1));
     for at in 0..=key.len() / GROUP {
@@ -22,7 +23,7 @@ pub fn encode(key: &[u8]) -> Vec<u8> {
     encoded
 }
 
-/// The encoding that these bytes begin with.
+/// Returns the complete encoding at the start of these bytes, if there is one.
 fn encoding_in(bytes: &[u8]) -> Option<&[u8]> {
     let mut at = 0;
     loop {
@@ -38,13 +39,13 @@ fn encoding_in(bytes: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// Whether a region may begin here.
+/// Returns true if a region may begin at this position.
 pub fn is_boundary(position: &[u8]) -> bool {
     encoding_in(position).is_some_and(|encoding| encoding.len() == position.len())
 }
 
-/// The boundary that belongs to an engine key: of a raw one its encoding, of a transactional one the encoding that it
-/// begins with (a timestamp may follow).
+/// Returns the boundary for an engine key. For a raw key that is its encoding. A transactional key
+/// begins with its encoding, and a timestamp may follow.
 pub fn boundary_of(engine_key: &[u8]) -> Option<Vec<u8>> {
     let (letter, position) = engine_key.split_first()?;
     if *letter == RAW_PREFIX {

@@ -1,39 +1,40 @@
-//! What a store tells people about its peers. Nothing decides by it.
+//! Reports about the peers of a store, for status pages. No decision depends on them.
 
 use proto::metapb::{Peer, Region};
 
 use super::MultiStore;
 use crate::membership::{MemberStatus, MembershipNode};
 
-/// A peer, as it is now.
+/// The current state of a peer.
 #[derive(Debug, Clone)]
 pub struct PeerReport {
-    /// Its region; without members where nothing is here yet.
+    /// The peer's region. An uninitialized peer's region has no members.
     pub region: Region,
-    /// The peer.
+    /// The peer's id, store and role.
     pub me: Peer,
-    /// The member that it takes for the leader.
+    /// The member that the peer considers the leader.
     pub leader: Option<Peer>,
-    /// Whether it leads.
+    /// True if the peer leads.
     pub leads: bool,
-    /// The term.
+    /// The peer's term.
     pub term: u64,
-    /// Where its log ends.
+    /// The index of the last entry in the peer's log.
     pub last_index: u64,
-    /// Up to where it is committed, as far as it knows.
+    /// The highest index that the peer knows to be committed.
     pub committed: u64,
-    /// Up to where it is in the data.
+    /// The highest index that the peer has applied.
     pub applied: u64,
-    /// About how large the region is, in bytes.
+    /// The approximate size of the region, in bytes.
     pub size: u64,
-    /// Whether it sleeps.
+    /// True if the peer is asleep.
     pub asleep: bool,
-    /// On a leader: how far each member is, itself included.
+    /// A leader's knowledge of each member, itself included. Empty on other peers.
     pub members: Vec<MemberStatus>,
 }
 
 impl PeerReport {
-    /// How many entries a member is behind the end of the leader's log; none where this peer does not lead.
+    /// Returns how many entries a member is behind the end of the leader's log. `None` if this peer
+    /// does not lead.
     pub fn lag(&self, peer: u64) -> Option<u64> {
         let member = self.members.iter().find(|member| member.id == peer)?;
         Some(self.last_index.saturating_sub(member.match_index))
@@ -41,7 +42,8 @@ impl PeerReport {
 }
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// All peers, by region. Costs a copy of each: it is made when somebody looks.
+    /// Returns a report for each peer, by region. It copies every region, so call it only on
+    /// request.
     pub fn look(&self) -> Vec<PeerReport> {
         let report = |replica: &super::Replica<N>| {
             let status = replica.peer.status();

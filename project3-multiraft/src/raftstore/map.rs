@@ -1,7 +1,7 @@
-//! Which regions are on this store, and where they lie.
+//! The regions on this store and their ranges.
 //!
-//! Only regions whose peer has data are here. They never overlap: that is what makes "the region of this key" a
-//! question with one answer, and what a snapshot is measured against before it is let in.
+//! The map has only regions whose peer is initialized, and they never overlap. So each key belongs
+//! to at most one region. A snapshot may only be installed where it overlaps no other region.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
@@ -10,7 +10,7 @@ use proto::metapb::Region;
 
 /// The regions of a store, by id and by range.
 ///
-/// - No two overlap.
+/// - No two regions overlap.
 /// - `starts` has exactly one entry for each region: its start key.
 #[derive(Debug, Default)]
 pub struct RegionMap {
@@ -18,21 +18,22 @@ pub struct RegionMap {
     starts: BTreeMap<Vec<u8>, u64>,
 }
 
-/// Whether `[start, end)` and the region's range have a key in common; an empty end means no end.
+/// Returns true if `[start, end)` and the region's range have a key in common. An empty `end` means
+/// no end.
 pub fn overlaps(region: &Region, start: &[u8], end: &[u8]) -> bool {
     let before = |a: &[u8], b: &[u8]| b.is_empty() || a < b;
     before(start, &region.end_key) && before(&region.start_key, end)
 }
 
 impl RegionMap {
-    /// The region is here, with this range. One that changes its range is entered again.
+    /// Inserts a region. To change its range, enter the region again.
     pub fn enter(&mut self, region: Region) {
         self.remove(region.id);
         self.starts.insert(region.start_key.to_vec(), region.id);
         self.regions.insert(region.id, region);
     }
 
-    /// The region is not here any more.
+    /// Removes a region.
     pub fn remove(&mut self, region: u64) {
         if let Some(old) = self.regions.remove(&region)
             && self.starts.get(&old.start_key[..]) == Some(&region)
@@ -41,12 +42,12 @@ impl RegionMap {
         }
     }
 
-    /// A region by its id.
+    /// Returns the region with this id.
     pub fn get(&self, region: u64) -> Option<&Region> {
         self.regions.get(&region)
     }
 
-    /// The region that has this position.
+    /// Returns the region that contains this position.
     pub fn at(&self, position: &[u8]) -> Option<&Region> {
         let (_, region) =
             self.starts.range::<[u8], _>((Unbounded, Included(position))).next_back()?;
@@ -55,7 +56,7 @@ impl RegionMap {
             .filter(|region| overlaps(region, position, &[position, &[0]].concat()))
     }
 
-    /// The region that begins where this one ends.
+    /// Returns the region that begins where this one ends.
     pub fn after(&self, region: &Region) -> Option<&Region> {
         if region.end_key.is_empty() {
             return None;
@@ -63,7 +64,7 @@ impl RegionMap {
         self.regions.get(self.starts.get(&region.end_key[..])?)
     }
 
-    /// The regions that have a key of `[start, end)`, but for the one with the id `except`.
+    /// Returns the ids of the regions that overlap `[start, end)`, except for `except`.
     pub fn overlapping(&self, start: &[u8], end: &[u8], except: u64) -> Vec<u64> {
         let before = self.starts.range::<[u8], _>((Unbounded, Excluded(start))).next_back();
         let within = self.starts.range::<[u8], _>((Included(start), Unbounded));
@@ -76,7 +77,7 @@ impl RegionMap {
         .collect()
     }
 
-    /// All of them, by id.
+    /// Returns all regions, ordered by id.
     pub fn iter(&self) -> impl Iterator<Item = &Region> {
         self.regions.values()
     }

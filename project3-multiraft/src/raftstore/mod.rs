@@ -1,80 +1,97 @@
-//! 3B: a store of many peers.
+//! 3B: a store with a peer in each of many regions.
 //!
-//! Project 2's store had one peer, and its loop was the peer's. Here the loop is the store's: whatever happens is routed
-//! to the peer of its region, and a *round* collects what all of them want. However many regions had work, a round is
-//! one commit of the log and one of the data.
+//! In project 2, a store had one peer, and the event loop belonged to that peer. Here the loop
+//! belongs to the store. Each event goes to the peer of its region, and a *round* collects the
+//! output of all peers. A round makes one commit of the log and one of the data, however many
+//! regions had work.
 //!
-//! | file | what it is |
+//! | file | contents |
 //! |---|---|
-//! | [`map`] | which regions are here, and where they lie |
-//! | [`open`](MultiStore::open) | a store begins: what did its last life leave? |
-//! | `route` | a request finds its peer, or its error |
-//! | [`admin`] | commands that change a region: checked when proposed, and again when applied |
-//! | `changes` | what an applied change means for the peer: members, and parts of a split |
-//! | `birth`, `death` | peers that messages create, and peers that must go |
-//! | `snapshots` | data in place of a log, if there is room for it |
+//! | [`map`] | the regions on this store and their ranges |
+//! | [`open`](MultiStore::open) | starting a store, and recovery after a crash |
+//! | `route` | routing a request to its peer, or refusing it |
+//! | [`admin`] | commands that change a region: checked when proposed and again when applied |
+//! | `changes` | the effects of an applied change on its peer: new members, new regions |
+//! | `birth`, `death` | creating peers for messages, and destroying peers |
+//! | `snapshots` | sending, receiving and installing snapshots |
 //! | `rounds` | the round, and the order of its effects |
-//! | `scheduler` | what leaders tell, and the operators that come back |
-//! | `sleep` | idle regions cost nothing |
-//! | `look` | what people are told |
-//! | [`effect`], [`cleanup`], [`split_check`], [`keys`] | what is done elsewhere, and where a region may be cut |
+//! | `ids` | the ids in use here: reported to the scheduler, refused in splits |
+//! | `scheduler` | heartbeats of the leaders, and the operators that answer them |
+//! | `sleep` | idle regions go to sleep and cost nothing |
+//! | `look` | reports for status pages |
+//! | [`effect`], [`cleanup`], [`split_check`] | work that runs outside the loop |
+//! | [`keys`] | the keys at which a region can be split |
 //!
-//! Below it everything is project 2's: [`Peer`], [`Apply`](raftkv::apply::Apply) with [`admin::RegionAdmin`]
-//! in its hook, `PeerStorage`, snapshots. The consensus node is 3A's, by way of [`MembershipNode`].
+//! The layer below is project 2's: [`Peer`], [`Apply`](raftkv::apply::Apply) with
+//! [`admin::RegionAdmin`] as its handler of admin commands, `PeerStorage`, and snapshots. The
+//! consensus node comes from 3A, through [`MembershipNode`]. R1 to R5 are the rules in the
+//! documentation of `raftkv`.
 //!
 //! # One write
 //!
-//! `RawPut(k)` names region 7, epoch 3:5, peer 71. `route` finds peer 71; `version` 5 is right, it leads, `k` is inside:
-//! entry 9. In the same round region 12 has a vote to save, and region 7's followers answered for entry 8:
+//! `RawPut(k)` names region 7, epoch 3:5 and peer 71. `route` finds peer 71 and checks the request:
+//! the `version` is 5, the peer leads, and `k` is in the region. The write becomes entry 9. In the
+//! same round, region 12 must save a vote, and region 7's followers have acknowledged entry 8:
 //!
 //! ```text
-//!   1. Send      region 7: append [9]                   whatever the disk does
-//!   2. WriteLog  region 7: [9]; region 12: vote         one fsync for both; promises wait for it
-//!   3. WriteKv   region 7: entry 8's data               unsynced as a rule (R2), by the kv writer, while the loop goes on
-//!   4. Answer    entry 8's client                       a majority has it in its logs
-//!      ... kv_written: readers see it
+//!   1. Send      region 7: append [9]             need not wait for the disk
+//!   2. WriteLog  region 7: [9]; region 12: vote   one fsync for both; votes and acks wait for it
+//!   3. WriteKv   region 7: entry 8's data         by the kv writer, usually not synced (R2)
+//!   4. Answer    entry 8's client                 a majority has the entry in its logs
+//!      ... kv_written: readers see the data
 //! ```
 //!
-//! Entry 9 is committed and applied. If a split came before it in the log, its `version` is old now, and it is refused
-//! *at apply*: `EpochNotMatch`, on all replicas alike. The key may belong to another region by then.
+//! Later, entry 9 is committed and applied. If the log has a split before entry 9, the entry's
+//! `version` is now out of date. Every replica then refuses the entry *when it applies it*, with
+//! `EpochNotMatch`: the key may belong to another region by now.
 //!
 //! # One split
 //!
-//! Region 7 `[a, z)` has grown. Its leader asks the scheduler for ids and proposes `BatchSplit(m -> region 8)`. On every
-//! store, when the entry is applied:
+//! Region 7 `[a, z)` has grown. Its leader asks the scheduler for ids and proposes
+//! `BatchSplit(m -> region 8)`. Every store does the following when it applies the entry:
 //!
 //! ```text
-//!   1. WriteKv   {8: [a, m), 7: [m, z), 8's apply state, 7's applied index}   synced: nobody acts on less (R3)
-//!      ... kv_written: until now, 7's peer went on as [a, z)
-//!   2. WriteLog  8's first raft state, with the vote that an uninitialised peer of 8 may have given
-//!   3.           8's peer is there; on the store that leads 7 it campaigns at once, so that no client sees a gap
+//!   1. WriteKv   {8: [a, m), 7: [m, z), 8's apply state, 7's applied index}
+//!                synced before anything acts on it (R3)
+//!      ... kv_written: until now, region 7's peer still had [a, z)
+//!   2. WriteLog  8's first raft state, with the vote that an uninitialized peer of 8 may have cast
+//!   3.           region 8 has a peer; on the store that leads 7, it campaigns at once, so that
+//!                clients see no gap
 //! ```
 //!
-//! A store that has not come so far gets a request to vote in region 8, which it does not know: it creates a peer without
-//! data for it (*uninitialised*), and that one votes. When the split arrives here, the peer with data takes its place,
-//! and its vote.
+//! A store that has not yet applied the split may get a vote request for region 8, which it does
+//! not know. It then creates a peer without data (an *uninitialized* peer), and that peer votes.
+//! When the store applies the split, an initialized peer replaces it and keeps its vote.
 //!
 //! # One crash
 //!
-//! The power goes between 1 and 2. `kv.redb` has region 8, `raft.redb` has nothing of it: that combination means just
-//! this, and [`open`](MultiStore::open) writes the raft state then. The other way round (a raft state, no region) is an uninitialised peer that has
-//! voted; its state is kept. A peer that dies leaves a *tombstone* in `kv.redb` first, durably; then its log is cleared,
-//! then its data, and with the last of the data its apply state: a tombstone with an apply state was not finished.
-//! Never the log first, which has the vote.
+//! The power fails between steps 1 and 2. `kv.redb` has region 8, and `raft.redb` has nothing of
+//! it. Only an interrupted split leaves this combination, so [`open`](MultiStore::open) then writes
+//! the raft state. The reverse (a raft state without a region) is an uninitialized peer that has
+//! voted; its state is kept.
+//!
+//! A peer that is destroyed first leaves a *tombstone* in `kv.redb`, durably. Then its log is
+//! cleared, then its data. The apply state is removed with the last of the data. A tombstone with
+//! an apply state therefore marks an unfinished removal. The log must not be cleared first, because
+//! it holds the vote.
 //!
 //! # Invariants
 //!
-//! - The regions in [`map::RegionMap`] are those of initialised peers, and do not overlap.
-//! - A peer id that died here never lives again: its tombstone remembers it.
-//! - Nothing acts on a change of a region before the commit that holds it is durable (R3): until `kv_written` says so, its
-//!   peer and its consensus node do not know of it. Meanwhile the region takes no snapshot, and does not die.
-//! - What rests on the data (readers, changed regions, cuts of the log and all behind them, the log's side of a birth or
-//!   a death, jobs) waits for the commit that holds it, and for all before that. Any other write rests on the log alone.
+//! - [`map::RegionMap`] has the regions of the initialized peers, and they do not overlap.
+//! - A peer id that was destroyed here is never used again: its tombstone records it.
+//! - Nothing acts on a change of a region before the commit that holds it is durable (R3). The
+//!   region's peer and consensus node learn of the change at `kv_written`. Until then, the region
+//!   takes no snapshot and its peer is not destroyed.
+//! - Some work waits for a commit of the data and all commits before it: reads, changes of a
+//!   region, truncations of the log and everything after them, the log's part of creating or
+//!   destroying a peer, and jobs. All other writes depend only on the log.
 //!
 //! # Left out
 //!
-//! Merging regions. Joint changes of several members at once (extra credit of 3A). Several threads for applying: redb has
-//! one writer, so all regions' entries go into one transaction; TiKV's engine has many, and applies on several threads.
+//! - Merging regions.
+//! - Joint changes of several members at once (extra credit of 3A).
+//! - Several apply threads. redb has one writer, so the entries of all regions go into one
+//!   transaction. TiKV's engine has many writers, and TiKV applies on several threads.
 
 pub mod admin;
 mod birth;
@@ -83,6 +100,8 @@ pub mod cleanup;
 mod config;
 mod death;
 pub mod effect;
+mod former_names;
+mod ids;
 pub mod keys;
 mod look;
 pub mod map;
@@ -120,82 +139,89 @@ use crate::membership::{self, MembershipNode};
 use admin::Changed;
 use replica::Replica;
 
-/// The store that this project's server runs.
+/// The store type that this project's server runs.
 pub type Store = MultiStore<membership::Node>;
 
-/// How a consensus node is made: ours, or another that keeps the same contract.
+/// Creates a consensus node: this project's, or another one that keeps the same contract.
 pub type MakeNode<N> = fn(raftcore::Config, PeerStorage) -> raftcore::Result<N>;
 
-/// A log write that was asked for, the Readys that it makes durable (of which region, in which life of its peer), and the work
-/// off the loop that rests on it, or must not overtake what does.
+/// A log write that has been requested.
+///
+/// - `readys`: the Readys that this write makes durable, each as (region, life of its peer,
+///   number).
+/// - `jobs`: work for the region worker that must wait for this write, or must not overtake such
+///   work.
 struct Writing {
     id: u64,
     readys: Vec<(u64, u64, u64)>,
     jobs: Vec<Job>,
 }
 
-/// What rests on a commit of the data.
+/// Work that waits for a commit of the data.
 #[derive(Default)]
 struct Resting {
-    /// What was applied into it, in order: by which region, in which life of its peer.
+    /// The results of applying entries into this commit, in order: region, life of its peer,
+    /// result.
     applied: Vec<(u64, u64, ApplyResult<Changed>)>,
-    /// What goes into the log behind it.
+    /// Log operations that follow this commit.
     log: LogBatch,
-    /// Work off the loop, which must find it, and what goes into the log behind it.
+    /// Jobs for the region worker that need this commit and the log operations after it.
     jobs: Vec<Job>,
-    /// Whether it must be, or is, synced.
+    /// True if the commit is synced, or must be.
     synced: bool,
-    /// How far regions are durable with it, if it is: by region and life.
+    /// The applied index that a synced commit makes durable, per region and life.
     durable: Vec<(u64, u64, u64)>,
 }
 
-/// A store of many peers. See the module.
+/// A store with a peer in each of many regions. See the module.
 pub struct MultiStore<N: MembershipNode> {
     config: Config,
     make: MakeNode<N>,
     log: Arc<dyn LogStore>,
     replicas: BTreeMap<u64, Replica<N>>,
     map: RegionMap,
-    /// Regions whose peer died here, with that peer among their members.
+    /// Regions whose peer was destroyed here; the members include that peer.
     tombstones: BTreeMap<u64, Region>,
-    /// Regions whose dead peer's data is still being removed: nobody is born there until it is gone.
+    /// Regions whose destroyed peer still has data to remove. No peer is created there until the
+    /// data is removed.
     burying: BTreeSet<u64>,
-    /// Ranges that an accepted snapshot is about to take, by region.
+    /// Ranges reserved for accepted snapshots that are not installed yet, by region.
     claims: BTreeMap<u64, (Vec<u8>, Vec<u8>)>,
-    /// Regions in which something has happened since they were last asked for a Ready.
+    /// Regions with events since they were last asked for a Ready.
     busy: BTreeSet<u64>,
     observers: Vec<Box<dyn PeerObserver>>,
-    /// What has gathered for the next round.
+    /// The output that the peers have collected for the next round.
     round: Round,
     readys: Vec<(u64, u64, u64)>,
-    /// What the next commit of the data will hold, and what rests on it.
+    /// The next commit of the data, and the work that waits for it.
     data: WriteBatch,
     resting: Resting,
-    /// What rests on the commit that is under way.
+    /// The work that waits for the commit under way.
     committing: Option<Resting>,
-    /// What rested on a commit that is done, and goes into the log.
+    /// Log operations whose commit of the data is done.
     after_data: LogBatch,
-    /// Regions whose first raft state is in there, as Readys with the number 0.
+    /// New regions whose first raft state is in `after_data`, as Readys with the number 0.
     born: Vec<(u64, u64, u64)>,
     to_scheduler: Vec<ToScheduler>,
     outbox: Vec<Effect>,
-    /// Messages that must leave behind all others of the round.
-    last_words: Vec<Effect>,
+    /// Messages that must leave after all others of the round.
+    final_messages: Vec<Effect>,
     now: Micros,
     ticks: u64,
-    /// The tick from which on a crowd of peers without data is worth a line in the log again.
+    /// The first tick at which a warning about too many uninitialized peers may be logged again.
     complains_at: u64,
     writing: VecDeque<Writing>,
     next_write: u64,
     lives: u64,
-    /// Bytes that were committed to the data and not synced, and whose they are.
+    /// Bytes that were committed to the data but not synced, and their regions.
     unsynced: Unsynced,
     unsynced_regions: BTreeSet<u64>,
     liveness: sleep::Liveness,
 }
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Tells this observer from now on; at once, how things are.
+    /// Adds an observer. It is told the current state of all regions at once, and every later
+    /// change.
     pub fn observe(&mut self, observer: Box<dyn PeerObserver>) {
         self.observers.push(observer);
         for replica in self.replicas.values_mut() {
@@ -204,55 +230,57 @@ impl<N: MembershipNode> MultiStore<N> {
         self.busy.extend(self.replicas.keys());
     }
 
-    /// Who this is.
+    /// Returns the store's id.
     pub fn id(&self) -> u64 {
         self.config.store_id
     }
 
-    /// The peers, by region; those without data, too.
+    /// Returns all peers by region, including uninitialized ones.
     pub fn peers(&self) -> impl Iterator<Item = (u64, &Peer<N>)> {
         self.replicas.iter().map(|(region, replica)| (*region, &replica.peer))
     }
 
-    /// The peer of a region.
+    /// Returns the peer of a region.
     pub fn peer(&self, region: u64) -> Option<&Peer<N>> {
         self.replicas.get(&region).map(|replica| &replica.peer)
     }
 
-    /// Where regions lie.
+    /// Returns the map of the regions on this store.
     pub fn map(&self) -> &RegionMap {
         &self.map
     }
 
-    /// Whether a region's peer was destroyed here, and which.
+    /// Returns the tombstone of a region whose peer was destroyed here. Its members include that
+    /// peer.
     pub fn tombstone(&self, region: u64) -> Option<&Region> {
         self.tombstones.get(&region)
     }
 
-    /// Whether a region sleeps.
+    /// Returns true if the region's peer here is asleep.
     pub fn sleeps(&self, region: u64) -> bool {
         self.replicas.get(&region).is_some_and(|replica| replica.sleep.asleep())
     }
 
-    /// How many requests wait, for whatever.
+    /// Returns the number of waiting requests, of all regions.
     pub fn waiting(&self) -> usize {
-        self.replicas.values().map(|r| r.desk.len() + r.peer.waiting()).sum()
+        self.replicas.values().map(|r| r.retries.len() + r.peer.waiting()).sum()
     }
 
-    /// Whether [`poll`](Self::poll) has something to do.
+    /// Returns true if [`poll`](Self::poll) has work to do.
     pub fn has_work(&self) -> bool {
         (!self.busy.is_empty() && !self.is_full()) || !self.round.answers.is_empty()
     }
 
-    /// It is so late: to be said before [`poll`](Self::poll). Leases need to know.
+    /// Sets the current time. Call this before [`poll`](Self::poll), because leases depend on it.
     pub fn set_now(&mut self, now: Micros) {
         self.now = self.now.max(now);
     }
 
-    /// Time has passed. Comes once per tick of the consensus nodes; `now` must not fall.
+    /// Handles one tick. Call this once per tick of the consensus nodes; `now` must not go
+    /// backward.
     ///
     /// # Errors
-    /// The store is broken: drop it, and open another from what is durable.
+    /// The store is broken: drop it, and open another one from the durable state.
     pub fn tick(&mut self, now: Micros) -> Result<()> {
         self.set_now(now);
         self.ticks += 1;
@@ -278,13 +306,13 @@ impl<N: MembershipNode> MultiStore<N> {
         Ok(())
     }
 
-    /// A message has come from another store. Whoever received it has checked which.
+    /// Handles a message from another store. The caller has verified the sending store.
     ///
     /// # Errors
     /// The store is broken.
     pub fn message(&mut self, message: RaftMessage) -> Result<()> {
         self.heard_store(message.from_peer.map_or(0, |from| from.store_id));
-        if message.region_id == 0 {
+        if message.region_id == 0 || self.is_for_another_region(&message) {
             return Ok(());
         }
         let Some(message) = self.admit(message)? else { return Ok(()) };
@@ -293,8 +321,8 @@ impl<N: MembershipNode> MultiStore<N> {
         if let Some(replica) = self.replicas.get_mut(&region) {
             if let Some(from) = message.from_peer {
                 replica.heard.insert(from.id, self.now);
-                if replica.born_by == 0 && !replica.is_initialised() {
-                    replica.born_by = from.store_id;
+                if replica.created_by == 0 && !replica.is_initialised() {
+                    replica.created_by = from.store_id;
                 }
             }
             if !replica.is_initialised() && birth::asks_for_vote(&message) {
@@ -306,7 +334,7 @@ impl<N: MembershipNode> MultiStore<N> {
         Ok(())
     }
 
-    /// The transport could not reach this store.
+    /// Reports that the transport could not reach this store.
     pub fn unreachable(&mut self, store: u64) {
         for (region, replica) in &mut self.replicas {
             if !replica.sleep.asleep() {
@@ -316,7 +344,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// The log writer has committed this write.
+    /// Reports that the log writer has committed this write, and all writes before it.
     ///
     /// # Errors
     /// The store is broken.
@@ -326,14 +354,16 @@ impl<N: MembershipNode> MultiStore<N> {
             && let Some(written) = self.writing.pop_front()
         {
             for (region, life, ready) in written.readys {
-                // Not to another peer that was born in its place meanwhile.
+                // Skip this Ready if another peer has replaced the one that wrote it.
                 if let Some(replica) = self.replicas.get_mut(&region)
                     && replica.life == life
                 {
                     if ready > 0 {
                         replica.peer.on_persisted(ready, &mut self.round)?;
                     } else if let Some(asked) = replica.asked.take() {
-                        // Its answer was on its way when the split came. What it promised is durable now.
+                        // The uninitialized peer had not answered this vote request when the split
+                        // replaced it. The old peer's term and vote are durable now, so ask the new
+                        // peer.
                         replica.peer.step(asked)?;
                     }
                     self.busy.insert(region);
@@ -344,7 +374,8 @@ impl<N: MembershipNode> MultiStore<N> {
         Ok(())
     }
 
-    /// Campaigns in this region now: for tests, and for a store that is alone and need not wait.
+    /// Starts an election in this region now. For tests, and for a store that is the only member
+    /// and need not wait.
     ///
     /// # Errors
     /// The store is broken.
@@ -356,7 +387,7 @@ impl<N: MembershipNode> MultiStore<N> {
         Ok(())
     }
 
-    /// Ends this life in order: everybody who waits is answered.
+    /// Closes all peers. The returned effects answer all waiting requests.
     pub fn close(&mut self) -> Vec<Effect> {
         let regions: Vec<u64> = self.replicas.keys().copied().collect();
         for region in regions {

@@ -1,14 +1,15 @@
-//! A store opens its disk: whose is it, and what did its last life leave of each region?
+//! Opening a store. This verifies that the disk belongs to the store, and recovers each region from
+//! the state on the disk:
 //!
-//! | `kv.redb` says | `raft.redb` has | what happened | what is done |
+//! | `kv.redb` has | `raft.redb` has | reason | recovery |
 //! |---|---|---|---|
-//! | nothing | a raft state | a peer without data has voted | nothing: who is born there finds it |
-//! | normal | a log | the usual | open it |
-//! | normal, at the very start | nothing, or a vote | a split, and then a crash | its first raft state is written |
-//! | applying | anything | a snapshot in pieces, and a crash | it is finished, then opened |
-//! | normal, with a copy of a raft state | nothing | a snapshot for a new peer, and a crash | the copy is its raft state |
-//! | tombstone, with an apply state | anything | destroyed, and then a crash | destroyed again |
-//! | tombstone, without | nothing, or a vote | destroyed | remembered |
+//! | nothing | a raft state | an uninitialized peer has voted | keep it for a new peer |
+//! | normal | a log | a normal stop or crash | open the peer |
+//! | normal, at its first index | nothing, or a vote | a crash during a split | write the first raft state |
+//! | applying | anything | a crash while installing a snapshot | finish it, then open the peer |
+//! | normal, and a copy of a raft state | nothing | a crash after a first snapshot | use the copy |
+//! | tombstone and apply state | anything | a crash while destroying the peer | destroy it again |
+//! | tombstone only | nothing, or a vote | the peer was destroyed | keep the tombstone |
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -33,17 +34,17 @@ use super::replica::Replica;
 use super::{Config, MakeNode, MultiStore, RegionMap, Resting, cleanup, sleep};
 use crate::membership::MembershipNode;
 
-/// Where region states lie, all of them.
+/// Returns the key range of all region states.
 fn region_states() -> KeyRange {
     KeyRange { start: keys::region_state_key(0), end: keys::region_state_key(u64::MAX) }
 }
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Opens a store on its data engine and its logs: for the first time, or again after a stop or a crash. `make` makes
-    /// its consensus nodes.
+    /// Opens a store on its data engine and its logs, for the first time or after a stop or a
+    /// crash. `make` creates its consensus nodes.
     ///
     /// # Errors
-    /// [`Error::Config`], [`Error::WrongStore`], [`Error::Corrupt`], and the disk's.
+    /// [`Error::Config`], [`Error::WrongStore`], [`Error::Corrupt`], and errors of the disk.
     pub fn open(
         kv: &Engine,
         log: Arc<dyn LogStore>,
@@ -52,7 +53,7 @@ impl<N: MembershipNode> MultiStore<N> {
         now: Micros,
     ) -> Result<Self> {
         if config.store_id == 0 {
-            return Err(Error::Config("a store needs an id: the scheduler gives them".into()));
+            return Err(Error::Config("the store has no id: get one from the scheduler".into()));
         }
         identify(kv, &*log, &config)?;
         let unsynced = Unsynced::new(config.store_id, config.flush_every, config.flush_bytes);
@@ -76,7 +77,7 @@ impl<N: MembershipNode> MultiStore<N> {
             born: Vec::new(),
             to_scheduler: Vec::new(),
             outbox: Vec::new(),
-            last_words: Vec::new(),
+            final_messages: Vec::new(),
             now,
             ticks: 0,
             complains_at: 0,
@@ -101,19 +102,19 @@ impl<N: MembershipNode> MultiStore<N> {
         Ok(store)
     }
 
-    /// One region that the last life knew.
+    /// Recovers one region that is on the disk.
     fn find(&mut self, kv: &Engine, local: RegionLocalState) -> Result<()> {
         let state = local.state();
         let region = local.region.unwrap_or_default();
         if state != PeerState::Tombstone {
-            // Finishes what was being installed, and changes nothing else.
+            // Finishes an interrupted installation of a snapshot. Changes nothing else.
             snapshot::resume(kv, region.id)?;
         }
         let key = keys::apply_state_key(region.id);
         let applied: Option<RaftApplyState> = load(&kv.snapshot()?, &key, "the apply state")?;
         let mut known = self.log.state(region.id)?;
         if known.is_none() && state != PeerState::Tombstone {
-            // A snapshot came before the log's file had heard of its peer at all.
+            // A snapshot was installed before the log's file had any state of its peer.
             let key = keys::snapshot_raft_state_key(region.id);
             known = load(&kv.snapshot()?, &key, "the copy of the raft state")?;
             let ops = known.map(|state| LogOp::State { region: region.id, state });
@@ -131,10 +132,14 @@ impl<N: MembershipNode> MultiStore<N> {
         self.open_peer(kv, region.id)
     }
 
-    /// A region that is dead, or that has no log although it lives: what did a crash cut in two?
+    /// Repairs a region after a crash between the writes to its two files. It is called for a
+    /// tombstone (`dead`), and for an existing region without a log.
     ///
-    /// You will need `bury_again` and `first_raft_state`; the module's table says which combination means what. What no crash
-    /// can have left is not mended: `open_peer` says so.
+    /// The module's table explains each combination. `applied` is the region's apply state, and
+    /// `known` its raft state. Do not repair a combination that no crash can leave: `open_peer`
+    /// reports it.
+    ///
+    /// You will need `finish_destroying` and `first_raft_state`.
     fn mend(
         &self,
         kv: &Engine,
@@ -145,25 +150,26 @@ impl<N: MembershipNode> MultiStore<N> {
     ) -> Result<()> {
         // BEGIN SOLUTION 3B.restart
         if dead {
-            // Its apply state goes with the last of its data.
-            return if applied.is_some() { self.bury_again(kv, region) } else { Ok(()) };
+            // The apply state is removed with the last of the data.
+            return if applied.is_some() { self.finish_destroying(kv, region) } else { Ok(()) };
         }
         let new = applied.is_some_and(|state| state.applied_index == INIT_INDEX);
         if new { self.first_raft_state(region, known) } else { Ok(()) }
         // END SOLUTION
     }
 
-    /// The log's side of a split that a crash has cut in two.
+    /// Writes the log's part of a split that a crash interrupted.
     fn first_raft_state(&self, region: &Region, known: RaftLocalState) -> Result<()> {
         let promised = known.hard_state.unwrap_or_default();
-        let storage = peer_storage::born(self.log.clone(), region.clone(), promised);
+        let storage = peer_storage::create_from_split(self.log.clone(), region.clone(), promised);
         let op = LogOp::State { region: region.id, state: *storage.raft_state() };
         self.log.commit(&LogBatch { ops: vec![op], sync: true })
     }
 
-    /// The log's and the data's side of a death that a crash has cut in two. A raft state without a log is not the dead one's: it
-    /// is what a younger peer without data has promised.
-    fn bury_again(&self, kv: &Engine, region: &Region) -> Result<()> {
+    /// Finishes destroying a peer after a crash, in the log and in the data. A raft state without
+    /// entries does not belong to the destroyed peer: it is the term and vote of a newer,
+    /// uninitialized one.
+    pub(super) fn finish_destroying(&self, kv: &Engine, region: &Region) -> Result<()> {
         let found = self.log.state(region.id)?.unwrap_or_default();
         if found.last_index >= INIT_INDEX {
             self.log
@@ -175,8 +181,8 @@ impl<N: MembershipNode> MultiStore<N> {
     fn open_peer(&mut self, kv: &Engine, id: u64) -> Result<()> {
         let view = kv.snapshot()?;
         let lost = |what: &str| Error::Corrupt(format!("region {id}: {what}"));
-        let local = peer_storage::load_region(&view, id)?.ok_or_else(|| lost("it is gone"))?;
-        let region = local.region.ok_or_else(|| lost("its state names no region"))?;
+        let local = peer_storage::load_region(&view, id)?.ok_or_else(|| lost("not found"))?;
+        let region = local.region.ok_or_else(|| lost("its state has no region"))?;
         let own = |peer: &&proto::metapb::Peer| peer.store_id == self.config.store_id;
         let me = *region.peers.iter().find(own).ok_or_else(|| lost("it has no peer here"))?;
         let Opened { storage, apply_state } =
@@ -188,9 +194,9 @@ impl<N: MembershipNode> MultiStore<N> {
         let peer = Peer::new(node, me, apply_state.applied_index, self.hint_ticks());
         let apply = Apply::new(region.clone(), apply_state, self.admin());
         let mut replica = Replica::new(peer, apply, life, self.now);
-        // What the last life was about to remove, if it did not come to it.
+        // Truncate the log if the last run did not get to it.
         replica.gc_waits = Some(truncated).filter(|&index| index > INIT_INDEX);
-        // To be measured.
+        // Makes the store measure the region.
         replica.grown = self.config.split_bytes;
         self.map.enter(region);
         self.replicas.insert(id, replica);
@@ -198,8 +204,12 @@ impl<N: MembershipNode> MultiStore<N> {
         Ok(())
     }
 
-    /// A consensus node of this store. What may be promised in its region was promised before the store began, or by the
-    /// peer that still has its place.
+    /// Creates a consensus node of this store.
+    ///
+    /// With leases, a node that may have promised not to vote neither votes nor campaigns for an
+    /// election timeout (`age` 0). This includes each peer that is opened at the start, and the
+    /// successor of a peer that knew a leader. Any other new node gets the store's uptime as its
+    /// `age`.
     pub(super) fn node(
         &self,
         id: u64,
@@ -223,8 +233,9 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 }
 
-/// Whose disk is it? A new one is given to this store, with the first regions if the cluster begins here: the log's side
-/// first, then the data's side with the identity in it, so that a disk with an identity is complete.
+/// Verifies that the disk belongs to this store. A new disk is assigned to it, with the first
+/// regions if the cluster begins here. The log's part is written first. The data's part follows in
+/// one batch with the identity, so a disk with an identity is complete.
 fn identify(kv: &Engine, log: &dyn LogStore, config: &Config) -> Result<()> {
     let view = kv.snapshot()?;
     let ident: Option<StoreIdent> = load(&view, &keys::STORE_IDENT_KEY, "the store's identity")?;
@@ -236,7 +247,7 @@ fn identify(kv: &Engine, log: &dyn LogStore, config: &Config) -> Result<()> {
         if ident.cluster_id != config.cluster_id {
             let (here, wanted) = (ident.cluster_id, config.cluster_id);
             return Err(Error::Config(format!(
-                "this disk belongs to cluster {here}, and was opened for cluster {wanted}"
+                "this disk belongs to cluster {here}, not to cluster {wanted}"
             )));
         }
         return Ok(());

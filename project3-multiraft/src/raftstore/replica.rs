@@ -1,4 +1,4 @@
-//! One peer of a store, and what the store keeps beside it.
+//! A peer of a store, and the store's own state about it.
 
 use std::collections::BTreeMap;
 
@@ -11,75 +11,80 @@ use raftkv::log_store::LogBatch;
 use raftkv::observer::PeerView;
 use raftkv::peer::{Micros, Peer};
 use raftkv::snapshot::{Incoming, Install};
-use raftkv::store::desk::Desk;
+use raftkv::store::retry_queue::RetryQueue;
 
 use super::admin::RegionAdmin;
 use super::sleep::Sleep;
 use crate::membership::MembershipNode;
 
-/// Snapshots of one region under way.
+/// The snapshots of one region that are under way.
 #[derive(Default)]
 pub(super) struct Transfers {
     pub incoming: Option<Incoming>,
-    /// Bytes that lie staged for a snapshot that was offered to consensus.
+    /// Bytes that are staged for a snapshot that was offered to consensus.
     pub staged: u64,
-    /// A snapshot was offered to consensus: its next Ready says whether it wants it.
+    /// A snapshot was offered to consensus. Its next Ready shows whether it was accepted.
     pub offered: bool,
-    /// The installation that runs, the region as it was before, and what goes into the log when it is done.
+    /// The installation under way, the region before it, and the log operations that follow it.
     pub restoring: Option<(Install, Region, LogBatch)>,
-    /// Ticks since a snapshot was sent to a store of which nothing was heard.
+    /// Ticks since a snapshot was sent, by receiving store. Removed when the result is known.
     pub sent: BTreeMap<u64, u64>,
-    /// Ticks for which a built snapshot was held.
+    /// Ticks since a built snapshot was last used.
     pub held: u64,
 }
 
-/// A peer with its apply, and the notes of its store.
+/// A peer with its apply state machine, and the store's own state about it.
 pub(super) struct Replica<N: MembershipNode> {
     pub peer: Peer<N>,
     pub apply: Apply<RegionAdmin>,
     pub me: metapb::Peer,
-    /// When this life began. Its node counts from there.
+    /// The time at which this peer was created or opened. The clock of its node starts then.
     pub began: Micros,
-    /// Unique in the store's life: a peer that dies and one that is born in its place share neither.
+    /// A number for this peer, unique while the store runs. It distinguishes a destroyed peer from
+    /// its successor.
     pub life: u64,
-    /// The range that the latest first word claimed for a region of which nothing is here yet.
+    /// The range from the latest first message to an uninitialized peer.
     pub claimed: (Vec<u8>, Vec<u8>),
-    /// The store whose message gave birth to it; 0: a split did, or the disk.
-    pub born_by: u64,
-    /// The last request to vote that came to a peer without data. If a split makes it whole before its answer is durable,
-    /// it is asked again.
+    /// The store whose message created this peer; 0 if a split did, or if it was opened from the
+    /// disk.
+    pub created_by: u64,
+    /// The last vote request to an uninitialized peer. If a split replaces the peer before its
+    /// response is durable, the new peer gets the request again.
     pub asked: Option<RaftMessage>,
-    /// Requests that are held.
-    pub desk: Desk,
+    /// Requests that are held until they can be served.
+    pub retries: RetryQueue,
     pub transfers: Transfers,
-    /// How far the data is durable by itself. The log is never cut behind it.
+    /// The highest applied index whose data is durable. The log is never truncated after it.
     pub durable_applied: u64,
-    /// The log may be cut up to here, once the data is synced.
+    /// The log may be truncated up to this index once the data is synced.
     pub gc_waits: Option<u64>,
-    /// A command to cut the log that is on its way.
+    /// A proposed command that truncates the log and is not applied yet.
     pub gc_proposed: Option<Waiter<Applied>>,
-    /// Changes of the region that are applied, and on their way to the disk: until they are there the peer does not know
-    /// of them. Meanwhile it takes no snapshot and does not die, for both would speak of the region as it was.
+    /// The number of applied changes of the region that are not durable yet. The peer does not know
+    /// of them until then. Meanwhile it takes no snapshot and is not destroyed, because both would
+    /// use the old region.
     pub changing: u32,
-    /// How many results are applied and not answered yet. Nothing behind them is answered before.
+    /// The number of applied results whose clients have no answer yet. Later results must wait for
+    /// them.
     pub unanswered: u32,
-    /// Its own removal is applied: nothing that comes after it in the log is its business any more.
+    /// The peer's own removal is applied. It executes no later entries.
     pub removed: bool,
-    /// It is obsolete, and goes when its snapshot is installed, or its change is durable.
+    /// The peer will be destroyed as soon as its snapshot is installed or its change is durable.
     pub doomed: bool,
-    /// About how large the region is, in bytes: deltas of apply, corrected by scans.
+    /// The approximate size of the region, in bytes. Apply adds what it writes, and scans correct
+    /// it.
     pub size: u64,
-    /// Bytes written since the last scan, or since the last heartbeat.
+    /// Bytes written since the last scan (`grown`) and since the last heartbeat (`written`).
     pub grown: u64,
     pub written: u64,
-    /// A split is being prepared: ticks since.
+    /// Ticks since the store began to prepare a split.
     pub splitting: Option<u64>,
-    /// Where to cut, as soon as there are ids.
+    /// The keys at which to split the region once the scheduler has sent ids.
     pub split_at: Vec<Bytes>,
     pub told: Option<PeerView>,
-    /// Ticks until the next heartbeat.
+    /// Ticks until the next heartbeat to the scheduler.
     pub heartbeat_in: u64,
-    /// When a leader last heard each member.
+    /// The time at which this peer last heard from each member.
     pub heard: BTreeMap<u64, Micros>,
     pub sleep: Sleep,
 }
@@ -94,9 +99,9 @@ impl<N: MembershipNode> Replica<N> {
             began,
             life,
             claimed: Default::default(),
-            born_by: 0,
+            created_by: 0,
             asked: None,
-            desk: Desk::default(),
+            retries: RetryQueue::default(),
             transfers: Transfers::default(),
             durable_applied,
             gc_waits: None,
@@ -117,12 +122,12 @@ impl<N: MembershipNode> Replica<N> {
         }
     }
 
-    /// The region as the last applied entry left it; without members as long as nothing is here.
+    /// Returns the region as the peer knows it. An uninitialized peer's region has no members.
     pub fn region(&self) -> &Region {
         self.peer.region()
     }
 
-    /// Whether this peer has data: it knows its region.
+    /// Returns true if this peer has data and knows its region.
     pub fn is_initialised(&self) -> bool {
         !self.region().peers.is_empty()
     }
@@ -131,7 +136,7 @@ impl<N: MembershipNode> Replica<N> {
         self.peer.status().is_leader()
     }
 
-    /// Whether a store's peer is a member as far as this peer knows.
+    /// Returns true if a peer is a member in the region that this peer knows.
     pub fn is_member(&self, peer: &metapb::Peer) -> bool {
         self.region().peers.iter().any(|member| member.id == peer.id)
     }

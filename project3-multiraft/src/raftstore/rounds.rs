@@ -1,19 +1,20 @@
-//! One round: what has gathered in all regions becomes one list of effects, in the order that makes it safe.
+//! The round: it turns the output of all regions into one list of effects, in a safe order.
 //!
 //! ```text
-//!   WriteLog       what rested on data that was written: new regions' first states, dead peers' logs, entries that may
-//!                  go (R4)
-//!   Send*          what may leave whatever the disk does
-//!   WriteLog       one commit for all regions; `log_written` brings the promises that wait for it
-//!   WriteKv        one transaction for all regions; synced if a region has changed (R3), or if it is time (R5). One is
-//!                  under way at a time: what is applied meanwhile gathers, and `kv_written` brings those who wait to
-//!                  read it, the changed regions, and the next one
-//!   Answer*        writers, whose entries a majority has; readers, whose data is committed
-//!   Job, Stream, Scheduler    the slow work, and the talk about what has happened
+//!   WriteLog       log operations whose commit of the data is done: the first states of new
+//!                  regions, the logs of destroyed peers, truncations (R4)
+//!   Send*          messages that need not wait for the disk
+//!   WriteLog       one commit for all regions; votes and acks leave at `log_written`
+//!   WriteKv        one transaction for all regions; synced if a region has changed (R3), or if it
+//!                  is time (R5). Only one is under way, and new applied data collects for the next
+//!                  one. At `kv_written`, reads and region changes continue, and the next begins
+//!   Answer*        writes that a majority has in its logs; reads whose data is committed
+//!   Job, Stream, Scheduler    slow work, and messages to the scheduler
 //! ```
 //!
-//! So a store has two batch systems, as TiKV has: the loop polls the peers, and the kv writer commits what they have
-//! applied, while the loop goes on. redb has one writer a file; TiKV, whose engine has many, applies on several threads.
+//! So two kinds of work run in parallel: the loop polls the peers, while the kv writer commits the
+//! applied data. TiKV has a *batch system* for each of the two. redb allows one writer per file.
+//! TiKV's engine allows many, and TiKV applies entries on several threads.
 
 use std::collections::BTreeSet;
 use std::mem;
@@ -34,11 +35,11 @@ use super::{Effect, Job, MultiStore, Writing};
 use crate::membership::MembershipNode;
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Makes a round. To be called after something has happened, until it returns nothing; the effects must be carried out
-    /// in order, and all before the next call.
+    /// Makes a round and returns its effects. Call this after each event until it returns no
+    /// effects. Carry out the effects in order, and all of them before the next call.
     ///
     /// # Errors
-    /// The store is broken: nothing of this round may be done.
+    /// The store is broken: do not carry out any effect of this round.
     pub fn poll(&mut self) -> Result<Vec<Effect>> {
         if !self.is_full() {
             let busy = mem::take(&mut self.busy);
@@ -49,13 +50,14 @@ impl<N: MembershipNode> MultiStore<N> {
             self.tell_observers(&busy);
         }
         self.seal();
-        self.outbox.append(&mut self.last_words);
+        self.outbox.append(&mut self.final_messages);
         Ok(mem::take(&mut self.outbox))
     }
 
     fn poll_region(&mut self, region: u64) -> Result<()> {
         while let Some(replica) = self.replicas.get_mut(&region) {
-            // Before a read relies on a lease. Ticks do not come while the region sleeps, or the process.
+            // Set the time before a read relies on a lease. There are no ticks while the region is
+            // asleep or the process is suspended.
             let now = (self.now - replica.began) / self.config.tick;
             replica.peer.node_mut().set_now(now);
             let more = replica.peer.handle_ready(&mut self.round)?;
@@ -72,15 +74,18 @@ impl<N: MembershipNode> MultiStore<N> {
         Ok(())
     }
 
-    /// Whether so much waits for the data's disk that no more is taken: the peers are silent until it has caught up.
+    /// Returns true if too much data waits for the disk. The store then takes no Ready, and its
+    /// peers are silent until the disk has caught up.
     pub(super) fn is_full(&self) -> bool {
         self.committing.is_some() && self.data.bytes() >= GATHERED_BYTES
     }
 
-    /// Turns the round into effects.
+    /// Turns the output of a round into effects.
     ///
-    /// You will need `send`, `write_log`, `commit_data`, the round's answers (`self.complete` each), and
-    /// `self.to_scheduler`. Which of them rest on which? (The module's story has the order.)
+    /// The diagram of this module shows the order of the effects. Messages to the scheduler come
+    /// last. Complete each answer (`self.complete`) before you push it.
+    ///
+    /// You will need `send`, `write_log`, `commit_data`, `self.complete` and `self.to_scheduler`.
     fn seal(&mut self) {
         // BEGIN SOLUTION 3B.seal
         let round = mem::take(&mut self.round);
@@ -89,9 +94,10 @@ impl<N: MembershipNode> MultiStore<N> {
         }
         let readys = mem::take(&mut self.readys);
         self.write_log(round.log, readys);
-        // R1: what is applied was durable before this round.
+        // R1: the applied entries were durable before this round.
         self.commit_data();
-        // Writers' entries are in the logs of a majority, and readers look at what was committed before this round.
+        // The entries of answered writes are in the logs of a majority. Reads use data that was
+        // committed before this round.
         for mut answer in round.answers {
             self.complete(&mut answer);
             self.outbox.push(Effect::Answer(answer));
@@ -110,7 +116,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Asks for a commit of the log that makes these Readys durable.
+    /// Requests a commit of the log that makes these Readys durable.
     pub(super) fn write_log(&mut self, batch: LogBatch, readys: Vec<(u64, u64, u64)>) {
         if batch.is_empty() {
             return;
@@ -121,7 +127,8 @@ impl<N: MembershipNode> MultiStore<N> {
         self.outbox.push(Effect::WriteLog(LogWrite { id, batch }));
     }
 
-    /// Commits the data that has gathered, unless a commit is under way, and syncs it if it must be, or if it is time (R5).
+    /// Commits the collected data, unless a commit is under way. Syncs it if a region or the state
+    /// of a peer has changed (R3), or if a sync is due (R5).
     fn commit_data(&mut self) {
         if self.committing.is_some() {
             return;
@@ -130,7 +137,8 @@ impl<N: MembershipNode> MultiStore<N> {
         let mut batch = mem::replace(&mut self.data, WriteBatch::new());
         resting.synced |= self.flush_is_due();
         if resting.synced && batch.is_empty() {
-            // A sync needs something to commit. Not the state of one whose data is being replaced.
+            // A sync needs something to commit, so save an apply state again. Skip peers whose data
+            // is being replaced by a snapshot.
             let steady = |region: &u64| {
                 self.replicas.get(region).filter(|replica| !replica.peer.is_installing())
             };
@@ -139,11 +147,11 @@ impl<N: MembershipNode> MultiStore<N> {
             }
         }
         if batch.is_empty() {
-            // All that these rest on is there.
+            // These jobs wait for nothing else.
             self.begin(resting.jobs);
             return;
         }
-        // A page or two.
+        // Count at least one byte, because every commit writes a page or two.
         self.unsynced.add(1, self.now);
         if resting.synced {
             self.unsynced.clear();
@@ -158,8 +166,8 @@ impl<N: MembershipNode> MultiStore<N> {
         self.outbox.push(Effect::WriteKv(KvWrite { batch, durability }));
     }
 
-    /// Work off the loop begins, but never before older work that still waits for the log: who has taken a dead peer's place must
-    /// not lose its data to the other's burial.
+    /// Starts jobs of the region worker, but never before older jobs that still wait for the log.
+    /// Otherwise, removing a destroyed peer's data could also remove the data of its successor.
     fn begin(&mut self, jobs: Vec<Job>) {
         match self.writing.iter_mut().rfind(|write| !write.jobs.is_empty()) {
             Some(waiting) => waiting.jobs.extend(jobs),
@@ -171,7 +179,7 @@ impl<N: MembershipNode> MultiStore<N> {
         self.outbox.extend(jobs.into_iter().map(|job| Effect::Job(Box::new(job))));
     }
 
-    /// The data is committed, and readers see it: what rested on it goes on.
+    /// Reports that the data is committed. The work that waited for the commit continues.
     ///
     /// # Errors
     /// The store is broken.
@@ -189,14 +197,16 @@ impl<N: MembershipNode> MultiStore<N> {
         let (after, born) = (mem::take(&mut self.after_data), mem::take(&mut self.born));
         self.write_log(after, born);
         match self.writing.back_mut() {
-            // A dead peer's data goes last, behind its log: while it is there, a restart knows that something is left.
+            // Remove a destroyed peer's data after its log. While the data exists, a restart knows
+            // that something is left to remove.
             Some(last) if cleared => last.jobs = done.jobs,
             _ => self.begin(done.jobs),
         }
         Ok(())
     }
 
-    /// All of what was committed is answered. Those behind it need not wait for their own commit, up to the next change.
+    /// Answers writes that are applied but not committed to the data yet. They had to wait only for
+    /// the answers before them. In each region, stops at the next admin command.
     fn answer_writers(&mut self) {
         let mut change = BTreeSet::new();
         for (region, life, result) in &mut self.resting.applied {
@@ -211,7 +221,8 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// What a region has applied up to here is durable: its log may be cut (R4).
+    /// Reports that a region's data is durable up to this applied index. Its log may be truncated
+    /// now (R4).
     fn durable(&mut self, region: u64, life: u64, upto: u64) {
         let here = self.replicas.get_mut(&region);
         let Some(replica) = here.filter(|replica| replica.life == life) else { return };
@@ -224,7 +235,8 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// R5: every second, every 32 MiB, or when a log waits to be cut.
+    /// Returns true if the data must be synced now (R5): after a second, after 32 MiB, or when a
+    /// log waits to be truncated.
     fn flush_is_due(&self) -> bool {
         let waits = |region: &u64| {
             self.replicas.get(region).is_some_and(|replica| replica.gc_waits.is_some())
@@ -232,7 +244,7 @@ impl<N: MembershipNode> MultiStore<N> {
         self.unsynced.is_due(self.now) || self.unsynced_regions.iter().any(waits)
     }
 
-    /// Proposes to cut a region's log, if it is time and no such proposal is on its way.
+    /// Proposes to truncate a region's log, if it is long enough and no such proposal is under way.
     pub(super) fn cut_the_log(&mut self, region: u64) {
         let Some(replica) = self.replicas.get_mut(&region) else { return };
         if replica.gc_proposed.as_mut().is_some_and(|proposed| proposed.try_take().is_none()) {
@@ -274,7 +286,7 @@ impl<N: MembershipNode> MultiStore<N> {
             }
             let leads = |told: &PeerView| told.is_leader && told.term == view.term;
             if view.is_leader && !replica.told.as_ref().is_some_and(leads) {
-                // The scheduler and its clients look for it.
+                // The scheduler and the clients are looking for this leader.
                 replica.heard.clear();
                 replica.heartbeat_in = 0;
             }

@@ -1,15 +1,16 @@
-//! A request finds its peer, or its error.
+//! Routing a request to its peer, or refusing it.
 //!
-//! | condition | error | definite, and the client then |
+//! | condition | error | what the client does |
 //! |---|---|---|
-//! | the region is not here | `RegionNotFound` | yes; asks PD |
-//! | another peer of it is here | `MismatchPeerId` | yes; asks PD |
-//! | the peer does not lead | `NotLeader`, with a hint only if it is certain | yes; goes there |
-//! | the leadership has changed since its read | `StaleCommand` | yes; begins anew |
-//! | the range has changed | `EpochNotMatch`, with the regions that are there now | yes; asks PD |
-//! | a key is outside | `KeyNotInRegion` | yes; asks PD |
+//! | the region is not on this store | `RegionNotFound` | asks PD |
+//! | the store has another peer of the region | `MismatchPeerId` | asks PD |
+//! | the peer does not lead | `NotLeader`, with the leader if it is certain | goes to the leader |
+//! | the leader's term has changed since the client's read | `StaleCommand` | begins again |
+//! | the range has changed | `EpochNotMatch`, with the current regions | asks PD |
+//! | a key is outside the region | `KeyNotInRegion` | asks PD |
 //!
-//! All of that is asked again when an entry is applied, as far as it can have changed by then: the range.
+//! All of these errors are definite: nothing has happened. The range can still change until an
+//! entry is applied, so it is checked again then.
 
 use proto::metapb::Peer as Member;
 use proto::raft_cmdpb::{
@@ -18,17 +19,18 @@ use proto::raft_cmdpb::{
 };
 use raftkv::peer::{Answer, Micros, Read, Write};
 use raftkv::store::Request;
-use raftkv::store::desk::{self, Held};
+use raftkv::store::retry_queue::{self, Held};
 use raftkv::{Refusal, Result, cmd, region};
 
 use super::MultiStore;
 use crate::membership::{self, MembershipNode};
 
-/// What a proposal comes to, if it is not taken.
+/// A request that was not accepted, with the reason.
 type Back = Option<(Refusal, Held)>;
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// A client asks. Its answer is an effect of this or a later round, at the first tick after `deadline` at the latest.
+    /// Handles a client's request. The answer is an effect of this round or a later one, at the
+    /// latest of the first tick after `deadline`.
     ///
     /// # Errors
     /// The store is broken.
@@ -42,7 +44,8 @@ impl<N: MembershipNode> MultiStore<N> {
             Request::Read(header, callback) => {
                 (header.region_id, Held::Read(Read { header, callback, deadline }))
             }
-            // Ids of stores are given once, to one disk, by the scheduler: nobody needs to be met.
+            // The scheduler assigns each store id once, to one disk. So there is no disk to
+            // compare.
             Request::Meet { callback, .. } => {
                 self.outbox_met(callback);
                 return Ok(());
@@ -52,11 +55,11 @@ impl<N: MembershipNode> MultiStore<N> {
         self.busy.insert(region);
         let until = deadline.min(self.now.saturating_add(self.config.hold));
         let Some((why, held)) = self.serve(region, held) else { return Ok(()) };
-        if desk::may_pass(&why)
+        if retry_queue::may_pass(&why)
             && until > self.now
             && let Some(replica) = self.replicas.get_mut(&region)
         {
-            if let Err(held) = replica.desk.hold(until, held) {
+            if let Err(held) = replica.retries.hold(until, held) {
                 self.refuse(why, held);
             }
         } else {
@@ -70,14 +73,14 @@ impl<N: MembershipNode> MultiStore<N> {
         callback.complete(true);
     }
 
-    /// Hands a request to its peer, or gives it back.
+    /// Passes a request to its peer, or returns it with the reason for a refusal.
     fn serve(&mut self, region: u64, request: Held) -> Back {
         let Some(replica) = self.replicas.get_mut(&region) else {
             return Some((region::region_not_found(region), request));
         };
         match request {
             Held::Write(write) => {
-                let back = self.propose_aloud(write);
+                let back = self.propose_and_announce(write);
                 back.map(|(why, write)| (why, Held::Write(write)))
             }
             Held::Read(read) => {
@@ -87,9 +90,13 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Proposes. That an admin command is committed, everybody is to hear at once: whoever knows of it late is late in a new
-    /// region, or asks one that is no member any more.
-    fn propose_aloud(&mut self, write: Write) -> Option<(Refusal, Write)> {
+    /// Proposes a write or an admin command. The other members should learn at once that an admin
+    /// command is committed. Otherwise a new region starts late, or a member sends messages to a
+    /// removed peer.
+    fn propose_and_announce(&mut self, write: Write) -> Option<(Refusal, Write)> {
+        if let Err(why) = self.check_new_ids(&write.request) {
+            return Some((why, write));
+        }
         let header = write.request.header.unwrap_or_default();
         let is_admin = write.request.admin_request.is_some();
         let back = self.propose(write);
@@ -102,12 +109,19 @@ impl<N: MembershipNode> MultiStore<N> {
         back
     }
 
-    /// A write, or an admin command, to the peer of its region; `None` if it was taken.
+    /// Proposes a write or an admin command to the peer of its region. Returns `None` if it was
+    /// accepted, otherwise the write with the reason.
     ///
-    /// You will need `Peer::propose`, which asks most of what there is to ask; the admin commands' `check`, against the region
-    /// as it is; `self.change_members` and `self.hand_over` for the two kinds that are no entry like others. A request
-    /// that names no epoch was made by somebody without a map. It is served, but it must not be applied after a split
-    /// that comes before it in the log: what must stand in its header?
+    /// - An unknown region is refused with `region_not_found`.
+    /// - A request without an epoch comes from a client without a region map. It is served, but it
+    ///   must not be applied after a split that precedes it in the log. What must its header
+    ///   contain for that?
+    /// - An admin command is checked first: by `Peer::check`, and against the current region by
+    ///   `replica.apply.admin().check_at`.
+    /// - `ChangePeer` and `TransferLeader` do not become normal entries: `self.change_members` and
+    ///   `self.hand_over` handle them.
+    ///
+    /// You will need `Peer::propose`, which makes the other checks.
     fn propose(&mut self, write: Write) -> Option<(Refusal, Write)> {
         // BEGIN SOLUTION 3B.propose
         let mut write = write;
@@ -116,7 +130,7 @@ impl<N: MembershipNode> MultiStore<N> {
             return Some((region::region_not_found(header.region_id), write));
         };
         if header.region_epoch.is_none() {
-            // Bound to the range that it was checked against.
+            // Binds the request to the range that it was checked against.
             header.region_epoch = replica.region().region_epoch;
         }
         let header = *header;
@@ -140,16 +154,18 @@ impl<N: MembershipNode> MultiStore<N> {
         // END SOLUTION
     }
 
-    /// Leadership goes over to somebody else: nothing for the log, so the answer says only that it was begun.
+    /// Begins to transfer leadership. That writes nothing to the log, so the answer only says that
+    /// the transfer has begun.
     ///
-    /// Not to somebody who has been silent for an election timeout: a leader that hands over takes no proposals, so to wait for
-    /// the dead would stop the region, again with each order of a scheduler that has not missed the store yet.
+    /// A member that has been silent for an election timeout is refused. A leader accepts no
+    /// proposals during a transfer, so waiting for a failed store would stop the region. A
+    /// scheduler that has not noticed the failure yet would stop it again with each order.
     fn hand_over(&mut self, header: RaftRequestHeader, write: Write) -> Option<(Refusal, Write)> {
         let replica = self.replicas.get_mut(&header.region_id)?;
         let admin = write.request.admin_request.clone().unwrap_or_default();
         let transfer = admin.transfer_leader.unwrap_or_default();
         let first = transfer.peer.into_iter().chain(transfer.peers).map(|peer: Member| peer.id);
-        let mut why = Refusal::Invalid("a transfer names a peer".into());
+        let mut why = Refusal::Invalid("a transfer of leadership must name a peer".into());
         let patience = self.config.raft.election_tick * self.config.tick;
         for to in first {
             let heard = replica.heard.get(&to).filter(|_| replica.leads());
@@ -181,38 +197,39 @@ impl<N: MembershipNode> MultiStore<N> {
         Some((why, write))
     }
 
-    /// Tries again what a region's desk holds, oldest first, until one is turned away again.
+    /// Tries the held requests of a region again, oldest first, until one must wait again.
     pub(super) fn serve_the_held(&mut self, region: u64) {
         loop {
-            let held = self.replicas.get_mut(&region).and_then(|replica| replica.desk.pop());
+            let held = self.replicas.get_mut(&region).and_then(|replica| replica.retries.pop());
             let Some((until, request)) = held else { return };
             let Some((why, request)) = self.serve(region, request) else { continue };
-            if desk::may_pass(&why)
+            if retry_queue::may_pass(&why)
                 && until > self.now
                 && let Some(replica) = self.replicas.get_mut(&region)
             {
-                replica.desk.back(until, request);
+                replica.retries.back(until, request);
                 return;
             }
             self.refuse(why, request);
         }
     }
 
-    /// Refuses a request, and tells what the client needs to know.
+    /// Refuses a request with the error that its client needs.
     pub(super) fn refuse(&mut self, why: Refusal, request: Held) {
         let answer = match request {
             Held::Write(write) => {
                 let region = write.request.header.unwrap_or_default().region_id;
-                Answer::Write(write.callback, Err(desk::at_last(why, region)))
+                Answer::Write(write.callback, Err(retry_queue::at_last(why, region)))
             }
             Held::Read(read) => {
-                Answer::NoRead(read.callback, desk::at_last(why, read.header.region_id))
+                Answer::NoRead(read.callback, retry_queue::at_last(why, read.header.region_id))
             }
         };
         self.round.answers.push(answer);
     }
 
-    /// Who has an old map learns of the neighbour, too: after a split it is the part that is missing.
+    /// Adds the next region to an `EpochNotMatch` error. After a split, the client lacks that one,
+    /// too.
     pub(super) fn complete(&self, answer: &mut Answer) {
         let (Answer::Write(_, Err(refusal)) | Answer::NoRead(_, refusal)) = answer else { return };
         let Refusal::Region(error) = refusal else { return };
@@ -221,7 +238,7 @@ impl<N: MembershipNode> MultiStore<N> {
         mismatch.current_regions.extend(next);
     }
 
-    /// A command of this store's own: what becomes of it, nobody waits for.
+    /// Proposes a command of the store itself. No client waits for the result.
     pub(super) fn command(
         &mut self,
         header: RaftRequestHeader,
@@ -231,14 +248,14 @@ impl<N: MembershipNode> MultiStore<N> {
         let request: Box<RaftCmdRequest> = cmd::admin_request(header, admin);
         let deadline = self.now.saturating_add(10_000_000);
         let kind = request.admin_request.as_ref().map(proto::raft_cmdpb::AdminRequest::cmd_type);
-        if let Some((why, _)) = self.propose_aloud(Write { request, callback, deadline }) {
-            tracing::debug!(region = header.region_id, ?kind, %why, "not now");
+        if let Some((why, _)) = self.propose_and_announce(Write { request, callback, deadline }) {
+            tracing::debug!(region = header.region_id, ?kind, %why, "command refused");
         }
         self.busy.insert(header.region_id);
     }
 }
 
-/// What a client is told of a change that its leader's node does not begin.
+/// Returns the refusal for a client whose change the consensus node did not accept.
 pub(super) fn refusal_of(error: membership::Error) -> Refusal {
     match error {
         membership::Error::BadChange(why) => Refusal::Invalid(why.into()),

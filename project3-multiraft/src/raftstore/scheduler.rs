@@ -1,12 +1,14 @@
-//! What leaders tell the scheduler, and what it wants done.
+//! Heartbeats to the scheduler, and the operators that it sends back.
 //!
-//! A leader tells how its region is: at once when it begins to lead or the region changes, since clients learn of it from the
-//! scheduler only; and every now and then otherwise. The answer may be an *operator*: change a member, hand over, split.
-//! An operator is made for the region as the scheduler knew it. One that comes too late is refused by the epoch; one that
-//! is lost is sent again, with the next heartbeat. So nothing is remembered here.
+//! A leader sends a heartbeat for its region. It does so at once when it becomes leader or when the
+//! region changes, because clients learn that only from the scheduler. Otherwise it sends one at
+//! regular intervals. The response may be an *operator*: change a member, transfer leadership, or
+//! split. An operator is made for the region as the scheduler knew it. If it arrives too late, the
+//! epoch check refuses it. If it is lost, the scheduler sends it again after the next heartbeat. So
+//! the store does not remember operators.
 //!
-//! A region that has grown is measured by the region worker. If it is too large, the scheduler is asked for ids, and with
-//! them the split is proposed.
+//! The region worker measures a region that has grown. If the region is too large, the store asks
+//! the scheduler for ids, and then proposes the split with them.
 
 use bytes::Bytes;
 use proto::metapb::{Region, RegionEpoch};
@@ -20,14 +22,14 @@ use super::split_check::Measured;
 use super::{Job, MultiStore, ToScheduler, keys};
 use crate::membership::MembershipNode;
 
-/// Ticks after which a split that was asked for and did not happen is asked for again.
-const SPLIT_PATIENCE: u64 = 100;
+/// Ticks after which a split is requested again, if the first request had no effect.
+const SPLIT_TIMEOUT: u64 = 100;
 
 /// Seconds of silence after which a member is reported as down.
 const DOWN_SECONDS: u64 = 10;
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Tells the scheduler, if it is time.
+    /// Sends a heartbeat to the scheduler, if it is time.
     pub(super) fn tick_heartbeat(&mut self, region: u64) {
         let every = self.config.heartbeat_ticks;
         let Some(replica) = self.replicas.get_mut(&region) else { return };
@@ -45,8 +47,9 @@ impl<N: MembershipNode> MultiStore<N> {
         let members = replica.peer.node().members();
         let here = replica.region().clone();
         let of = |id: u64| here.peers.iter().find(|peer| peer.id == id).copied();
-        // Who lacks what the log has no more: it waits for a snapshot. (Under load everybody is a few entries behind, and
-        // a scheduler that took them for pending would never move anything.)
+        // A member is pending if it lacks entries that the log no longer has: it waits for a
+        // snapshot. Under load, every member is a few entries behind. If those counted as pending,
+        // the scheduler would never move anything.
         let cut = replica.peer.node().storage().truncated().index;
         let behind = members.iter().filter(|member| member.match_index < cut);
         let pending_peers = behind.filter_map(|member| of(member.id)).collect();
@@ -72,10 +75,16 @@ impl<N: MembershipNode> MultiStore<N> {
         self.to_scheduler.push(ToScheduler::Region(heartbeat));
     }
 
-    /// The scheduler wants something done about a region that this store leads, as it thinks.
+    /// Carries out an operator of the scheduler.
     ///
-    /// You will need `self.header` (it knows whether the region is here, and as the scheduler saw it), `self.command`, and
-    /// `self.ask_for_split` for a split: with the scheduler's keys if it names any, else where the middle is.
+    /// The operator wakes the region. Ignore the operator if `self.header` returns `None`: the
+    /// store does not lead the region, or the region has changed since the scheduler saw it. A
+    /// change of a member and a transfer of leadership become commands (`self.command`). A split
+    /// uses the scheduler's keys (`self.ask_for_split`). If there are none, measure the region to
+    /// find its middle (`self.measure`, with a limit of 0).
+    ///
+    /// You will need `self.wake`, `self.header`, `self.command`, `self.ask_for_split` and
+    /// `self.measure`.
     pub fn operator(&mut self, operator: pdpb::RegionHeartbeatResponse) {
         // BEGIN SOLUTION 3B.operator
         self.wake(operator.region_id);
@@ -108,7 +117,8 @@ impl<N: MembershipNode> MultiStore<N> {
         // END SOLUTION
     }
 
-    /// The header of a command of the scheduler's; `None` if it was made for a region that is not here, or not any more.
+    /// Returns the header for a command from the scheduler. `None` if this store does not lead the
+    /// region, or if the region's epoch has changed.
     fn header(&self, region: u64, epoch: Option<RegionEpoch>) -> Option<RaftRequestHeader> {
         let replica = self.replicas.get(&region)?;
         let here = replica.region().region_epoch;
@@ -120,7 +130,8 @@ impl<N: MembershipNode> MultiStore<N> {
         })
     }
 
-    /// Wants a region cut at these positions: asks the scheduler for ids.
+    /// Asks the scheduler for the ids to split a region at these positions. Ignores positions that
+    /// are not boundaries inside the region.
     pub fn ask_for_split(&mut self, region: u64, at: Vec<Bytes>) {
         let Some(replica) = self.replicas.get_mut(&region) else { return };
         let here = replica.region().clone();
@@ -143,7 +154,8 @@ impl<N: MembershipNode> MultiStore<N> {
         }));
     }
 
-    /// The scheduler has given ids for a split that was asked for in this region, as it was then.
+    /// Proposes a split with the ids from the scheduler. `asked` is the region at the time of the
+    /// request.
     pub fn split_ids(&mut self, asked: &Region, ids: Vec<pdpb::SplitId>) {
         let Some(header) = self.header(asked.id, asked.region_epoch) else { return };
         let Some(replica) = self.replicas.get_mut(&asked.id) else { return };
@@ -171,12 +183,13 @@ impl<N: MembershipNode> MultiStore<N> {
         let Some(replica) = self.replicas.get_mut(&region) else { return };
         if let Some(ticks) = &mut replica.splitting {
             *ticks += 1;
-            if *ticks < SPLIT_PATIENCE {
+            if *ticks < SPLIT_TIMEOUT {
                 return;
             }
             replica.splitting = None;
         }
-        // A scan costs time; so it is not made before the region can have grown by a part of the limit.
+        // A scan takes time. So do not start one before the region has grown by a part of the
+        // limit.
         let grown = replica.grown >= (self.config.split_bytes / 16).max(1);
         if replica.leads() && grown && replica.size.max(replica.grown) >= self.config.split_bytes {
             self.measure(region, self.config.split_bytes);
@@ -192,7 +205,7 @@ impl<N: MembershipNode> MultiStore<N> {
         self.busy.insert(0);
     }
 
-    /// The region worker has measured a region.
+    /// Handles the measured size of a region, and prepares a split if the region is too large.
     pub(super) fn measured(&mut self, region: &Region, measured: Measured) {
         let Some(replica) = self.replicas.get_mut(&region.id) else { return };
         replica.splitting = None;

@@ -1,17 +1,20 @@
-//! Idle regions cost nothing.
+//! Idle regions go to sleep, so that they cost nothing.
 //!
-//! A region in which nothing happens still has a heartbeat per tick and follower. A thousand of them keep a core busy with
-//! saying nothing. So an idle region goes to sleep: its peers are not ticked any more, and nobody in it campaigns. That is a
-//! decision of the store; the core knows nothing of it.
+//! Even an idle region sends a heartbeat to each follower in every heartbeat interval. A thousand
+//! such regions keep a core busy. So an idle region goes to sleep: its peers get no ticks, and none
+//! of them campaigns. The store decides this; the consensus core does not know of it.
 //!
-//! - **To sleep**, everybody must have everything: the leader asks when all members match, all is applied, nothing waits,
-//!   and nothing has happened for a while; each follower agrees that is as far, too. When all have agreed, the leader stops.
-//!   A follower stops when it agrees; the next heartbeat would wake it.
-//! - **Awake** makes anything that happens to the region: a message, a request, an operator. Who wakes has a full timeout
-//!   before it, since the last thing that it did was to hear its leader.
-//! - **The dead do not wake anybody.** A sleeping follower does not miss the heartbeats of a leader that is gone. So *stores*
-//!   tell each other that they are alive, one message per pair and not per region; when one has not been heard for an
-//!   election timeout, every region that follows a leader there wakes.
+//! - **Falling asleep** requires that all members have everything. The leader asks when all logs
+//!   match, everything is applied, no request waits, and nothing has happened for a while. Each
+//!   follower agrees if it has applied everything, too. The leader goes to sleep when all have
+//!   agreed. A follower goes to sleep when it agrees; the next heartbeat would wake it.
+//! - **Any event wakes the region**: a message, a request, or an operator. A peer that wakes waits
+//!   a full election timeout before it campaigns, because its last event was a message from its
+//!   leader.
+//! - **Failed leaders are detected per store.** A sleeping follower does not notice that its leader
+//!   has failed. So *stores* send each other a sign of life, one message for each pair of stores
+//!   instead of each region. If a store is silent for too long, every sleeping region whose leader
+//!   is there wakes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,15 +26,15 @@ use super::replica::Replica;
 use super::{Effect, MultiStore};
 use crate::membership::MembershipNode;
 
-/// How a peer sleeps.
+/// The sleep state of a peer.
 #[derive(Debug, Default)]
 pub(super) struct Sleep {
     asleep: bool,
-    /// Ticks in which nothing has happened.
+    /// Ticks since the last event.
     idle: u64,
-    /// On a leader that has asked: who has agreed.
+    /// On a leader that has asked for sleep: the members that have agreed.
     agreed: Option<BTreeSet<u64>>,
-    /// What was the last index when it was last looked at.
+    /// The last index of the log at the previous tick.
     seen: u64,
 }
 
@@ -45,7 +48,7 @@ impl Sleep {
     }
 }
 
-/// When other stores were last heard, in ticks.
+/// The tick at which this store last heard from each other store.
 #[derive(Debug, Default)]
 pub(super) struct Liveness {
     heard: BTreeMap<u64, u64>,
@@ -55,13 +58,14 @@ fn talk(kind: ExtraMessageType) -> ExtraMessage {
     ExtraMessage { r#type: kind.into(), ..Default::default() }
 }
 
-/// Whether a message means work. Heartbeats and their answers do not: they are what is to be saved.
+/// Returns true if a message is an event that keeps a region awake. Heartbeats and their responses
+/// are not.
 fn means_work(message: &RaftMessage) -> bool {
     let kind = message.message.as_ref().map(proto::eraftpb::Message::msg_type);
     !matches!(kind, Some(MessageType::MsgHeartbeat | MessageType::MsgHeartbeatResponse))
 }
 
-/// Whether there is nothing that this peer still has to do or to learn.
+/// Returns true if this peer has nothing left to do or to learn.
 fn is_quiet<N: MembershipNode>(replica: &Replica<N>) -> bool {
     let (peer, status) = (&replica.peer, replica.peer.status());
     replica.is_initialised()
@@ -69,14 +73,14 @@ fn is_quiet<N: MembershipNode>(replica: &Replica<N>) -> bool {
         && peer.applied() == status.last_index
         && peer.persisted() == status.last_index
         && peer.waiting() == 0
-        && replica.desk.is_empty()
+        && replica.retries.is_empty()
         && !peer.is_installing()
 }
 
 impl<N: MembershipNode> Replica<N> {
     fn wake(&mut self) {
         if self.sleep.asleep {
-            // Who slept was silent, not down.
+            // Sleeping members were silent, but not down.
             self.heard.clear();
             self.peer.node_mut().resume_lease();
         }
@@ -85,7 +89,7 @@ impl<N: MembershipNode> Replica<N> {
 }
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// A region wakes, whatever it did.
+    /// Wakes a region.
     pub(super) fn wake(&mut self, region: u64) {
         if let Some(replica) = self.replicas.get_mut(&region) {
             replica.wake();
@@ -100,10 +104,22 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// A tick of a peer that is awake: is there still a reason?
+    /// Handles a tick of a peer that is awake, and puts the region to sleep if it is idle.
     ///
-    /// You will need `is_quiet`, the members' match indexes (`node().members()`), and `tell_members`. The leader asks once
-    /// it has been idle for long enough, and sleeps when every member has agreed: one that has not may lack something.
+    /// If the peer is not quiet (`is_quiet`), or its log has grown since the last tick (`seen`),
+    /// call `replica.wake()`. That resets the whole sleep state, so set `seen` afterward. Otherwise
+    /// count the idle tick. A leader asks the other members (`MsgHibernateRequest`) if all of this
+    /// is true:
+    ///
+    /// - The region has been idle for `sleep_ticks`.
+    /// - Every member's log matches the leader's (`node().members()`).
+    /// - No split, truncation of the log or transfer of leadership is under way.
+    ///
+    /// The leader sleeps only when every member has agreed, because a member that has not agreed
+    /// may still have work to do. The leader must ask again after each tick, because the tick's
+    /// heartbeat wakes the members that had agreed.
+    ///
+    /// You will need `is_quiet`, `tell_members` and `sleep_if_agreed`.
     pub(super) fn tick_sleep(&mut self, region: u64) {
         // BEGIN SOLUTION 3B.sleep
         let after = self.config.sleep_ticks;
@@ -115,7 +131,7 @@ impl<N: MembershipNode> MultiStore<N> {
             return;
         }
         replica.sleep.idle += 1;
-        // What was agreed is void with the heartbeat that this tick has sent: it wakes who slept.
+        // This tick has sent a heartbeat, which wakes the members that had agreed.
         replica.sleep.agreed = None;
         let members = replica.peer.node().members();
         let all_match = members.iter().all(|member| member.match_index == status.last_index);
@@ -130,7 +146,14 @@ impl<N: MembershipNode> MultiStore<N> {
         // END SOLUTION
     }
 
-    /// Somebody asks for sleep, or agrees to it.
+    /// Handles a request to sleep, or a member's agreement.
+    ///
+    /// Ignore a message that is meant for another peer. A follower agrees to a
+    /// `MsgHibernateRequest` if the sender is its leader, both have the same epoch, and the
+    /// follower is quiet. It then sleeps and answers with `MsgHibernateResponse`. A leader that has
+    /// asked counts the agreement, and sleeps when all members have agreed.
+    ///
+    /// You will need `is_quiet`, `self.answer` and `sleep_if_agreed`.
     pub(super) fn hear_sleep(&mut self, message: &RaftMessage) {
         // BEGIN SOLUTION 3B.sleep
         let kind = message.extra_msg.as_ref().map(ExtraMessage::r#type);
@@ -167,16 +190,18 @@ impl<N: MembershipNode> MultiStore<N> {
         let all = replica.peer.region().peers.iter().all(|p| p.id == me || agreed.contains(&p.id));
         if all && replica.leads() && is_quiet(replica) {
             replica.sleep.asleep = true;
-            // Nobody answers heartbeats that are not sent; and who wakes has no lease.
+            // A sleeping leader sends no heartbeats, so its lease is not renewed. After it wakes,
+            // it must obtain a new one.
             replica.peer.node_mut().suspend_lease();
-            tracing::debug!(region, "sleeps");
+            tracing::debug!(region, "asleep");
         }
     }
 
     fn answer(&mut self, region: u64, to: Member, kind: ExtraMessageType) {
         let Some(replica) = self.replicas.get(&region) else { return };
-        // Behind this round's heartbeat: it would wake who has just agreed to sleep.
-        self.last_words.push(Effect::Send(Box::new(RaftMessage {
+        // Send this after the round's heartbeat, which would wake the member that has just agreed
+        // to sleep.
+        self.final_messages.push(Effect::Send(Box::new(RaftMessage {
             region_id: region,
             from_peer: Some(replica.me),
             to_peer: Some(to),
@@ -199,7 +224,8 @@ impl<N: MembershipNode> MultiStore<N> {
         self.liveness.heard.insert(store, self.ticks);
     }
 
-    /// Stores with whom this one shares sleeping regions are told that it is alive, and are missed if they are not heard.
+    /// Exchanges signs of life with the stores that share sleeping regions with this one. If a
+    /// leader's store is silent for too long, the sleeping regions of that leader wake.
     pub(super) fn tick_liveness(&mut self) {
         if self.config.sleep_ticks == 0 {
             return;

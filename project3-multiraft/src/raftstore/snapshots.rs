@@ -1,9 +1,11 @@
-//! Snapshots that come and go, and whether there is room for one.
+//! Sending, receiving and installing snapshots.
 //!
-//! A snapshot brings a region with its range. If another region with data lies there, it must not be let in: two peers
-//! would write to one range, and whoever dies first takes the other's data along. Most often it is the parent, whose split
-//! has not been applied here yet; a moment later there will be room, or the peer is there already. So "later" is the
-//! answer, and the sender tries again. If the one that is in the way is stale, it is asked to find out.
+//! A snapshot brings a region with its range. It must not be accepted if another initialized region
+//! overlaps that range. Two peers would then write to the same keys, and destroying one would
+//! remove the other's data. The other region is usually the parent, whose split is not applied here
+//! yet. A moment later there is room, or the split has created the peer. So the store refuses the
+//! snapshot for now, and the sender tries again. The other region's peer may also be obsolete, so
+//! it asks whether it is still a member.
 
 use std::sync::Arc;
 
@@ -23,10 +25,17 @@ use super::{Effect, MultiStore};
 use crate::membership::MembershipNode;
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Whether the region that a snapshot brings may take its place on this store.
+    /// Decides whether the region of a snapshot may be installed on this store.
     ///
-    /// You will need the map (who lies there, but for the region itself?), `self.claims` (what other snapshots are about to
-    /// take), and the region's members: a snapshot that does not know our peer is of no use to it.
+    /// It may be installed if all of this is true; otherwise return [`Admission::Later`]:
+    ///
+    /// - This store has a peer of the region, and the snapshot's members include it. Other
+    ///   snapshots are useless to the peer.
+    /// - No other region in the map overlaps the range.
+    /// - The range does not overlap one that is reserved for another region's snapshot
+    ///   (`self.claims`).
+    ///
+    /// You will need the map, [`overlaps`] and `replica_is_member`.
     fn gate(&mut self, region: &Region, _: &SnapshotMetadata) -> Admission {
         // BEGIN SOLUTION 3B.gate
         let Some(replica) = self.replicas.get(&region.id) else { return Admission::Later };
@@ -42,7 +51,8 @@ impl<N: MembershipNode> MultiStore<N> {
         // END SOLUTION
     }
 
-    /// A part of a snapshot has come, with the message that it belongs to. Whoever received it has checked who sent it.
+    /// Handles a part of a snapshot, with the message that the snapshot belongs to. The caller has
+    /// verified the sending store.
     ///
     /// # Errors
     /// The store is broken.
@@ -52,7 +62,8 @@ impl<N: MembershipNode> MultiStore<N> {
         let kind = message.message.as_ref().map(proto::eraftpb::Message::msg_type);
         let Some((metadata, data)) = snapshot.and_then(label) else { return Ok(()) };
         let region = data.region.unwrap_or_default();
-        if kind != Some(MessageType::MsgSnapshot) || region.id != message.region_id {
+        let fits = kind == Some(MessageType::MsgSnapshot) && region.id == message.region_id;
+        if !fits || self.is_for_another_region(&message) {
             return Ok(());
         }
         let Some(message) = self.admit(message)? else { return Ok(()) };
@@ -63,7 +74,8 @@ impl<N: MembershipNode> MultiStore<N> {
         }
         self.busy.insert(id);
         if metadata.index <= replica.peer.status().committed {
-            // Of no use, but its sender waits for a word. Consensus knows which; once is enough.
+            // The snapshot is obsolete, but its sender waits for a response. The consensus node
+            // creates the response when it gets the first part.
             let first = part.get(..4) == Some(&[0; 4]);
             return if first { replica.peer.step_snapshot(message) } else { Ok(()) };
         }
@@ -74,13 +86,13 @@ impl<N: MembershipNode> MultiStore<N> {
         let at = (metadata.index, metadata.term);
         let mut incoming = match replica.transfers.incoming.take() {
             Some(known) if known.at() > at => {
-                // A late part of an older one.
+                // This is a late part of an older snapshot.
                 replica.transfers.incoming = Some(known);
                 return Ok(());
             }
             Some(known) if known.at() == at => known,
             _ => {
-                // Whatever an earlier attempt, or an earlier life, has left.
+                // Remove the parts of an earlier attempt, which may be from before a restart.
                 self.data.delete_range(CF_DEFAULT, keys::snapshot_parts(id));
                 let Some(new) = Incoming::new(message.clone()) else { return Ok(()) };
                 new
@@ -108,7 +120,8 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Consensus has had its say about a snapshot that was offered to it.
+    /// Begins the snapshot work that a Ready requests: building one, or installing the one that was
+    /// offered. Discards an offered snapshot that consensus did not accept.
     pub(super) fn begin_transfers(&mut self, region: u64, restore: Option<Restore>, build: bool) {
         let Some(replica) = self.replicas.get_mut(&region) else { return };
         let offered = std::mem::take(&mut replica.transfers.offered);
@@ -119,10 +132,10 @@ impl<N: MembershipNode> MultiStore<N> {
             let (bytes, at_once) = (replica.transfers.staged, self.config.install_at_once);
             let install = Install { at_once, bytes, ..install };
             replica.transfers.staged = 0;
-            // Not the peer's word: its storage has the new one already.
+            // Do not ask the peer: its storage has the new region already.
             let before = self.map.get(region).cloned().unwrap_or_default();
             replica.transfers.restoring = Some((install.clone(), before, then));
-            // Behind the parts, and behind what was applied before.
+            // This runs after the commit that has the parts and all applied entries.
             self.resting.jobs.push(Job::Install(install));
         } else if offered {
             self.claims.remove(&region);
@@ -130,7 +143,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// The region worker has done a job.
+    /// Handles the result of a job.
     ///
     /// # Errors
     /// The store is broken.
@@ -142,7 +155,8 @@ impl<N: MembershipNode> MultiStore<N> {
                 }
                 if let Some(replica) = self.replicas.get_mut(&region) {
                     replica.transfers.held = 0;
-                    // It was begun before the region changed: who is new in it could do nothing with it.
+                    // Discard a snapshot that was begun before the region changed: it is useless to
+                    // a new member.
                     let epoch = replica.region().region_epoch;
                     let of_now = |source: &Arc<SnapSource>| {
                         label(source.snapshot()).is_some_and(|(_, data)| {
@@ -162,7 +176,7 @@ impl<N: MembershipNode> MultiStore<N> {
             }
             JobDone::Destroyed(region, result) => {
                 result?;
-                self.buried(region);
+                self.destroyed(region);
                 Ok(())
             }
             JobDone::Swept(result) => result,
@@ -173,7 +187,8 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// The data is there, durably: apply goes on from it, the log's file is told, and the region has its place.
+    /// Finishes an installation whose data is durable. Apply continues from the snapshot, the log
+    /// is updated, and the region enters the map.
     fn installed(&mut self, id: u64) {
         let Some(replica) = self.replicas.get_mut(&id) else { return };
         let Some((install, before, then)) = replica.transfers.restoring.take() else { return };
@@ -204,7 +219,8 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// What a region leaves behind by becoming smaller under a snapshot: its parts' data, which no peer here has.
+    /// Removes the data of the ranges that a region has lost with a snapshot, if no other peer here
+    /// has them.
     fn sweep_around(&mut self, before: &Region, after: &Region) {
         if before.peers.is_empty() {
             return;
@@ -221,7 +237,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Consensus sends a snapshot: its parts go on a connection of their own.
+    /// Sends a snapshot message of the consensus node. The parts use a separate connection.
     pub(super) fn stream(&mut self, message: RaftMessage) {
         let Some(to) = message.to_peer.map(|peer| peer.store_id) else { return };
         let snapshot = message.message.as_ref().and_then(|message| message.snapshot.as_ref());
@@ -234,12 +250,12 @@ impl<N: MembershipNode> MultiStore<N> {
                 replica.transfers.held = 0;
                 self.outbox.push(Effect::Stream(Box::new(SnapStream { message, source })));
             }
-            // It was let go in the meantime. Consensus will ask again.
+            // The snapshot was released meanwhile. Consensus will ask for another one.
             None => replica.peer.snapshot_sent(to, false),
         }
     }
 
-    /// The transport has brought this region's snapshot to that store, or has lost it.
+    /// Reports whether the transport has delivered this region's snapshot to that store.
     pub fn snapshot_sent(&mut self, region: u64, to: u64, arrived: bool) {
         if let Some(replica) = self.replicas.get_mut(&region) {
             replica.transfers.sent.remove(&to);
@@ -248,7 +264,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// The transport has lost whatever snapshots it had for that store.
+    /// Reports that the transport has lost all snapshots for that store.
     pub fn snapshots_lost(&mut self, to: u64) {
         let sent = |r: &super::Replica<N>| r.transfers.sent.contains_key(&to);
         let regions = self.replicas.iter().filter(|(_, replica)| sent(replica));
@@ -258,7 +274,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Gives up on what takes too long.
+    /// Gives up on snapshots that take too long, and releases unused ones.
     pub(super) fn tick_transfers(&mut self, region: u64) {
         let patience = self.config.snapshot_patience;
         let Some(replica) = self.replicas.get_mut(&region) else { return };
@@ -267,7 +283,8 @@ impl<N: MembershipNode> MultiStore<N> {
             if ticks < patience {
                 replica.transfers.sent.insert(to, ticks);
             } else {
-                // If it has arrived after all, its receiver has said so, and this changes nothing.
+                // If the snapshot has arrived after all, its receiver has reported that, and this
+                // changes nothing.
                 replica.peer.snapshot_sent(to, false);
             }
         }

@@ -1,4 +1,4 @@
-//! Is this region too large, and where is its middle?
+//! Measuring a region, and finding the key at which to split it.
 
 use proto::metapb::Region;
 use raftkv::Result;
@@ -8,19 +8,20 @@ use standalone::keys::KeyRange;
 
 use super::keys::boundary_of;
 
-/// What a scan has found.
+/// The result of a scan.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Measured {
     /// Bytes of keys and values.
     pub size: u64,
-    /// Where to cut; `None` if it is small enough, or if there is no boundary in it.
+    /// The key at which to split the region. `None` if the region is small enough, or if it has no
+    /// boundary inside.
     pub middle: Option<Vec<u8>>,
 }
 
-/// Measures a region, and looks for the middle of it if it is at least `split_bytes` large.
+/// Measures a region. If it has at least `split_bytes`, also finds its middle.
 ///
 /// # Errors
-/// The disk's.
+/// The disk cannot be read.
 pub fn measure(kv: &Engine, region: &Region, split_bytes: u64) -> Result<Measured> {
     let mut size = 0;
     for cf in DATA_CFS {
@@ -32,11 +33,15 @@ pub fn measure(kv: &Engine, region: &Region, split_bytes: u64) -> Result<Measure
     Ok(Measured { size, middle })
 }
 
-/// Where to cut a region.
+/// Returns the key at which to split a region, or `None` if it has no boundary inside.
 ///
-/// You will need `weigh` for each span of each column family (`data_spans`), and `boundary_of`. Where several column
-/// families hold data, the middle of the heaviest is good enough. Walk it once more, to the first boundary behind half of
-/// its weight that is truly inside the region: one at its very start would cut off nothing.
+/// Data may be in several column families (`DATA_CFS`), each with one or more spans (`data_spans`).
+/// The middle of the heaviest span is good enough. Walk that span again, to the first boundary
+/// after half of its weight. If there is none, use the last boundary before the middle. The
+/// boundary must lie inside the region and after its start: a split at the start would separate
+/// nothing.
+///
+/// You will need `weigh` and `boundary_of`.
 fn middle(kv: &Engine, region: &Region) -> Result<Option<Vec<u8>>> {
     // BEGIN SOLUTION 3B.split_size
     let mut heaviest = (0, None);
@@ -54,7 +59,7 @@ fn middle(kv: &Engine, region: &Region) -> Result<Option<Vec<u8>>> {
     };
     let mut middle = None;
     weigh(kv, cf, &span, |key, passed| {
-        // The last one before the middle will do if there is none behind it.
+        // If there is no boundary after the middle, use the last one before it.
         let boundary = boundary_of(key).filter(|boundary| inside(boundary));
         if boundary.is_some() {
             middle = boundary;
@@ -65,8 +70,8 @@ fn middle(kv: &Engine, region: &Region) -> Result<Option<Vec<u8>>> {
     // END SOLUTION
 }
 
-/// Walks a span as long as `go_on` says so, which is told each key and the weight up to and with it. Returns the weight
-/// of what was walked over.
+/// Walks a span as long as `go_on` returns true. `go_on` gets each key and the total weight up to
+/// and including it. Returns the weight of the keys that were visited.
 fn weigh(
     kv: &Engine,
     cf: &'static str,

@@ -1,19 +1,22 @@
-//! balance-leader: a leader does the work of its region, so every store should lead about as many.
+//! balance-leader: spreads leaders evenly over the stores, since leaders do most of a region's
+//! work.
 //!
-//! A transfer is cheap (no data moves), and it is worth it if the two stores differ by two or more: then the source is not
-//! the poorer one afterwards.
+//! A transfer is cheap, because no data moves. It is worthwhile if the source leads at least two
+//! regions more than the target. Otherwise, the source would have fewer leaders than the target
+//! afterwards.
 
 use super::board::Board;
 use super::proposal::{Change, Kind, Proposal};
 
-/// One transfer, or none if leadership is even enough.
+/// Returns one transfer, or `None` if leaders are spread evenly enough.
 ///
-/// - Sources: the stores [`Board::in_service`], the one with the most [`Board::leaders`] first. If nothing can be
-///   transferred off the first, the next is tried.
-/// - A region must be [`Board::is_movable`].
-/// - The target: of the stores in service that hold a voter which could lead
-///   ([`RegionInfo::heirs`](super::region::RegionInfo::heirs)), the one with the fewest leaders.
-/// - Worth it: the source leads at least two regions more than the target.
+/// - Sources: the stores [`Board::in_service`], by [`Board::leaders`], the largest first. If no
+///   leader can leave one source, try the next.
+/// - Regions: any that the source leads and that [`Board::is_movable`] accepts. You will need
+///   [`Board::shuffled`].
+/// - Target: a store in service among the region's [`heirs`](super::region::RegionInfo::heirs), the
+///   one with the fewest leaders.
+/// - The source must lead at least two regions more than the target.
 pub fn balance_leader(board: &Board<'_>) -> Option<Proposal> {
     // BEGIN SOLUTION 3C.balance_leader
     let mut stores = board.in_service();
@@ -24,8 +27,8 @@ pub fn balance_leader(board: &Board<'_>) -> Option<Proposal> {
         if most - fewest < 2 {
             return None;
         }
-        let Some(shelf) = board.regions.shelf(source) else { continue };
-        for region in board.shuffled(&shelf.leaders).filter(|region| board.is_movable(region)) {
+        let Some(regions) = board.regions.on_store(source) else { continue };
+        for region in board.shuffled(&regions.leaders).filter(|region| board.is_movable(region)) {
             let poorer = region.heirs().filter(|&store| most - board.leaders(store) >= 2);
             let fit = poorer.filter(|store| stores.contains(store));
             if let Some(target) = fit.min_by_key(|&store| (board.leaders(store), store)) {

@@ -1,50 +1,55 @@
-//! balance-region: from the fullest store to the emptiest.
+//! balance-region: moves peers from the fullest store to the emptiest.
 //!
-//! # When it is worth it
+//! # When a move is worthwhile
 //!
-//! A move costs a snapshot, so it must not be undone by the next one. After a move of weight `w` the source is `w`
-//! lower and the target `w` higher; if they differed by more than `2w` before, the source is still the fuller one, and
-//! moving back makes no sense. So the sum of all squares falls with each move, and the cluster comes to rest.
+//! A move costs a snapshot, so the next move must not undo it. Moving a region of weight `w` makes
+//! the source `w` lighter and the target `w` heavier. If their scores differed by more than `2w`
+//! before, the source is still fuller afterwards, and moving back makes no sense. So each move
+//! lowers the sum of the squared scores, and the cluster comes to rest.
 //!
-//! # Which regions
+//! # Which regions move
 //!
-//! Only those with exactly `max_replicas` peers: one that has less must not wait for a move to end before it is made
-//! whole, and one that has more will lose one soon, perhaps this very one. (TinyKV's text does not say so; its solution
-//! and its tests do.)
+//! Only regions with exactly `max_replicas` peers move. A region with fewer peers must get its
+//! missing replica first, not wait for a move to end. A region with more peers will soon lose one,
+//! perhaps the one that would move. (TinyKV's text does not mention this rule, but its solution and
+//! tests follow it.)
 
 use super::board::Board;
 use super::proposal::{Change, Kind, Proposal};
 use super::region::RegionInfo;
 
-/// One move, or none if the cluster is even enough.
+/// Returns one move, or `None` if the stores are even enough.
 ///
-/// - Sources: [`Board::sources`], the fullest first. If nothing can be moved off the first, the next is tried.
-/// - Of a source, first the regions whose peer there is pending (it will need a snapshot anyway), then those that it
-///   follows, then those that it leads.
-/// - A region must be [`Board::is_movable`] and have exactly `max_replicas` peers. Only the pending ones may have
-///   pending peers.
-/// - The target: the first of [`Board::targets`] that has no peer of the region.
-/// - Worth it: `score(source) - score(target) > 2 * weight(region)`.
+/// - Sources: [`Board::sources`], the fullest first. If no region can leave one source, try the
+///   next.
+/// - Regions of a source, in this order: those whose peer there is pending (it needs a snapshot
+///   anyway), those that the store follows, those that it leads. Only in the first group may the
+///   region have pending peers.
+/// - A region must have exactly `max_replicas` peers, and [`Board::is_movable`] must accept it.
+/// - Target: the first of [`Board::targets`] that has no peer of the region.
+/// - The move must be worthwhile: `score(source) - score(target) > 2 * weight(region)`.
 ///
-/// You will need [`Board::shuffled`] to go through a [`Shelf`](super::region_map::Shelf)'s sets.
+/// You will need [`Board::shuffled`] to go through the sets of
+/// [`StoreRegions`](super::region_map::StoreRegions).
 pub fn balance_region(board: &Board<'_>) -> Option<Proposal> {
     // BEGIN SOLUTION 3C.balance_region
     let targets = board.targets();
     let lowest = board.score(*targets.first()?);
     for source in board.sources() {
         let score = board.score(source);
-        // The lightest region weighs 1: nothing here, or on a store with less, is worth it.
+        // The lightest region weighs 1, so no move from here or from an emptier store is
+        // worthwhile.
         if score - lowest <= 2 {
             return None;
         }
-        let Some(shelf) = board.regions.shelf(source) else { continue };
+        let Some(regions) = board.regions.on_store(source) else { continue };
         let fit = |region: &&RegionInfo| {
             score - lowest > 2 * board.weight(region)
                 && region.region.peers.len() == board.config.max_replicas
                 && board.is_movable(region)
         };
-        let pending = board.shuffled(&shelf.pending);
-        let healthy = board.shuffled(&shelf.followers).chain(board.shuffled(&shelf.leaders));
+        let pending = board.shuffled(&regions.pending);
+        let healthy = board.shuffled(&regions.followers).chain(board.shuffled(&regions.leaders));
         let healthy = healthy.filter(|region| region.pending.is_empty());
         for region in pending.chain(healthy).filter(fit) {
             let target = targets.iter().find(|&&store| region.peer_on(store).is_none());

@@ -1,4 +1,4 @@
-//! What a scheduler looks at before it says something: regions, stores, what is under way, and the time.
+//! The read-only view of the cluster that schedulers and checkers get.
 
 use std::collections::BTreeMap;
 
@@ -10,40 +10,41 @@ use super::region::{RegionInfo, is_voter};
 use super::region_map::RegionMap;
 use super::store::{Health, StoreInfo};
 
-/// A view of the cluster at one moment. Schedulers and checkers are functions from this to a proposal.
+/// The cluster at one moment. Schedulers and checkers are functions from a board to a proposal.
 pub struct Board<'c> {
     /// All regions.
     pub regions: &'c RegionMap,
-    /// All stores.
+    /// All stores, by id.
     pub stores: &'c BTreeMap<u64, StoreInfo>,
-    /// What is under way.
+    /// The running operators.
     pub operators: &'c Operators,
-    /// What to aim at.
+    /// The settings.
     pub config: &'c Config,
-    /// Uptime.
+    /// The time, in uptime.
     pub now: Millis,
-    /// Where to begin a search: any number.
+    /// A random number that sets where [`Board::shuffled`] begins.
     pub draw: u64,
     pub(super) influence: BTreeMap<u64, Influence>,
 }
 
 impl Board<'_> {
-    /// How full a store is, by the policy, once everything that is under way is done.
+    /// Returns the store's total size or its number of peers, depending on the policy. Running
+    /// operators count as done.
     pub fn score(&self, store: u64) -> i64 {
         let influence = self.influence.get(&store).copied().unwrap_or_default();
-        let Some(shelf) = self.regions.shelf(store) else {
+        let Some(regions) = self.regions.on_store(store) else {
             return match self.config.region_schedule_policy {
                 Policy::Size => influence.size,
                 Policy::Count => influence.peers,
             };
         };
         match self.config.region_schedule_policy {
-            Policy::Size => shelf.size.cast_signed() + influence.size,
-            Policy::Count => count(shelf.peers()) + influence.peers,
+            Policy::Size => regions.size.cast_signed() + influence.size,
+            Policy::Count => count(regions.peers()) + influence.peers,
         }
     }
 
-    /// What a region adds to the score of its stores.
+    /// Returns the amount that a region adds to the score of each of its stores.
     pub fn weight(&self, region: &RegionInfo) -> i64 {
         match self.config.region_schedule_policy {
             Policy::Size => region.size.cast_signed(),
@@ -51,29 +52,30 @@ impl Board<'_> {
         }
     }
 
-    /// How many regions a store leads, once everything that is under way is done.
+    /// Returns the number of regions that a store leads. Running operators count as done.
     pub fn leaders(&self, store: u64) -> i64 {
         let under_way = self.influence.get(&store).map_or(0, |influence| influence.leaders);
-        self.regions.shelf(store).map_or(0, |shelf| count(shelf.leaders.len())) + under_way
+        self.regions.on_store(store).map_or(0, |regions| count(regions.leaders.len())) + under_way
     }
 
-    /// The stores that may be given a peer ([`StoreInfo::is_target`], and few of its peers are far behind), the emptiest
-    /// first.
+    /// Returns the stores that may get a peer, the emptiest first. [`StoreInfo::is_target`] must
+    /// accept the store, and it must have fewer than `max_pending_peers` pending peers.
     pub fn targets(&self) -> Vec<u64> {
         self.sorted(|info| {
-            let pending = self.regions.shelf(info.id()).map_or(0, |shelf| shelf.pending.len());
+            let pending =
+                self.regions.on_store(info.id()).map_or(0, |regions| regions.pending.len());
             info.is_target(self.now, self.config) && pending < self.config.max_pending_peers
         })
     }
 
-    /// The stores from which balance may take a peer, the fullest first.
+    /// Returns the stores from which balance may take a peer, the fullest first.
     pub fn sources(&self) -> Vec<u64> {
         let mut sources = self.sorted(|info| info.is_source(self.now, self.config));
         sources.reverse();
         sources
     }
 
-    /// The stores that are alive and in service: what balance-leader moves leaders between.
+    /// Returns the stores that are `Up` and alive. balance-leader moves leaders between them.
     pub fn in_service(&self) -> Vec<u64> {
         let fit = |info: &&StoreInfo| {
             info.store.state() == proto::metapb::StoreState::Up
@@ -89,8 +91,8 @@ impl Board<'_> {
         stores
     }
 
-    /// Whether balance may touch a region: it has a known leader and no operator, all its peers are voters that answer,
-    /// and it is not the tail.
+    /// Returns true if balance may move this region or its leader. The region has a known leader
+    /// and no operator. All its peers are voters, and none is down. It is not the tail.
     pub fn is_movable(&self, region: &RegionInfo) -> bool {
         region.leader.is_some()
             && region.down.is_empty()
@@ -99,18 +101,20 @@ impl Board<'_> {
             && self.operators.get(region.id()).is_none()
     }
 
-    /// Whether a store's data counts as lost: it has been silent for too long, or is gone for good, or nobody knows it.
+    /// Returns true if a store's data counts as lost: the store was silent for too long, was
+    /// removed for good, or is unknown.
     pub fn is_lost(&self, store: u64) -> bool {
         self.stores.get(&store).is_none_or(|info| info.is_lost(self.now, self.config))
     }
 
-    /// Whether a store is being emptied.
+    /// Returns true if a store is being emptied.
     pub fn is_leaving(&self, store: u64) -> bool {
         let state = self.stores.get(&store).map(|info| info.store.state());
         state == Some(proto::metapb::StoreState::Offline)
     }
 
-    /// The regions of a set, beginning anywhere in it: else the first one would be tried every time.
+    /// Returns the regions of a set, starting at a random place. Otherwise each search would try
+    /// the same region first.
     pub fn shuffled<'s>(
         &'s self,
         set: &'s std::collections::BTreeSet<u64>,

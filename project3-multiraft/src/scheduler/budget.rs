@@ -1,16 +1,18 @@
-//! The store limit: a bucket that fills with time and is emptied by operators.
+//! The store limit: a token bucket that fills with time and that operators empty.
 //!
-//! Without it a store that comes back after an hour, or a new and empty one, would be the best target for everything
-//! and get a hundred snapshots at once.
+//! Without a limit, a new or returning store would be the best target for every move, and would get
+//! a hundred snapshots at once.
 
 use super::Millis;
 
-/// What one operator costs: a minute, divided by the limit, fills a bucket by this much.
+/// The cost of one operator. A bucket gains `per_minute` units per millisecond, so it gains
+/// `per_minute` operators per minute.
 const COST: u64 = 60_000;
-/// How long an idle bucket goes on filling, at least up to one operator.
+/// The time for which an idle bucket keeps filling. A full bucket always holds at least one
+/// operator.
 const IDLE: Millis = 15_000;
 
-/// How much a store may be asked for now.
+/// The number of operators that may change a store now.
 #[derive(Debug, Clone)]
 pub struct Budget {
     level: u64,
@@ -19,12 +21,12 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// A full one.
+    /// Creates a full bucket.
     pub fn new(now: Millis) -> Self {
         Budget { level: 0, at: now, full: true }
     }
 
-    /// Whether there is enough for one operator, if `per_minute` are allowed.
+    /// Returns true if there is room for one operator at a limit of `per_minute`.
     pub fn has_one(&self, now: Millis, per_minute: u64) -> bool {
         per_minute > 0 && self.filled(now, per_minute) >= COST
     }

@@ -1,44 +1,47 @@
-//! What the scheduler aims at, and how hard it tries. The names are PD's.
+//! The settings of the scheduler. The names are PD's.
 
 use super::Millis;
 
-/// By what a store counts as full.
+/// The measure by which balance-region compares stores.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Policy {
-    /// By the sizes that leaders report, in bytes. An empty region counts as one.
+    /// The sum of the region sizes that leaders report, in bytes. An empty region counts as 1.
     Size,
-    /// By the number of peers.
+    /// The number of peers.
     Count,
 }
 
 /// The settings of a [`Cluster`](super::Cluster).
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// How many voters each region should have; odd.
+    /// The number of voters that each region should have. Must be odd.
     pub max_replicas: usize,
-    /// A store that was silent for longer is taken for lost: its peers are built anew elsewhere.
+    /// A store that is silent for longer counts as lost: its peers are replaced on other stores.
     pub max_store_down_time: Millis,
-    /// A store that was silent for longer gets no new peers, and is named to nobody as a leader's.
+    /// A store that is silent for longer gets no new peers, and clients are not sent to its
+    /// leaders.
     pub disconnect_after: Millis,
-    /// Operators of balance-leader under way at a time; 0 switches it off.
+    /// The maximum number of balance-leader operators that run at a time. 0 turns balance-leader
+    /// off.
     pub leader_schedule_limit: usize,
-    /// Operators of balance-region under way at a time; 0 switches it off.
+    /// The maximum number of balance-region operators that run at a time. 0 turns balance-region
+    /// off.
     pub region_schedule_limit: usize,
-    /// Operators of the replica checker under way at a time; 0 switches it off.
+    /// The maximum number of replica-checker operators that run at a time. 0 turns the checker off.
     pub replica_schedule_limit: usize,
-    /// How many peers a store may be given in a minute, and how many it may lose.
+    /// The number of peers that a store may gain per minute, and the number that it may lose.
     pub store_limit: u64,
-    /// A store with so many peers that are far behind gets no more of them.
+    /// A store with this many pending peers gets no more peers.
     pub max_pending_peers: usize,
-    /// By what balance-region compares stores.
+    /// The measure by which balance-region compares stores.
     pub region_schedule_policy: Policy,
-    /// An operator that only moves leadership and is not done by then is given up.
+    /// The timeout of an operator that only transfers leadership.
     pub leader_operator_timeout: Millis,
-    /// An operator that changes peers and is not done by then is given up: a snapshot takes time.
+    /// The timeout of an operator that changes peers. Allow time for a snapshot.
     pub region_operator_timeout: Millis,
-    /// Regions that the replica checker looks at in a tick.
+    /// The number of regions that the replica checker looks at per tick.
     pub patrol_regions: usize,
-    /// What the scheduler draws is drawn from this.
+    /// The seed of the scheduler's random choices.
     pub seed: u64,
 }
 

@@ -1,19 +1,25 @@
-//! Ids that nobody has had: a counter with a durable bound ahead of it.
+//! Unique ids: a counter with a saved bound ahead of it.
 //!
-//! The same trick as for timestamps: what is saved is not the last id but a *bound* that no id has reached, a
-//! thousand ahead. So a thousand ids cost one save, and a restart that begins at the bound wastes some ids and
-//! repeats none.
+//! The scheduler does not save each id. It saves a *bound*: all allocated ids are below it. So a
+//! thousand ids cost one save. A restart continues at the bound. It skips some ids and repeats
+//! none. Timestamps work in the same way.
 
 use super::outbox::Outbox;
 use super::saved;
 
-/// How far ahead the bound is put.
+/// The distance by which the bound is raised.
 pub const ID_STEP: u64 = 1000;
+
+/// The largest id that a report may claim to be in use; larger ones are ignored. No real cluster
+/// gets that far. Status pages show ids as JSON numbers, which are exact up to twice this value. So
+/// even if a forged report names this id, as many exact ids are left above it.
+pub const MAX_ID: u64 = 1 << 52;
 
 /// The source of ids.
 ///
-/// - `last < bound`, and no id from `bound` on was ever given out, by this process or one before it.
-/// - Id 0 is never given out: it means "none" everywhere.
+/// - `last < bound`, and neither this process nor an earlier one has allocated `bound` or a larger
+///   id.
+/// - Id 0 is never allocated: it means "none" in every message.
 #[derive(Debug)]
 pub struct Ids {
     last: u64,
@@ -21,16 +27,18 @@ pub struct Ids {
 }
 
 impl Ids {
-    /// A source that goes on above everything given out under the durable `bound`; 0 when there never was one.
+    /// Creates a source whose first id is the saved `bound`. If no bound was saved yet (0), the
+    /// first id is 1.
     pub fn new(bound: u64) -> Self {
         let bound = bound.max(1);
         Ids { last: bound - 1, bound }
     }
 
-    /// The next id. When it reaches the bound, the bound is raised by [`ID_STEP`] and saved first
-    /// (`saved::ID_BOUND`).
+    /// Returns the next id. If that id would reach the bound, first raises the bound to [`ID_STEP`]
+    /// above the id and saves it under `saved::ID_BOUND`.
     ///
-    /// You will need [`Outbox::save`], which makes the answer wait for the disk.
+    /// You will need [`Outbox::save`], which delays the answer until the bound is on disk, and
+    /// `saved::number`.
     pub fn next(&mut self, outbox: &mut Outbox) -> u64 {
         // BEGIN SOLUTION 3C.ids
         self.last += 1;
@@ -42,14 +50,23 @@ impl Ids {
         // END SOLUTION
     }
 
-    /// `id` is in use, whoever gave it out: a store that bootstraps may have chosen its region's id by itself.
+    /// Continues above `id`, which is in use. The scheduler may not know the id: it may have been
+    /// chosen by the first store, or allocated after the scheduler's copy of its data was made.
+    ///
+    /// Ignores ids above [`MAX_ID`].
     pub fn skip(&mut self, id: u64, outbox: &mut Outbox) {
-        if id > self.last {
+        if id > self.last && id <= MAX_ID {
             self.last = id;
             if self.last >= self.bound {
                 self.bound = self.last + ID_STEP;
                 outbox.save(saved::ID_BOUND.to_vec(), saved::number(self.bound));
             }
         }
+    }
+
+    /// Skips the next [`ID_STEP`] ids. An id that was allocated just before a restart may not be in
+    /// use yet, so no store reports it. The split that it was meant for may still be under way.
+    pub fn leave_gap(&mut self, outbox: &mut Outbox) {
+        self.skip(self.last + ID_STEP, outbox);
     }
 }

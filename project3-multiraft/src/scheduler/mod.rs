@@ -1,45 +1,60 @@
-//! 3C: the scheduler, called PD (placement driver) in TiKV.
+//! The scheduler of stage 3C. TiKV calls it PD (placement driver).
 //!
-//! Somebody has to know where everything is. A store knows its own peers, a client knows what it was told an hour ago;
-//! the scheduler knows all stores and all regions, hands out ids and timestamps that nobody else has, and moves peers so
-//! that the load is even and nothing is lost. It holds no data and no lock: whatever it believes came from *heartbeats*,
-//! and whatever it wants it asks of leaders, in the answers to heartbeats. If it is gone for a minute, nothing is lost
-//! but a minute.
+//! A store knows its own peers, and a client knows the regions that it last looked up. The
+//! scheduler knows all stores and all regions. It allocates ids and timestamps, and tells clients
+//! where a key lives. It moves peers and leaders, so that the load is even and every region keeps
+//! its replicas.
+//!
+//! The scheduler stores no user data and takes no locks. It learns everything from *heartbeats*,
+//! and sends its orders to the leaders in the responses. While it is down, existing regions
+//! continue to serve clients.
 //!
 //! ```text
 //!   StoreHeartbeat ────► stores ──┐                    ┌─► balance_leader ┐
 //!   RegionHeartbeat ───► regions ─┴─► Board ──tick──►  ├─► balance_region ├─► Proposal ─► Operator
 //!        ▲                                             └─► replica_checker┘                  │
-//!        └────────────── the leader does it ◄── order ◄── one Step at a time ◄───────────────┘
+//!        └──────────── the leader acts ◄── order ◄── one Step at a time ◄────────────────────┘
 //! ```
 //!
-//! - [`Cluster`] is all of it: a plain struct. A request and the time go in, the answer comes back, writes and orders
-//!   lie in the [`Outbox`]. The edge, feature `server`, has the sockets, the disk and the clocks.
-//! - [`RegionMap`]: who has which key. [`RegionInfo`], [`StoreInfo`]: one of each.
-//! - [`Board`]: what a scheduler may look at. [`balance_region`], [`balance_leader`], [`check_replicas`]: functions from
-//!   a board to a [`Proposal`].
-//! - [`Operator`]: a proposal made into [`Step`]s. [`Operators`]: one a region, and those that ended.
-//! - [`Ids`], and `standalone::pd::Tso`: numbers that are never given out twice.
+//! - [`Cluster`] holds the whole state. It is a plain struct: a request and the time go in, an
+//!   answer comes out, and writes and orders wait in the [`Outbox`]. Sockets, the disk and the
+//!   clocks are in the feature `server`.
+//! - [`RegionMap`] finds regions by key, id and store. [`RegionInfo`] and [`StoreInfo`] describe
+//!   one region and one store.
+//! - [`Board`] is the read-only view that schedulers get. [`balance_region`], [`balance_leader`]
+//!   and [`check_replicas`] are functions from a board to a [`Proposal`].
+//! - [`Operator`] is a proposal turned into [`Step`]s. [`Operators`] holds one per region, and the
+//!   last ones that ended.
+//! - [`Ids`] and `standalone::pd::Tso` allocate numbers that are never repeated.
 //!
 //! # Two clocks
 //!
-//! `now` is *uptime*: it starts anew with each process and never steps back. Silence and timeouts are measured in it,
-//! so that a machine whose clock is set forward by an hour does not take all its stores for lost. `wall` is the machine's
-//! idea of the time of day, which may step; timestamps begin at it and holds end by it.
+//! `now` is *uptime*: it starts at each process start and never steps back. Silence and timeouts
+//! are measured in uptime. So no store counts as lost because the machine's clock jumped an hour
+//! ahead. `wall` is the machine's clock, which may step. Timestamps and the ends of GC holds use
+//! it.
+//!
+//! # After a restart
+//!
+//! The saved data may be an older copy. Before the scheduler allocates ids and timestamps again,
+//! the stores report which ones they have seen: see `cluster/restart.rs`.
 //!
 //! # Invariants
 //!
 //! - Regions in the map never overlap, and a region's epoch never goes back.
-//! - An id is given out once, a timestamp is larger than all before it: over restarts, too.
-//! - One operator a region. It adds before it removes, and ends by success, timeout, cancel or replacement.
-//! - What an answer promises was saved before the answer leaves.
-//! - A cluster to which nothing happens comes to rest: no operators.
+//! - An id is allocated once, and each timestamp is larger than all before it. Both hold across
+//!   restarts, whatever copy of the data was restored.
+//! - A region has at most one operator. An operator adds before it removes. It ends by success,
+//!   timeout, cancel or replacement.
+//! - The data that an answer relies on is saved before the answer is sent.
+//! - A cluster without outside changes comes to rest: it has no operators.
 //!
 //! # Left out
 //!
-//! More than one member (PD replicates itself by etcd; here, a dead scheduler has to be started again, and until then
-//! nothing splits and nobody new finds the way), placement rules and labels, hot regions, merging, region buckets, joint
-//! consensus for moves of several peers.
+//! The scheduler has one member, while PD replicates itself with etcd. If it is down, no region
+//! splits and new clients cannot find regions until it is started again. There are no placement
+//! rules or labels, hot regions, merges or region buckets. The scheduler never moves several peers
+//! in one joint-consensus step.
 
 mod balance_leader;
 mod balance_region;
@@ -69,17 +84,19 @@ pub use board::Board;
 pub use budget::Budget;
 pub use cluster::Cluster;
 pub use config::{Config, Policy};
-pub use ids::{ID_STEP, Ids};
+pub use ids::{ID_STEP, Ids, MAX_ID};
 pub use operator::{Influence, Next, Operator, Status};
 pub use operators::{Ended, HISTORY, Operators};
 pub use outbox::{Outbox, Write};
 pub use proposal::{Change, Kind, Proposal};
 pub use region::{RegionInfo, is_voter};
-pub use region_map::{RegionMap, Shelf};
+#[allow(deprecated, reason = "the former name stays available here, too")]
+pub use region_map::Shelf;
+pub use region_map::{RegionMap, StoreRegions};
 pub use replica_checker::check_replicas;
 pub use saved::Corrupt;
 pub use step::Step;
 pub use store::{Health, StoreInfo};
 
-/// A time, or a span of it, in milliseconds.
+/// A time or a duration, in milliseconds.
 pub type Millis = u64;

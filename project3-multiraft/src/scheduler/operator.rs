@@ -1,11 +1,11 @@
-//! An operator: a plan for one region, and how far it has come.
+//! An operator: a plan for one region, and its progress.
 //!
 //! # Invariants
 //!
-//! - Steps are taken in order, and a step that was done once is not looked at again.
-//! - An operator ends in exactly one way: [`Status`].
-//! - A peer is added before another is removed, and the leader hands over before it goes: at every moment the group can
-//!   lose as many stores as before.
+//! - Steps are taken in order, and a completed step is not checked again.
+//! - An operator ends in exactly one way: see [`Status`].
+//! - A peer is added before another is removed, and a leader hands over before it is removed. So
+//!   the group tolerates as many failures during the plan as before it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,58 +18,64 @@ use super::proposal::Kind;
 use super::region::RegionInfo;
 use super::step::Step;
 
-/// How an operator ended, or that it has not.
+/// The status of an operator: running, or how it ended.
 pub type Status = OperatorStatus;
 
-/// A plan under way.
+/// A plan that is being carried out.
 #[derive(Debug, Clone)]
 pub struct Operator {
-    /// For which region.
+    /// The region's id.
     pub region: u64,
-    /// What sort of plan.
+    /// The kind of plan.
     pub kind: Kind,
-    /// What it is good for, for people.
+    /// The reason for the plan, for people.
     pub why: &'static str,
-    /// What to do.
+    /// The steps, in order.
     pub steps: Vec<Step>,
-    /// The step under way; all before it are done.
+    /// The index of the current step. All steps before it are done.
     pub at: usize,
     /// The region's epoch when the plan was made.
     pub epoch: RegionEpoch,
-    /// When that was (uptime).
+    /// The time when the plan was made, in uptime.
     pub started: Millis,
-    /// When its last order was given.
+    /// The time of the last order, in uptime.
     pub ordered: Millis,
 }
 
-/// What a look at the region has told.
+/// The result of [`Operator::advance`].
 #[derive(Debug, Clone, PartialEq)]
 pub enum Next {
-    /// Give this order (again).
+    /// Send this order, perhaps again.
     Order(Box<RegionHeartbeatResponse>),
-    /// It is over, for this reason.
+    /// The operator has ended with this status, for this reason.
     End(Status, &'static str),
 }
 
-/// How running operators will change a store once they are done.
+/// The change that running operators will make to one store.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Influence {
-    /// Peers.
+    /// The change in the number of peers.
     pub peers: i64,
-    /// Mebibytes.
+    /// The change in size, in bytes.
     pub size: i64,
-    /// Leaders.
+    /// The change in the number of leaders.
     pub leaders: i64,
 }
 
 impl Operator {
-    /// Looks at the region: passes all steps that are done, and says what comes next.
+    /// Compares the region with the plan, skips all steps that are done, and returns the next order
+    /// or the operator's end. Checks in this order:
     ///
-    /// In this order: all done, success. Too long under way, timeout. Peers changed by somebody else (the region's
-    /// `conf_ver` has grown by more than the steps up to the present one have changed), cancel: the plan was made for
-    /// another region. The present step has an obstacle, cancel. Else its order.
+    /// 1. All steps are done: ends with `Success`, even after the timeout.
+    /// 2. More than `timeout` has passed since `started`: ends with `Timeout`.
+    /// 3. Someone else changed the peers: ends with `Cancel`, since the plan was made for other
+    ///    members. This is the case if `conf_ver` has grown by more than the number of steps, up to
+    ///    and including the current one, that have changed the peers.
+    /// 4. The current step has an obstacle: ends with `Cancel`.
+    /// 5. Otherwise returns the current step's order, and sets `ordered` to `now`.
     ///
-    /// You will need `Step::is_done`, `Step::has_changed_peers`, `Step::obstacle` and `Step::order`.
+    /// You will need [`Step::is_done`], [`Step::has_changed_peers`], [`Step::obstacle`] and
+    /// [`Step::order`].
     pub fn advance(&mut self, region: &RegionInfo, now: Millis, timeout: Millis) -> Next {
         // BEGIN SOLUTION 3C.operator
         while self.steps.get(self.at).is_some_and(|step| step.is_done(region)) {
@@ -79,13 +85,13 @@ impl Operator {
             return Next::End(Status::Success, "done");
         };
         if now.saturating_sub(self.started) > timeout {
-            return Next::End(Status::Timeout, "too long under way");
+            return Next::End(Status::Timeout, "the timeout has passed");
         }
         let own =
             self.steps[..=self.at].iter().filter(|step| step.has_changed_peers(region)).count();
         let changes = region.epoch().conf_ver.saturating_sub(self.epoch.conf_ver);
         if changes > own as u64 {
-            return Next::End(Status::Cancel, "somebody else has changed the peers");
+            return Next::End(Status::Cancel, "someone else has changed the peers");
         }
         if let Some(why) = step.obstacle(region) {
             return Next::End(Status::Cancel, why);
@@ -95,7 +101,7 @@ impl Operator {
         // END SOLUTION
     }
 
-    /// The stores that get a peer and those that lose one.
+    /// Returns the stores that gain a peer, and those that lose one.
     pub fn moves(&self) -> (Vec<u64>, Vec<u64>) {
         let (mut added, mut removed) = (Vec::new(), Vec::new());
         for step in &self.steps {
@@ -108,7 +114,7 @@ impl Operator {
         (added, removed)
     }
 
-    /// Adds what is still to come of it to its stores' influences.
+    /// Adds the changes that this operator has yet to make to `all`, by store.
     pub(super) fn influence(&self, region: &RegionInfo, all: &mut BTreeMap<u64, Influence>) {
         let size = region.size.cast_signed();
         let mut leader = region.leader_store();
@@ -135,7 +141,8 @@ impl Operator {
     }
 }
 
-/// `region 4 balance-region: add learner 9 on s3, [promote 9 on s3], remove from s1`: the brackets are where it is.
+/// Formats an operator, with the current step in brackets: `region 4 balance-region: add learner 9
+/// on s3, [promote 9 on s3], remove from s1`.
 impl fmt::Display for Operator {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "region {} {}:", self.region, self.why)?;

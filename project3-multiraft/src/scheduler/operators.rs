@@ -1,4 +1,4 @@
-//! All operators: those under way, one a region, and the last ones that ended.
+//! All operators: at most one running per region, and a history of those that ended.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,63 +9,66 @@ use super::proposal::Kind;
 use super::region::RegionInfo;
 use super::store::StoreInfo;
 
-/// How many ended operators are remembered.
+/// The number of ended operators that are kept.
 pub const HISTORY: usize = 1000;
 
-/// An operator that ended.
+/// An operator that has ended.
 #[derive(Debug, Clone)]
 pub struct Ended {
-    /// It.
+    /// The operator in its final state.
     pub operator: Operator,
-    /// How.
+    /// The final status.
     pub status: Status,
-    /// Why, for people.
+    /// The reason, for people.
     pub reason: &'static str,
-    /// When (uptime).
+    /// The time of its end, in uptime.
     pub at: Millis,
 }
 
-/// See the module.
+/// The running operators and the history.
 #[derive(Debug, Default)]
 pub struct Operators {
     running: BTreeMap<u64, Operator>,
     history: VecDeque<Ended>,
-    /// How many have ended in each way since the start, for the metrics.
+    /// The number of ended operators by reason and status since the start, for the metrics.
     pub ended: BTreeMap<(&'static str, &'static str), u64>,
 }
 
 impl Operators {
-    /// The one that is under way for a region.
+    /// Returns the running operator of a region.
     pub fn get(&self, region: u64) -> Option<&Operator> {
         self.running.get(&region)
     }
 
-    /// As [`Operators::get`].
+    /// Returns the running operator of a region, mutably.
     pub fn get_mut(&mut self, region: u64) -> Option<&mut Operator> {
         self.running.get_mut(&region)
     }
 
-    /// All that are under way.
+    /// Returns all running operators.
     pub fn running(&self) -> impl Iterator<Item = &Operator> {
         self.running.values()
     }
 
-    /// How many of a kind are under way.
+    /// Returns the number of running operators of one kind.
     pub fn count(&self, kind: Kind) -> usize {
         self.running.values().filter(|operator| operator.kind == kind).count()
     }
 
-    /// The last ones that ended, the oldest first.
+    /// Returns the last [`HISTORY`] operators that ended, the oldest first.
     pub fn history(&self) -> impl Iterator<Item = &Ended> {
         self.history.iter()
     }
 
-    /// Takes up an operator, or says why not:
+    /// Accepts an operator, which then runs and uses up the store limits. Refuses it if:
     ///
-    /// - it has no steps, or the region has changed since it was planned (another epoch, or no known leader);
-    /// - the region has an operator already, unless that one is less urgent: then it ends as `Replace`;
-    /// - one of the stores has used up its limit, for what is added there or for what is removed. Then nothing is taken
-    ///   from any of them.
+    /// - it has no steps;
+    /// - the region has changed since it was planned (its epoch differs), or has no known leader;
+    /// - the region has an operator that is at least as urgent. A less urgent one is replaced
+    ///   instead, and ends with `Replace`;
+    /// - a store has used up its limit, either for peers added there or for peers removed there.
+    ///
+    /// A refused operator must change nothing: check all stores before you take from any budget.
     ///
     /// You will need `Operator::moves`, `Budget::has_one` and `Budget::take`, and `end` below.
     ///
@@ -81,13 +84,13 @@ impl Operators {
     ) -> Result<(), &'static str> {
         // BEGIN SOLUTION 3C.admit
         if operator.steps.is_empty() {
-            return Err("there is nothing to do");
+            return Err("the region is already as requested");
         }
         if operator.epoch != region.epoch() || region.leader.is_none() {
-            return Err("the region has changed since");
+            return Err("the region has changed, or its leader is unknown: try again");
         }
         if self.get(region.id()).is_some_and(|other| other.kind >= operator.kind) {
-            return Err("the region has an operator that is as urgent");
+            return Err("the region has an operator that is at least as urgent: try again later");
         }
         let limit = config.store_limit;
         let (added, removed) = operator.moves();
@@ -105,13 +108,13 @@ impl Operators {
         for store in &removed {
             stores.entry(*store).and_modify(|info| info.removing.take(now, limit));
         }
-        self.end(region.id(), Status::Replace, "a more urgent one", now);
+        self.end(region.id(), Status::Replace, "a more urgent operator has replaced it", now);
         self.running.insert(region.id(), operator);
         Ok(())
         // END SOLUTION
     }
 
-    /// Ends a region's operator, if it has one.
+    /// Ends a region's operator, if there is one, and moves it to the history.
     pub fn end(&mut self, region: u64, status: Status, reason: &'static str, at: Millis) {
         let Some(operator) = self.running.remove(&region) else { return };
         *self.ended.entry((operator.why, status.as_str_name())).or_default() += 1;
@@ -122,8 +125,9 @@ impl Operators {
         self.history.push_back(Ended { operator, status, reason, at });
     }
 
-    /// What those under way will change, by store. Without it each tick would find the same store the emptiest, and
-    /// fill it far beyond the others before the first peer has arrived.
+    /// Returns the changes that running operators will make, by store. Schedulers count them as
+    /// done. Otherwise each tick would find the same store the emptiest, and overfill it before the
+    /// first peer arrives.
     pub fn influence<'r>(
         &self,
         region: impl Fn(u64) -> Option<&'r RegionInfo>,

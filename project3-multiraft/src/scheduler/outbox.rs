@@ -1,45 +1,46 @@
-//! What a [`Cluster`](super::Cluster) wants done: writes to be saved, orders to be sent.
+//! The effects of calls to a [`Cluster`](super::Cluster): writes to save and orders to send.
 
 use bytes::Bytes;
 use proto::pdpb::RegionHeartbeatResponse;
 
-/// One change of what is on disk.
+/// One change to the saved data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Write {
-    /// Where; see [`saved`](super::saved).
+    /// The key; see [`saved`](super::saved).
     pub key: Vec<u8>,
-    /// What; none deletes.
+    /// The new value, or `None` to delete the key.
     pub value: Option<Bytes>,
 }
 
-/// The effects of the calls since it was taken last.
+/// The effects of all calls since the outbox was last taken.
 ///
-/// The rule of the outbox: if `must_sync`, the writes are durable *before* any answer or order of the same calls
-/// leaves. A cluster whose writes cannot be saved is ahead of its disk and must not be used again.
+/// If `must_sync` is set, make the writes durable *before* you send any answer or order of these
+/// calls. If the writes cannot be saved, the cluster in memory is ahead of its disk and must not be
+/// used again.
 #[derive(Debug, Default)]
 pub struct Outbox {
-    /// To be saved as one batch, in this order.
+    /// The writes, to be saved as one batch in this order.
     pub writes: Vec<Write>,
-    /// Whether the answers wait for them. What regions look like is only a memory aid (their leaders will tell it
-    /// again), so those writes may be lost.
+    /// True if answers and orders must wait for the writes. Changes to regions alone do not set it:
+    /// leaders report their regions again, so these writes may be lost.
     pub must_sync: bool,
-    /// To be sent to the store of each one's `target_peer`. An order that is lost is given again.
+    /// Orders, each for the store of its `target_peer`. A lost order is sent again later.
     pub orders: Vec<RegionHeartbeatResponse>,
 }
 
 impl Outbox {
-    /// Saves before the answer leaves.
+    /// Saves a value before any answer is sent.
     pub(super) fn save(&mut self, key: Vec<u8>, value: impl Into<Bytes>) {
         self.must_sync = true;
         self.remember(key, value);
     }
 
-    /// Saves at leisure.
+    /// Saves a value without delaying the answer. A crash may lose the write.
     pub(super) fn remember(&mut self, key: Vec<u8>, value: impl Into<Bytes>) {
         self.writes.push(Write { key, value: Some(value.into()) });
     }
 
-    /// Deletes at leisure.
+    /// Deletes a value without delaying the answer. A crash may lose the deletion.
     pub(super) fn forget(&mut self, key: Vec<u8>) {
         self.writes.push(Write { key, value: None });
     }

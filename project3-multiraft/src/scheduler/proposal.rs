@@ -1,23 +1,24 @@
-//! What a scheduler says: not steps, but what it wants changed. How that is done safely is decided in one place.
+//! The output of a scheduler: the changes that it wants, not yet the steps. [`Proposal::steps`] is
+//! the one place that turns changes into safe steps.
 
 use super::region::{RegionInfo, is_voter};
 use super::step::Step;
 
-/// What sort of plan, the less urgent first. A more urgent one takes a less urgent one's place.
+/// The kind of a plan, in rising urgency. A more urgent plan replaces a less urgent one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     /// Balance of leaders.
     Leader,
     /// Balance of peers.
     Region,
-    /// Peers are missing, lost, or too many.
+    /// Missing, lost or extra replicas.
     Replica,
-    /// A person or a tool has asked for it.
+    /// A request by a person or a tool.
     Admin,
 }
 
 impl Kind {
-    /// As `GetOperator` tells it.
+    /// Returns the name that `GetOperator` reports.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Leader => "leader",
@@ -28,56 +29,59 @@ impl Kind {
     }
 }
 
-/// One thing to change.
+/// One change to a region's peers or leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Change {
-    /// The peer on one store is built anew on another.
+    /// Moves a peer: adds one on another store, then removes the old one.
     Move {
-        /// Where it is.
+        /// The old peer's store.
         from: u64,
-        /// Where it shall be.
+        /// The new peer's store.
         to: u64,
     },
-    /// One peer more.
+    /// Adds a peer.
     Add {
-        /// Where.
+        /// The new peer's store.
         to: u64,
     },
-    /// One peer less.
+    /// Removes a peer.
     Remove {
-        /// Where it is.
+        /// The peer's store.
         from: u64,
     },
-    /// A learner that was left over gets its vote.
+    /// Promotes a learner that an ended operator left behind.
     Promote {
-        /// Where it is.
+        /// The learner's store.
         store: u64,
     },
-    /// Another leader.
+    /// Transfers leadership.
     Transfer {
-        /// Where it is.
+        /// The new leader's store.
         to: u64,
     },
 }
 
-/// A wish for one region.
+/// The changes that a scheduler wants for one region.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Proposal {
-    /// Which.
+    /// The region's id.
     pub region: u64,
-    /// What sort of plan.
+    /// The kind of plan, which sets its urgency and its timeout.
     pub kind: Kind,
-    /// What it is good for, for people: `balance-region`, `replace-down-replica`.
+    /// The reason, for people: `balance-region`, `replace-down-replica`.
     pub why: &'static str,
-    /// What to change, in this order.
+    /// The changes, in this order.
     pub changes: Vec<Change>,
 }
 
 impl Proposal {
-    /// The steps, new peers with ids from `ids`. Every change by itself keeps the group safe:
+    /// Turns the changes into steps. New peers get their ids from `ids`. The group stays safe
+    /// throughout:
     ///
-    /// - a move adds before it removes, as a learner first, which costs the group nothing while it has no data;
-    /// - a leader is not removed: it hands over first, to the new peer or to another that could lead.
+    /// - A move adds the new peer before it removes the old one. The new peer starts as a learner,
+    ///   so it does not count for a majority while it has no data.
+    /// - A leader is not removed. It first hands over to the new peer, or to another voter that can
+    ///   lead.
     pub fn steps(&self, region: &RegionInfo, mut ids: impl FnMut() -> u64) -> Vec<Step> {
         let mut steps = Vec::new();
         let mut leader = region.leader_store();

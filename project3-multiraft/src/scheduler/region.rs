@@ -1,34 +1,34 @@
-//! One region, as its leader has told it.
+//! One region, as its leader reported it.
 
 use proto::metapb::{self, Peer, PeerRole, RegionEpoch};
 use proto::pdpb::{PeerStats, RegionHeartbeatRequest};
 use standalone::keys::TAIL_START;
 
-/// A region, and what its leader said about it.
+/// A region, with the state that its leader reported.
 #[derive(Debug, Clone, PartialEq)]
 pub struct RegionInfo {
-    /// The region.
+    /// The region's id, range, epoch and peers.
     pub region: metapb::Region,
-    /// Who leads it; none is known until it was heard from in this life of the scheduler.
+    /// The leader, or `None` until it has reported to this scheduler process.
     pub leader: Option<Peer>,
-    /// The leader's term; 0: unknown.
+    /// The leader's term, or 0 if unknown.
     pub term: u64,
     /// Peers that do not answer their leader.
     pub down: Vec<PeerStats>,
-    /// Peers that are far behind.
+    /// Peers that are far behind the leader.
     pub pending: Vec<Peer>,
-    /// In bytes, at least 1: an empty region counts, so that empty ones are spread, too.
+    /// The size in bytes, at least 1. So empty regions count too, and balance spreads them.
     pub size: u64,
 }
 
 impl RegionInfo {
-    /// A region that nobody has reported yet.
+    /// Creates a region whose leader has not reported yet.
     pub fn unheard(region: metapb::Region) -> Self {
         RegionInfo { region, leader: None, term: 0, down: Vec::new(), pending: Vec::new(), size: 1 }
     }
 
-    /// What a heartbeat says; none if it lacks a region, an epoch, or a leader that is one of the peers, or if its
-    /// range is no range.
+    /// Reads a heartbeat. Returns `None` if it lacks a region, an id, an epoch or a leader, if the
+    /// leader is not one of the peers, or if the range is empty.
     pub fn from_heartbeat(request: RegionHeartbeatRequest) -> Option<Self> {
         let (region, leader) = (request.region?, request.leader?);
         let range = region.end_key.is_empty() || region.start_key < region.end_key;
@@ -44,56 +44,57 @@ impl RegionInfo {
         })
     }
 
-    /// Its id.
+    /// Returns the region's id.
     pub fn id(&self) -> u64 {
         self.region.id
     }
 
-    /// Its epoch.
+    /// Returns the region's epoch, or 0:0 if it has none.
     pub fn epoch(&self) -> RegionEpoch {
         self.region.region_epoch.unwrap_or_default()
     }
 
-    /// The peer on a store.
+    /// Returns the region's peer on this store.
     pub fn peer_on(&self, store: u64) -> Option<&Peer> {
         self.region.peers.iter().find(|peer| peer.store_id == store)
     }
 
-    /// The store of the leader; 0 when nobody is known to lead.
+    /// Returns the leader's store, or 0 if the leader is unknown.
     pub fn leader_store(&self) -> u64 {
         self.leader.map_or(0, |leader| leader.store_id)
     }
 
-    /// Whether a peer is reported as far behind.
+    /// Returns true if this peer is reported as far behind.
     pub fn is_pending(&self, peer: u64) -> bool {
         self.pending.iter().any(|pending| pending.id == peer)
     }
 
-    /// Whether a peer is reported as silent.
+    /// Returns true if this peer is reported as silent.
     pub fn is_down(&self, peer: u64) -> bool {
         self.down.iter().any(|down| down.peer.is_some_and(|down| down.id == peer))
     }
 
-    /// The stores with a voter that could lead: not silent, not far behind.
+    /// Returns the stores whose peer could lead: a voter that is neither silent nor far behind.
     pub fn heirs(&self) -> impl Iterator<Item = u64> {
         let fit =
             |peer: &&Peer| is_voter(peer) && !self.is_pending(peer.id) && !self.is_down(peer.id);
         self.region.peers.iter().filter(fit).map(|peer| peer.store_id)
     }
 
-    /// Whether this is the tail, which never holds data (see [`standalone::keys`]).
+    /// Returns true for the tail, the last region, which never holds data (see
+    /// [`standalone::keys`]).
     pub fn is_tail(&self) -> bool {
         self.region.start_key == TAIL_START[..]
     }
 
-    /// Whether `key` lies in its range.
+    /// Returns true if `key` lies in the region's range.
     pub fn contains(&self, key: &[u8]) -> bool {
         self.region.start_key <= key
             && (self.region.end_key.is_empty() || key < self.region.end_key)
     }
 }
 
-/// Whether a peer votes.
+/// Returns true if this peer has a vote.
 pub fn is_voter(peer: &Peer) -> bool {
     peer.role() != PeerRole::Learner
 }

@@ -1,13 +1,14 @@
-//! All regions: by id, by key, by store.
+//! All regions, by id, by key and by store.
 //!
-//! The map is what clients find their way by. Its order is that of start keys; a region ends where its own `end_key`
-//! says, so that a *hole* is possible: after a split the left half may be heard of before the right one, and until then
-//! nobody knows who has the right half's keys. An answer with a hole is honest; an answer with the wrong region is not.
+//! Clients find their regions through this map. It is ordered by start key, and a region ends at
+//! its own `end_key`. So the map can have *holes*. After a split the left half may report before
+//! the right half, and until the right half reports, its keys belong to no known region. Reporting
+//! a hole is correct; returning the wrong region is not.
 //!
 //! # Invariants
 //!
 //! - No two regions overlap.
-//! - `by_id`, `by_start` and `shelves` tell of the same regions.
+//! - `by_id`, `by_start` and `on_stores` contain the same regions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -16,69 +17,79 @@ use bytes::Bytes;
 
 use super::region::RegionInfo;
 
-/// The regions of one store.
+/// The regions that have a peer on one store, by id.
 #[derive(Debug, Default, Clone)]
-pub struct Shelf {
-    /// Those that are led from there.
+pub struct StoreRegions {
+    /// Regions whose leader is on this store.
     pub leaders: BTreeSet<u64>,
-    /// Those that have a peer there which does not lead, learners included.
+    /// Regions that have another peer on this store, learners included.
     pub followers: BTreeSet<u64>,
-    /// Those whose peer there is far behind.
+    /// Regions whose peer on this store is far behind.
     pub pending: BTreeSet<u64>,
-    /// The sum of their sizes, in bytes.
+    /// The sum of the regions' sizes, in bytes.
     pub size: u64,
 }
 
-impl Shelf {
-    /// How many peers the store has.
+impl StoreRegions {
+    /// Returns the number of peers on the store.
     pub fn peers(&self) -> usize {
         self.leaders.len() + self.followers.len()
     }
 }
 
-/// The map. See the module.
+/// The former name of [`StoreRegions`].
+#[deprecated(since = "0.1.1", note = "renamed to `StoreRegions`")]
+pub type Shelf = StoreRegions;
+
+/// The map of regions. See the module's documentation.
 #[derive(Debug, Default)]
 pub struct RegionMap {
     by_id: BTreeMap<u64, RegionInfo>,
     by_start: BTreeMap<Bytes, u64>,
-    shelves: BTreeMap<u64, Shelf>,
+    on_stores: BTreeMap<u64, StoreRegions>,
 }
 
 impl RegionMap {
-    /// The region with this id.
+    /// Returns the region with this id.
     pub fn get(&self, id: u64) -> Option<&RegionInfo> {
         self.by_id.get(&id)
     }
 
-    /// All regions, in the order of their ids.
+    /// Returns all regions, ordered by id.
     pub fn iter(&self) -> impl Iterator<Item = &RegionInfo> {
         self.by_id.values()
     }
 
-    /// The regions after this id, in the order of their ids.
+    /// Returns the regions with a larger id than this one, ordered by id.
     pub fn after(&self, id: u64) -> impl Iterator<Item = &RegionInfo> {
         self.by_id.range((Bound::Excluded(id), Bound::Unbounded)).map(|(_, info)| info)
     }
 
-    /// How many there are.
+    /// Returns the number of regions.
     pub fn len(&self) -> usize {
         self.by_id.len()
     }
 
-    /// Whether there are none.
+    /// Returns true if the map has no region.
     pub fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
 
-    /// What a store has.
-    pub fn shelf(&self, store: u64) -> Option<&Shelf> {
-        self.shelves.get(&store)
+    /// Returns the regions of one store.
+    pub fn on_store(&self, store: u64) -> Option<&StoreRegions> {
+        self.on_stores.get(&store)
     }
 
-    /// The region that has `key`; none if the key lies in a hole.
+    /// The former name of [`on_store`](Self::on_store).
+    #[deprecated(since = "0.1.1", note = "renamed to `on_store`")]
+    pub fn shelf(&self, store: u64) -> Option<&StoreRegions> {
+        self.on_store(store)
+    }
+
+    /// Returns the region that contains `key`, or `None` if the key lies in a hole.
     ///
-    /// You will need `range(..)` of `by_start`: the last region that starts at or before the key is the only one that
-    /// can have it.
+    /// You will need `by_start.range(..)`: only the last region that starts at or before the key
+    /// can contain it.
     pub fn find(&self, key: &[u8]) -> Option<&RegionInfo> {
         // BEGIN SOLUTION 3C.region_map
         let (_, id) =
@@ -87,8 +98,9 @@ impl RegionMap {
         // END SOLUTION
     }
 
-    /// The region just before the one that has `key`: the one that ends where that one starts. None before the first,
-    /// and none if there is a hole.
+    /// Returns the left neighbour of the region that contains `key`: the region that ends exactly
+    /// where that one starts. Returns `None` for the first region, and if there is a hole on either
+    /// side of the border.
     pub fn before(&self, key: &[u8]) -> Option<&RegionInfo> {
         // BEGIN SOLUTION 3C.region_map
         let start = &self.find(key)?.region.start_key;
@@ -97,8 +109,8 @@ impl RegionMap {
         // END SOLUTION
     }
 
-    /// The regions with keys in `[start, end)`, in key order; an empty `end` is no bound. The first one may begin
-    /// before `start`.
+    /// Returns the regions that have keys in `[start, end)`, in key order. An empty `end` means no
+    /// upper bound. The first region may begin before `start`.
     pub fn scan(&self, start: &[u8], end: &[u8]) -> Vec<&RegionInfo> {
         // BEGIN SOLUTION 3C.region_map
         let first = self.find(start).map_or(start, |info| &info.region.start_key);
@@ -110,55 +122,63 @@ impl RegionMap {
         // END SOLUTION
     }
 
-    /// The regions whose ranges touch that of `region`, the one with its own id left out.
+    /// Returns the regions whose ranges overlap `region`, except the one with the same id.
     pub fn overlaps(&self, region: &RegionInfo) -> Vec<&RegionInfo> {
         let (start, end) = (&region.region.start_key, &region.region.end_key);
         self.scan(start, end).into_iter().filter(|info| info.id() != region.id()).collect()
     }
 
-    /// Puts a region in the place of the one with its id and of all that overlap it, and returns the ids of the latter.
-    /// Whether it is newer than they are is the caller's question.
+    /// Inserts a region. Removes the old entry with the same id, and all regions that overlap the
+    /// new one. Returns the ids of the removed overlapping regions, without the region's own id.
     ///
-    /// You will need `overlaps` above, and `remove` and `shelve` below.
+    /// The caller has checked that the new region is not older than the regions that it replaces.
+    ///
+    /// You will need `overlaps` above, and `remove` and `add_to_stores` below.
     pub fn put(&mut self, info: RegionInfo) -> Vec<u64> {
         // BEGIN SOLUTION 3C.region_map
         let replaced: Vec<u64> = self.overlaps(&info).iter().map(|old| old.id()).collect();
         for id in replaced.iter().copied().chain([info.id()]) {
             self.remove(id);
         }
-        self.shelve(&info);
+        self.add_to_stores(&info);
         self.by_start.insert(info.region.start_key.clone(), info.id());
         self.by_id.insert(info.id(), info);
         replaced
         // END SOLUTION
     }
 
-    /// Takes a region out of the map and off all shelves.
+    /// Removes a region from the map and from its stores' sets.
     fn remove(&mut self, id: u64) {
         let Some(info) = self.by_id.remove(&id) else { return };
         self.by_start.remove(&info.region.start_key);
         for peer in &info.region.peers {
-            let Some(shelf) = self.shelves.get_mut(&peer.store_id) else { continue };
-            shelf.leaders.remove(&id);
-            shelf.followers.remove(&id);
-            shelf.pending.remove(&id);
-            shelf.size -= info.size;
+            let Some(regions) = self.on_stores.get_mut(&peer.store_id) else { continue };
+            regions.leaders.remove(&id);
+            regions.followers.remove(&id);
+            regions.pending.remove(&id);
+            regions.size -= info.size;
         }
     }
 
-    /// Puts a region on the shelves of its stores.
-    fn shelve(&mut self, info: &RegionInfo) {
+    /// Adds a region to the sets of its stores.
+    fn add_to_stores(&mut self, info: &RegionInfo) {
         for peer in &info.region.peers {
-            let shelf = self.shelves.entry(peer.store_id).or_default();
+            let regions = self.on_stores.entry(peer.store_id).or_default();
             if info.leader_store() == peer.store_id {
-                shelf.leaders.insert(info.id());
+                regions.leaders.insert(info.id());
             } else {
-                shelf.followers.insert(info.id());
+                regions.followers.insert(info.id());
             }
             if info.is_pending(peer.id) {
-                shelf.pending.insert(info.id());
+                regions.pending.insert(info.id());
             }
-            shelf.size += info.size;
+            regions.size += info.size;
         }
+    }
+
+    #[allow(dead_code, reason = "solutions for 0.1.0 call it")]
+    #[deprecated(since = "0.1.1", note = "renamed to `add_to_stores`")]
+    fn shelve(&mut self, info: &RegionInfo) {
+        self.add_to_stores(info);
     }
 }

@@ -1,24 +1,33 @@
-//! The replica checker: every region shall have `max_replicas` voters, on stores that are there to stay.
+//! The replica checker: keeps `max_replicas` voters for every region, on stores that are neither
+//! lost nor leaving.
 //!
-//! It goes before balance: a region that lacks a peer is one failure nearer to losing data, one on a full store is not.
+//! Repairs are more urgent than balance. A region that lacks a peer is one failure nearer to losing
+//! data. A region on a full store is not.
 
 use super::board::Board;
 use super::proposal::{Change, Kind, Proposal};
 use super::region::{RegionInfo, is_voter};
 
-/// What is wrong with a region, most urgent first, and what to do about it; none if nothing is, or nothing can be done.
+/// Returns the repair for a region's most urgent problem, or `None` if it has no problem or none
+/// can be repaired. The problems, most urgent first:
 ///
-/// 1. A *learner* was left over by an operator that ended half-way (the scheduler restarted, say): it is promoted if
-///    voters are missing and it has caught up, and removed if they are not, or its store is lost.
-/// 2. A peer on a store that is *lost* ([`Board::is_lost`]): moved elsewhere, `replace-down-replica`. If the region has
-///    more voters than it should, it is just removed.
-/// 3. Voters are *missing*: one is added, `make-up-replica`.
-/// 4. There are *too many*: one is removed, `remove-extra-replica`. Rather one on a store that is leaving, then one that
-///    is down or pending, then one that does not lead, then the one on the fullest store.
-/// 5. A peer on a store that is *leaving* ([`Board::is_leaving`]): moved elsewhere, `replace-offline-replica`.
+/// 1. A *learner* was left over by an operator that ended early, for example because the scheduler
+///    restarted. If the region has enough voters, or the learner's store is lost, it is removed
+///    (`remove-orphan-learner`). Otherwise it is promoted (`promote-learner`), but only when it is
+///    neither pending nor down. Until then the region waits.
+/// 2. A peer is on a *lost* store ([`Board::is_lost`]). It moves to another store
+///    (`replace-down-replica`). If the region has more than `max_replicas` voters, the peer is only
+///    removed (`remove-extra-replica`).
+/// 3. Voters are *missing*: one is added (`make-up-replica`).
+/// 4. There are *too many* voters: one is removed (`remove-extra-replica`). Choose one on a leaving
+///    store first, then one that is down or pending, then one that does not lead, then the one on
+///    the fullest store.
+/// 5. A peer is on a *leaving* store ([`Board::is_leaving`]). It moves to another store
+///    (`replace-offline-replica`).
 ///
-/// New peers go to the first of [`Board::targets`] without a peer of the region. If there is none, nothing is done:
-/// removing without adding makes it worse. The tail is looked after like any other region.
+/// A new peer goes to the first of [`Board::targets`] that has no peer of the region. If there is
+/// no such store, do nothing: removing a peer without adding one makes the problem worse. The tail
+/// is treated like any other region.
 ///
 /// You will need `propose` below.
 pub fn check_replicas(board: &Board<'_>, region: &RegionInfo) -> Option<Proposal> {
@@ -60,7 +69,7 @@ pub fn check_replicas(board: &Board<'_>, region: &RegionInfo) -> Option<Proposal
     // END SOLUTION
 }
 
-/// The checker's proposals have one change each.
+/// Creates a proposal with one change.
 fn propose(region: &RegionInfo, why: &'static str, change: Change) -> Proposal {
     Proposal { region: region.id(), kind: Kind::Replica, why, changes: vec![change] }
 }

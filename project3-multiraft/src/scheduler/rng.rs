@@ -1,11 +1,12 @@
-//! The scheduler's own random numbers (SplitMix64): where a search begins. The same for the same seed.
+//! The scheduler's random numbers (SplitMix64). They decide where a search begins. The same seed
+//! gives the same numbers.
 
 /// A generator whose whole state is one number.
 #[derive(Debug, Clone)]
 pub(super) struct Rng(pub(super) u64);
 
 impl Rng {
-    /// Any number.
+    /// Returns the next random number.
     pub(super) fn draw(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut z = self.0;

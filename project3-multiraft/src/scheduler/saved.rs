@@ -1,13 +1,13 @@
-//! What is on disk, and under which keys.
+//! The scheduler's data on disk: keys and values.
 //!
 //! | key | value |
 //! |---|---|
 //! | `cluster_id` | drawn at the first start |
 //! | `bootstrapped` | the first store's id |
-//! | `id_bound` | no id from here on was given out |
-//! | `tso_bound` | no timestamp from this millisecond on was given out |
+//! | `id_bound` | all allocated ids are below this number |
+//! | `tso_bound` | all allocated timestamps are before this millisecond |
 //! | `gc_safe_point` | the safe point |
-//! | `max_replicas` | as `PutClusterConfig` has set it |
+//! | `max_replicas` | as set by `PutClusterConfig` |
 //! | `hold/NAME` | the end (seconds since 1970) and the safe point of a service's hold |
 //! | `store/ID` | a `metapb.Store` |
 //! | `region/ID` | a `metapb.Region` |
@@ -28,17 +28,18 @@ const HOLD: &[u8] = b"hold/";
 const STORE: &[u8] = b"store/";
 const REGION: &[u8] = b"region/";
 
-/// Bytes on the scheduler's disk that are not what it wrote.
+/// The error for saved data that does not decode.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the scheduler's data is damaged: {key} does not hold {expected}; restore it, or start with an empty directory"
+    "the scheduler's data is damaged: {key} does not hold {expected}. Restore the newest copy of its \
+     directory; an empty one would begin another cluster"
 )]
 pub struct Corrupt {
     key: String,
     expected: &'static str,
 }
 
-/// Everything that was saved, decoded.
+/// The saved data, decoded.
 #[derive(Debug, Default)]
 pub(super) struct Saved {
     pub(super) cluster_id: u64,
@@ -53,8 +54,10 @@ pub(super) struct Saved {
 }
 
 impl Saved {
+    /// Decodes all saved keys and values.
+    ///
     /// # Errors
-    /// [`Corrupt`] at the first value that does not decode.
+    /// [`Corrupt`] at the first value that does not decode, or at an unknown key.
     pub(super) fn read(pairs: impl IntoIterator<Item = (Vec<u8>, Bytes)>) -> Result<Self, Corrupt> {
         let mut saved = Saved::default();
         for (key, value) in pairs {

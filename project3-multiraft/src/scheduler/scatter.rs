@@ -1,7 +1,8 @@
-//! Scatter: spread some regions now, as after a bulk split, without waiting for the stores to get uneven.
+//! Scatter: spreads a group of regions over the stores at once, for example after a bulk split.
 //!
-//! Balance looks at all regions of a store; scatter looks at the regions of one *group* only. It counts where it has put
-//! the group's peers and leaders so far, and puts the next ones where there are fewest.
+//! Balance looks at all regions of a store. Scatter looks only at the regions of one *group*. It
+//! counts where it has placed the group's peers and leaders so far, and places the next ones where
+//! there are fewest.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,7 @@ use super::board::Board;
 use super::proposal::{Change, Kind, Proposal};
 use super::region::RegionInfo;
 
-/// Where the regions of one group were put.
+/// The number of peers and leaders of one group that were placed on each store.
 #[derive(Debug, Default)]
 pub struct Group {
     peers: BTreeMap<u64, u64>,
@@ -17,7 +18,7 @@ pub struct Group {
 }
 
 impl Group {
-    /// Finds places for a region's peers and its leader, and remembers them.
+    /// Chooses stores for a region's peers and its leader, and counts them.
     pub fn place(&mut self, board: &Board<'_>, region: &RegionInfo) -> Proposal {
         let targets = board.targets();
         let mut changes = Vec::new();

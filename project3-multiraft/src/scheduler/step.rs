@@ -1,9 +1,9 @@
-//! The steps that an operator is made of: each is one order to one leader, and one look at a heartbeat tells whether it
-//! is done.
+//! The steps of an operator. Each step is one order to a region's leader.
 //!
-//! The scheduler never learns that an order *arrived*. It gives it, looks at what the region looks like the next time
-//! it is heard of, and gives it again. So a step must be harmless when it is given twice, and "done" must be a property of
-//! the region, not of a message.
+//! The scheduler never learns whether an order *arrived*. It sends the order, compares the region's
+//! next heartbeat with the expected result, and sends the order again if needed. So a step must be
+//! harmless when it is ordered twice, and "done" must be a property of the region, not of a
+//! message.
 
 use std::fmt;
 
@@ -13,46 +13,48 @@ use proto::pdpb::{ChangePeer, RegionHeartbeatResponse, TransferLeader};
 
 use super::region::{RegionInfo, is_voter};
 
-/// One step. Stores are what steps are about; a peer's id is there to tell it from an earlier peer on the same store.
+/// One step. A step addresses a store. The peer's id distinguishes the new peer from an earlier one
+/// on the same store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
-    /// A new peer that gets the log and has no vote yet.
+    /// Adds a peer that receives the log but has no vote yet.
     AddLearner {
-        /// Where.
+        /// The peer's store.
         store: u64,
-        /// Its id.
+        /// The peer's id.
         peer: u64,
     },
-    /// A new peer that votes at once. Cheaper by a step, and for as long as it has no data the group is one failure
-    /// nearer to a standstill.
+    /// Adds a peer that votes at once. This saves a step. But until the peer has the data, the
+    /// group tolerates one failure less.
     AddPeer {
-        /// Where.
+        /// The peer's store.
         store: u64,
-        /// Its id.
+        /// The peer's id.
         peer: u64,
     },
-    /// The learner gets its vote.
+    /// Gives a learner its vote.
     PromoteLearner {
-        /// Where.
+        /// The learner's store.
         store: u64,
-        /// Its id.
+        /// The learner's id.
         peer: u64,
     },
-    /// Another peer leads.
+    /// Transfers leadership.
     TransferLeader {
-        /// Where the new leader is.
+        /// The new leader's store.
         to: u64,
     },
-    /// The peer on this store goes.
+    /// Removes the peer on a store.
     RemovePeer {
-        /// Where.
+        /// The peer's store.
         store: u64,
     },
 }
 
 impl Step {
-    /// Whether the region looks as it should after this step. A new peer must be there *and* have caught up: a peer
-    /// that is still pending counts for nothing.
+    /// Returns true if the region shows the result of this step. For a step that adds or promotes a
+    /// peer, the peer with this id must be there *and* must not be pending. After [`Step::AddPeer`]
+    /// and [`Step::PromoteLearner`] it must also be a voter.
     pub fn is_done(&self, region: &RegionInfo) -> bool {
         // BEGIN SOLUTION 3C.steps
         match *self {
@@ -69,8 +71,9 @@ impl Step {
         // END SOLUTION
     }
 
-    /// Whether the region's peers show this step's mark, caught up or not: how an operator tells its own changes of
-    /// the epoch from those of others. A transfer leaves none.
+    /// Returns true if the region's peers show this step's change, even if the new peer is still
+    /// pending. An operator uses this to recognize its own changes of `conf_ver`. Returns false for
+    /// a transfer, which changes no peers.
     pub fn has_changed_peers(&self, region: &RegionInfo) -> bool {
         match *self {
             Step::AddLearner { store, peer } => region.peer_on(store).is_some_and(|p| p.id == peer),
@@ -82,12 +85,12 @@ impl Step {
         }
     }
 
-    /// Why this step cannot be taken by the region as it is; none if it can.
+    /// Returns the reason why the region cannot take this step now, or `None` if it can.
     pub fn obstacle(&self, region: &RegionInfo) -> Option<&'static str> {
         match *self {
             Step::AddLearner { store, peer } | Step::AddPeer { store, peer } => {
                 let other = region.peer_on(store).is_some_and(|p| p.id != peer);
-                other.then_some("the store has another peer of the region")
+                other.then_some("the store already has a peer of the region")
             }
             Step::PromoteLearner { store, peer } => {
                 let gone = region.peer_on(store).is_none_or(|p| p.id != peer);
@@ -95,17 +98,17 @@ impl Step {
             }
             Step::TransferLeader { to } => {
                 let unfit = !region.heirs().any(|store| store == to);
-                unfit.then_some("the new leader is no voter that is up to date")
+                unfit.then_some("the new leader must be a voter that is neither down nor pending")
             }
             Step::RemovePeer { store } => {
                 let leads = region.leader_store() == store;
-                leads.then_some("the peer to be removed leads")
+                leads.then_some("the peer to remove is the leader")
             }
         }
     }
 
-    /// The order that makes the region's leader take this step. It carries the region's id and epoch and its leader, so
-    /// that whoever is not meant, or is not as we think, ignores it.
+    /// Returns the order that makes the region's leader take this step. The order carries the
+    /// region's id, epoch and leader. A peer that does not match them ignores it.
     pub fn order(&self, region: &RegionInfo) -> RegionHeartbeatResponse {
         let (change_peer, transfer_leader) = self.wish(region);
         RegionHeartbeatResponse {
@@ -118,9 +121,12 @@ impl Step {
         }
     }
 
-    /// What the order asks for: a peer to add, promote or remove, or a leader. A learner is added with its role and
-    /// `AddLearnerNode`; `AddNode` adds a voter, or makes one of a learner; who is removed or shall lead is named as the
-    /// region has it.
+    /// Returns the change that the order asks for: a peer to add, promote or remove, or a new
+    /// leader.
+    ///
+    /// - A learner is added with its learner role and `AddLearnerNode`.
+    /// - `AddNode` adds a voter, and also promotes a learner.
+    /// - The peer to remove, and the new leader, are sent exactly as the region lists them.
     fn wish(&self, region: &RegionInfo) -> (Option<ChangePeer>, Option<TransferLeader>) {
         // BEGIN SOLUTION 3C.steps
         let change = |peer, kind: ConfChangeType| {
@@ -148,7 +154,7 @@ impl Step {
     }
 }
 
-/// `add learner 7 on s2`, `transfer to s3`.
+/// Formats a step: `add learner 7 on s2`, `transfer to s3`.
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -1,9 +1,11 @@
-//! One store: what it said about itself, and how long ago.
+//! One store: its last report, and the time of its last message.
 //!
-//! Two things that look alike are kept apart. A *state* is a decision: `Up`, `Offline` (being emptied), `Tombstone`
-//! (gone for good); people make it, and it is saved. *Health* is an observation: how long the store has been silent.
-//! It is not saved, since a scheduler that was down itself has no right to an opinion: after its restart it counts
-//! from zero.
+//! A store has a *state* and a *health*, which are independent:
+//!
+//! - The state is a decision: `Up`, `Offline` (being emptied) or `Tombstone` (removed for good). It
+//!   is saved.
+//! - Health is an observation: how long the store has been silent. It is not saved. The scheduler
+//!   may itself have been down, so after a restart it counts the silence from zero.
 
 use proto::metapb::{self, StoreState};
 use proto::pdpb::StoreStats;
@@ -12,34 +14,34 @@ use super::Millis;
 use super::budget::Budget;
 use super::config::Config;
 
-/// How long a store has been silent.
+/// The health of a store. It depends on the time since the store's last message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Health {
-    /// Not worth a word.
+    /// Silent for at most `disconnect_after`.
     Alive,
-    /// Long enough to leave it alone.
+    /// Silent for longer than `disconnect_after`: the store gets no new peers.
     Disconnected,
-    /// So long that its data counts as lost.
+    /// Silent for longer than `max_store_down_time`: the store's data counts as lost.
     Down,
 }
 
-/// A store.
+/// A store, with its last report and its limits.
 #[derive(Debug, Clone)]
 pub struct StoreInfo {
-    /// As it announced itself, with the state that it was given.
+    /// The store's announcement, with the state that the scheduler gave it.
     pub store: metapb::Store,
-    /// What it reported last; none in this life of the scheduler.
+    /// The last report, or `None` if none came since the scheduler started.
     pub stats: Option<StoreStats>,
-    /// When it was heard from last (uptime).
+    /// The time of the last message from the store, in uptime.
     pub heard: Millis,
-    /// How many peers it may be given.
+    /// The budget for adding peers to this store.
     pub adding: Budget,
-    /// How many peers may be taken from it.
+    /// The budget for removing peers from this store.
     pub removing: Budget,
 }
 
 impl StoreInfo {
-    /// A store that was heard from at `now`.
+    /// Creates a store whose last message came at `now`.
     pub fn new(store: metapb::Store, now: Millis) -> Self {
         StoreInfo {
             store,
@@ -50,23 +52,24 @@ impl StoreInfo {
         }
     }
 
-    /// Its id.
+    /// Returns the store's id.
     pub fn id(&self) -> u64 {
         self.store.id
     }
 
-    /// Whether it is gone for good.
+    /// Returns true if the store was removed for good.
     pub fn is_tombstone(&self) -> bool {
         self.store.state() == StoreState::Tombstone
     }
 
-    /// Whether its data counts as lost.
+    /// Returns true if the store's data counts as lost: it is a tombstone, or its health is
+    /// [`Health::Down`].
     pub fn is_lost(&self, now: Millis, config: &Config) -> bool {
         self.is_tombstone() || self.health(now, config) == Health::Down
     }
 
-    /// How long it has been silent, in three steps. Longer than `disconnect_after` and than `max_store_down_time` is
-    /// meant, each one itself is not.
+    /// Returns the store's health. A silence of exactly `disconnect_after` or `max_store_down_time`
+    /// is not yet too long.
     pub fn health(&self, now: Millis, config: &Config) -> Health {
         let silent = now.saturating_sub(self.heard);
         if silent > config.max_store_down_time {
@@ -78,7 +81,9 @@ impl StoreInfo {
         }
     }
 
-    /// Whether a peer may be placed here: the store is `Up`, alive, not busy, and within its limit.
+    /// Returns true if a new peer may be placed on this store. Its state must be `Up`, its health
+    /// [`Health::Alive`]. It must not report itself as busy, and [`adding`](Self::adding) must have
+    /// room for one more peer.
     pub fn is_target(&self, now: Millis, config: &Config) -> bool {
         // BEGIN SOLUTION 3C.places
         let busy = self.stats.as_ref().is_some_and(|stats| stats.is_busy);
@@ -89,8 +94,11 @@ impl StoreInfo {
         // END SOLUTION
     }
 
-    /// Whether balance may take a peer from here: the store is `Up`, alive, and within its limit. (The replica checker
-    /// asks other questions: it takes peers from stores *because* they are neither.)
+    /// Returns true if balance may take a peer from this store. Its state must be `Up`, its health
+    /// [`Health::Alive`], and [`removing`](Self::removing) must have room for one more peer.
+    ///
+    /// The replica checker does not ask this: it takes peers from stores *because* they are lost or
+    /// leaving.
     pub fn is_source(&self, now: Millis, config: &Config) -> bool {
         // BEGIN SOLUTION 3C.places
         self.store.state() == StoreState::Up

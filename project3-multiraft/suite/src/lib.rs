@@ -1,18 +1,22 @@
-//! The graded tests of project 3. They link no code of the student's.
+//! The graded tests of project 3. They do not link the student's code.
 //!
-//! - `stage3a`: members change, leaders hand over. Speaks `raft_suite`'s vocabulary, and lives in its world.
-//! - `stage3b`: a store of many regions. Speaks `sim::cluster`'s, and lives in `sim::world`.
-//! - `stage3c`: the scheduler. A vocabulary of its own; the judge plays its disk, its clocks, and all stores.
-//! - `stage3x`: several members change at once. `stage3a`'s world, with joint configurations.
+//! - `stage3a`: membership changes and leadership transfers. It uses the protocol and the simulated
+//!   world of `raft_suite`.
+//! - `stage3b`: a store with many regions. It uses the protocol of `sim::cluster` and the world of
+//!   `sim::world`.
+//! - `stage3c`: the scheduler. It has a protocol of its own. The judge simulates the scheduler's
+//!   disk, its clocks, and all stores.
+//! - `stage3x`: changes of several members at once. It uses the world of `stage3a` with joint
+//!   configurations.
 
 pub mod stage3a;
 pub mod stage3b;
 pub mod stage3c;
 pub mod stage3x;
 
-/// Whether the stores of 3B are to be set up as the binary sets them up, with the extra credit of stage 2X: PreVote and
-/// `CheckQuorum` in each test, and the tests of leases besides. Graded runs are without: `TINYKV_EXTRA=1 cargo test -p
-/// multiraft`.
+/// Returns true if the stores of 3B run as in the real binary, with the extra credit of stage 2X.
+/// Then every test uses PreVote and `CheckQuorum`, and the tests of leases run, too. Graded runs do
+/// not use this. To turn it on: `TINYKV_EXTRA=1 cargo test -p multiraft`.
 pub fn with_extras() -> bool {
     std::env::var_os("TINYKV_EXTRA").is_some()
 }

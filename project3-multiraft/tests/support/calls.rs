@@ -1,5 +1,5 @@
-//! Clients' calls: project 1's handlers over the replicated storage, on a seeded executor; and commands as they are
-//! (`RaftCmd`), for tests that look at a single answer.
+//! Clients' calls. They run project 1's handlers on the replicated storage, on a seeded executor.
+//! There is also `RaftCmd`, a raw command, for tests that check a single answer.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,7 +22,7 @@ use standalone::{Error, Result};
 
 use super::store::Service;
 
-type Asked = Arc<Mutex<Vec<(Request, Micros)>>>;
+type Requests = Arc<Mutex<Vec<(Request, Micros)>>>;
 type Outcome = (u64, std::result::Result<ByteBuf, Status>);
 type Ended = Arc<Mutex<Vec<Outcome>>>;
 
@@ -35,26 +35,26 @@ impl Clock for Seconds {
     }
 }
 
-/// Where the handlers of one call put what they ask of the store.
-struct Desk {
-    asked: Asked,
+/// Collects the requests that the handlers of one call send to the store.
+struct CallInbox {
+    asked: Requests,
     deadline: Micros,
 }
 
-impl Inbox for Desk {
+impl Inbox for CallInbox {
     async fn send(&self, request: Request) {
         self.asked.lock().unwrap_or_else(PoisonError::into_inner).push((request, self.deadline));
     }
 }
 
-/// The calls of one life.
+/// The calls since the store's start.
 pub struct Calls {
     executor: Executor,
     latches: Latches,
     clock: Arc<Seconds>,
-    asked: Asked,
+    asked: Requests,
     ended: Ended,
-    /// Calls without an answer, and until when they must have one.
+    /// The calls without an answer, each with its deadline.
     open: BTreeMap<u64, Micros>,
 }
 
@@ -64,7 +64,7 @@ impl Service for Calls {
             executor: Executor::new(seed),
             latches: Latches::new(),
             clock: Arc::default(),
-            asked: Asked::default(),
+            asked: Requests::default(),
             ended: Ended::default(),
             open: BTreeMap::new(),
         }
@@ -75,8 +75,8 @@ impl Service for Calls {
     }
 
     fn begin(&mut self, id: u64, method: &str, bytes: &[u8], deadline: Micros) {
-        let desk = Desk { asked: self.asked.clone(), deadline };
-        let storage = Arc::new(RaftStorage::new(desk));
+        let inbox = CallInbox { asked: self.asked.clone(), deadline };
+        let storage = Arc::new(RaftStorage::new(inbox));
         let api = RawApi::new(storage, self.latches.clone(), self.clock.clone());
         self.open.insert(id, deadline);
         if method == "RaftCmd" {
@@ -95,7 +95,7 @@ impl Service for Calls {
                         }
                         Err(error) => self.end(id, &error.to_string()),
                     },)+
-                    _ => self.end(id, "no such method"),
+                    _ => self.end(id, "the store has no such method"),
                 }
             };
         }
@@ -118,19 +118,20 @@ impl Service for Calls {
         std::mem::take(&mut *self.asked.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    // A call that was answered before gets no second answer.
+    // A call that was already answered gets no second answer.
     fn take_effects(&mut self) -> Vec<Effect> {
         let ended = std::mem::take(&mut *self.ended.lock().unwrap_or_else(PoisonError::into_inner));
         let ended = ended.into_iter().filter(|(id, _)| self.open.remove(id).is_some());
         ended.map(|(id, result)| Effect::Reply { id, result }).collect()
     }
 
-    // Their handlers go on: a write that was begun must end, and holds its latches until then.
+    // The handlers continue after the deadline: a write that has started must finish, and holds its
+    // latches until then.
     fn take_overdue(&mut self, now: Micros) -> Vec<Effect> {
         let late: Vec<u64> =
             self.open.iter().filter(|(_, deadline)| **deadline <= now).map(|(id, _)| *id).collect();
         let too_late = |id: &u64| {
-            let status = Status { definite: false, text: "no answer in time".into() };
+            let status = Status { definite: false, text: "no answer before the deadline".into() };
             Effect::Reply { id: *id, result: Err(status) }
         };
         late.iter().filter(|id| self.open.remove(id).is_some()).map(too_late).collect()
@@ -160,7 +161,7 @@ impl Calls {
                     Err(Status { definite: true, text: refusal.to_string() })
                 }
                 Some(Err(refusal)) => indefinite(refusal.to_string()),
-                None => indefinite("nobody knows".into()),
+                None => indefinite("the outcome is unknown".into()),
             };
             ended.lock().unwrap_or_else(PoisonError::into_inner).push((id, result));
         });

@@ -1,4 +1,4 @@
-//! The subject of stage 3X: that of 3A around a [`JointNode`].
+//! The subject of stage 3X. It works like the subject of stage 3A, but with a [`JointNode`].
 
 use bytes::Bytes;
 use multiraft::membership::joint::{JointNode, conf};
@@ -10,11 +10,11 @@ use sim::seam::Subject;
 
 use super::member::{self, decode, done, keep};
 
-/// A node that was started, or will be by [`Input::Start`].
+/// The node under test. [`Input::Start`] creates it.
 #[derive(Default)]
 pub struct Member {
     node: Option<JointNode<MemStorage>>,
-    /// The Ready that was taken last, until it is stored.
+    /// The last Ready that was taken, until it is stored.
     taken: Option<Ready>,
 }
 
@@ -27,7 +27,7 @@ impl Subject<RaftNode> for Member {
                 done(started.map(|started| *node = Some(started)))
             }
             (input, Some(node)) => handle(node, &mut self.taken, input),
-            (_, None) => panic!("the judge speaks to a node that it did not start"),
+            (_, None) => panic!("the judge must start the node first"),
         };
         if let Some(node) = &self.node {
             node.member().check_invariants();

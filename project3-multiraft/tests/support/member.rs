@@ -1,5 +1,5 @@
-//! The subject of stage 3A: answers the suite's inputs with a [`MemberNode`], as the table in `raft_suite::protocol`
-//! says.
+//! The subject of stage 3A: answers the suite's inputs with a [`MemberNode`]. The table in
+//! `raft_suite::protocol` describes each answer.
 
 use std::fmt::Display;
 
@@ -12,11 +12,11 @@ use raftcore::{MemStorage, RaftState, Ready, Role};
 use serde_bytes::ByteBuf;
 use sim::seam::Subject;
 
-/// A node that was started, or will be by [`Input::Start`].
+/// The node under test. [`Input::Start`] creates it.
 #[derive(Default)]
 pub struct Member {
     node: Option<MemberNode<MemStorage>>,
-    /// The Ready that was taken last, until it is stored.
+    /// The last Ready that was taken, until it is stored.
     taken: Option<Ready>,
 }
 
@@ -31,7 +31,7 @@ impl Subject<RaftNode> for Member {
                 done(MemberNode::new(config, store).map(|started| *node = Some(started)))
             }
             (input, Some(node)) => handle(node, &mut self.taken, input),
-            (_, None) => panic!("the judge speaks to a node that it did not start"),
+            (_, None) => panic!("the judge must start the node first"),
         };
         if let Some(node) = &self.node {
             node.check_invariants();
@@ -40,7 +40,7 @@ impl Subject<RaftNode> for Member {
     }
 }
 
-/// What a node is made of.
+/// Creates the configuration and the storage of a node from the judge's data.
 pub fn opened(
     config: protocol::Config,
     durable: Durable,
@@ -72,7 +72,7 @@ pub fn opened(
     Ok((config, store))
 }
 
-/// What a node answers to everything but its start.
+/// Handles every input except [`Input::Start`].
 pub fn handle(
     node: &mut MemberNode<MemStorage>,
     taken: &mut Option<Ready>,
@@ -89,7 +89,7 @@ pub fn handle(
         Input::ProposeConfChange(change) => done(node.propose_conf_change(&decode(change))),
         Input::ApplyConfChange(change) => apply(node, &decode(change)),
         Input::ProposeConfChangeV2(_) | Input::ApplyConfChangeV2(_) => {
-            Effect::Done(Err("several members change at once in stage 3X only".into()))
+            Effect::Done(Err("changes of several members are part of stage 3X".into()))
         }
         Input::TransferLeader(to) => done(node.transfer_leader(to)),
         Input::Campaign => done(node.campaign()),
@@ -106,7 +106,8 @@ pub fn handle(
             }
             Effect::Done(Ok(()))
         }
-        // It was stored when it was taken: what may come between is stage 2AC's.
+        // The entries were stored when the Ready was taken. Stage 2AC tests what can happen in
+        // between.
         Input::Persisted(number) => done(node.mut_raw().on_persist_ready(number)),
         Input::Applied(index) => {
             node.mut_raw().advance_apply_to(index);
@@ -139,7 +140,7 @@ fn apply(node: &mut MemberNode<MemStorage>, change: &ConfChange) -> Effect {
     keep(node, &applied)
 }
 
-/// The storage tells the members from now on, if a change was made.
+/// If the change was applied, makes the storage return the new members from now on.
 pub fn keep(
     node: &mut MemberNode<MemStorage>,
     applied: &multiraft::membership::Result<ConfState>,
@@ -168,7 +169,7 @@ fn show(ready: &Ready) -> Effect {
     }))
 }
 
-/// The storage holds what the node was told is being written; what of it survives is the suite's to know.
+/// Stores the content of a Ready at once. The suite decides how much of it survives a crash.
 fn store(node: &mut MemberNode<MemStorage>, mut ready: Ready) {
     let store = node.mut_raw().mut_store();
     if let Some(snapshot) = ready.snapshot.take() {

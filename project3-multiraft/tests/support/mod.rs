@@ -1,4 +1,4 @@
-//! What binds the suites to this crate: a subject for each vocabulary.
+//! The connection between the suites and this crate: one test subject for each protocol.
 
 pub mod calls;
 pub mod joint;

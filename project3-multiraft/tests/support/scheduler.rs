@@ -1,4 +1,4 @@
-//! The subject of stage 3C: answers the suite's inputs with this crate.
+//! The subject of stage 3C: answers the suite's inputs with this crate's scheduler.
 
 use multiraft::scheduler::{
     self as pd, Change, Cluster, Config, Kind, Next, Operator, Policy, RegionInfo,
@@ -10,10 +10,10 @@ use proto::pdpb::{self, ResponseHeader};
 use serde_bytes::ByteBuf;
 use sim::seam::Subject;
 
-/// The id that a new cluster gets here.
+/// The id of a new cluster in these tests.
 const CLUSTER: u64 = 7;
 
-/// A scheduler that was started, or will be by [`Input::Open`].
+/// The scheduler under test. [`Input::Open`] creates it.
 #[derive(Default)]
 pub struct Placement {
     cluster: Option<Cluster>,
@@ -26,7 +26,7 @@ impl Subject<Scheduler> for Placement {
                 let pairs =
                     saved.into_iter().map(|(key, value)| (key.into_vec(), value.into_vec().into()));
                 let cluster = Cluster::open(config(&settings), pairs, CLUSTER, now.uptime);
-                self.cluster = Some(cluster.expect("the judge gives back what was saved"));
+                self.cluster = Some(cluster.expect("the judge returns the saved data unchanged"));
                 self.effects(Vec::new())
             }
             Input::Look(step, region) => {
@@ -79,10 +79,11 @@ impl Subject<Scheduler> for Placement {
 
 impl Placement {
     fn cluster(&mut self) -> &mut Cluster {
-        self.cluster.as_mut().expect("the judge asks a scheduler that it opened")
+        self.cluster.as_mut().expect("the judge opens the scheduler first")
     }
 
-    // What was saved comes before what waits for it.
+    // Returns the effects of a call. The writes come first, because orders and answers wait for
+    // them.
     fn effects(&mut self, answers: Vec<Effect>) -> Vec<Effect> {
         let outbox = self.cluster().take_outbox();
         let bytes = |value: bytes::Bytes| ByteBuf::from(value.to_vec());
@@ -108,6 +109,7 @@ fn call(cluster: &mut Cluster, method: &str, request: &[u8], now: Now) -> Result
         "GetStore" => cluster.get_store(&decode(request)).encode_to_vec(),
         "GetAllStores" => cluster.get_all_stores(&decode(request)).encode_to_vec(),
         "StoreHeartbeat" => cluster.store_heartbeat(decode(request), up).encode_to_vec(),
+        "SyncMaxTS" => cluster.sync_max_ts(&decode(request), up, wall).encode_to_vec(),
         "RegionHeartbeat" => {
             let error = cluster.region_heartbeat(decode(request), up).err();
             ResponseHeader { cluster_id: cluster.id(), error }.encode_to_vec()
@@ -131,7 +133,7 @@ fn call(cluster: &mut Cluster, method: &str, request: &[u8], now: Now) -> Result
         }
         "GetClusterConfig" => cluster.get_cluster_config(&decode(request)).encode_to_vec(),
         "PutClusterConfig" => cluster.put_cluster_config(&decode(request)).encode_to_vec(),
-        other => panic!("the judge calls {other}, which this subject does not know"),
+        other => panic!("the judge calls {other}, which this test subject does not support"),
     };
     Ok(answer.into())
 }
@@ -143,7 +145,7 @@ fn decode<Q: Message + Default>(request: &[u8]) -> Q {
 fn info(heartbeat: &[u8]) -> RegionInfo {
     let request = pdpb::RegionHeartbeatRequest::decode(heartbeat);
     RegionInfo::from_heartbeat(request.expect("well-formed"))
-        .expect("the judge's regions are sound")
+        .expect("the judge's regions are valid")
 }
 
 fn step(step: protocol::Step) -> pd::Step {

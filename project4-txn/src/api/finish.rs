@@ -1,5 +1,7 @@
-//! The end of async-commit transactions whose owners are gone. The fate follows from answers of many regions:
-//! [`commands::async_fate`]. Here they are asked, and it is written.
+//! Decides async-commit transactions whose clients are gone.
+//!
+//! [`commands::async_fate`] derives the outcome from the answers of many regions. This file
+//! collects the answers and writes the outcome.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -18,44 +20,46 @@ use crate::Result;
 use crate::commands::{self, Fate};
 use crate::timer::before;
 
-/// How long other regions may take to answer, in milliseconds: official clients give a call two seconds.
+/// The longest wait for answers of other regions, in milliseconds. Official clients limit each call
+/// to two seconds.
 const ELSEWHERE_MS: u64 = 1_000;
 
-/// A future of [`Elsewhere`].
+/// The future that the methods of [`Elsewhere`] return.
 pub type Asking<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 
-/// What a handler asks about keys that may lie in any region, of whoever leads there. It tries until it succeeds, or is
-/// dropped; what it has asked for may then happen all the same.
+/// Calls to the leaders of other regions. Each call retries until it succeeds or its future is
+/// dropped. A dropped call may still take effect.
 pub trait Elsewhere: Send + Sync + 'static {
-    /// CheckSecondaryLocks of these keys: one answer a region. It may stop at the first that has fewer locks than keys.
+    /// Sends CheckSecondaryLocks for these keys. Returns one response per region, or several if a
+    /// region has many of the keys. It may stop at the first response with fewer locks than keys.
     fn check_secondary_locks(
         &self,
         start_version: u64,
         keys: Vec<Vec<u8>>,
     ) -> Asking<Vec<CheckSecondaryLocksResponse>>;
 
-    /// BatchRollback of this key.
+    /// Sends BatchRollback for this key.
     ///
     /// # Errors
-    /// What the key says against it.
+    /// The error of the key, for example that it is committed.
     fn roll_back(&self, start_version: u64, key: Vec<u8>) -> Asking<()>;
 }
 
-/// The transactions that are being finished, by their `start_ts`. Clones share it.
+/// The transactions that are being finished now, by their `start_ts`. Clones share the set.
 #[derive(Clone, Default)]
 pub(super) struct Finishing {
-    // A lock because handlers run on several threads; held for one operation of the set.
+    // A mutex, because handlers run on several threads. It is held for one operation of the set.
     now: Arc<Mutex<BTreeSet<u64>>>,
 }
 
-/// One of them, until this is dropped.
+/// The right to finish one transaction. Dropping this gives it back.
 struct Turn {
     finishing: Finishing,
     start_version: u64,
 }
 
 impl Finishing {
-    /// `None`: somebody else is at it.
+    /// Registers a transaction. Returns `None` if another request is already finishing it.
     fn turn(&self, start_version: u64) -> Option<Turn> {
         let mut now = self.now.lock().unwrap_or_else(PoisonError::into_inner);
         now.insert(start_version).then(|| Turn { finishing: self.clone(), start_version })
@@ -70,11 +74,14 @@ impl Drop for Turn {
 }
 
 impl<S: Storage> TxnApi<S> {
-    /// Decides about the async-commit transaction of this primary's lock, whose time is over, and writes that at the
-    /// primary. It may also come to nothing: somebody was faster, or is at it, or a region does not answer. So the
-    /// primary has to be looked at again.
+    /// Decides an async-commit transaction whose time to live is over, and writes the outcome at
+    /// its primary. `primary` is the lock there.
+    ///
+    /// The attempt can fail without an error: another request may be faster, or a region may not
+    /// answer. So check the primary again afterwards.
     pub(super) async fn finish(&self, context: &Context, primary: &LockInfo) {
-        // However many meet the lock, its keys are asked once. The others hear that it is alive, and come again.
+        // Many requests may find the same lock, but only one checks the keys. The others report
+        // that the transaction is alive, and their clients retry.
         let Some(_turn) = self.finishing.turn(primary.lock_version) else { return };
         let keys = primary.secondaries.iter().map(|key| key.to_vec()).collect();
         let asking = self.check_everywhere(context, primary.lock_version, keys);
@@ -93,14 +100,15 @@ impl<S: Storage> TxnApi<S> {
                 self.roll_back_here(context, primary.lock_version, primary.key.to_vec()).await
             }
         };
-        // If it was not, then the primary says why.
+        // On failure, the next check of the primary shows the reason.
         drop(written);
     }
 
-    /// Rolls back a primary that may be elsewhere.
+    /// Rolls back a primary that may be in another region.
     ///
     /// # Errors
-    /// `abort`: it is committed. The storage's, and no answer in time: the client comes again.
+    /// `abort`, if the primary is committed. `StaleCommand`, if its region does not answer in time;
+    /// the client then retries. Errors of the storage.
     pub(super) async fn roll_back_primary(
         &self,
         context: &Context,
@@ -144,7 +152,7 @@ impl<S: Storage> TxnApi<S> {
     }
 
     async fn in_time<T>(&self, asking: impl Future<Output = Result<T>>) -> Result<T> {
-        let mut answer = Err(later("another region does not answer".into()));
+        let mut answer = Err(later("another region did not answer in time: retry".into()));
         let waiting = async { answer = asking.await };
         before(waiting, &mut self.timer.sleep(ELSEWHERE_MS)).await;
         answer

@@ -1,30 +1,40 @@
-//! The transactional calls, over any storage.
+//! The handlers of the transactional calls, over any storage.
 //!
-//! A command decides; here is what stands round it. A *write* goes
-//!
-//! ```text
-//! latches of its keys  ->  reader  ->  command  ->  storage, in the reader's term  ->  wake who waits  ->  answer
-//! ```
-//!
-//! and a *read*
+//! A command only makes the decision. This module does everything around it. A *write* goes through
+//! these steps:
 //!
 //! ```text
-//! raise max_ts  ->  locks in memory  ->  reader  ->  command  ->  answer
+//! latches of its keys  ->  reader  ->  command  ->  storage (in its term)  ->  wake  ->  response
 //! ```
 //!
-//! The order is the point. A reader that was opened before the latches were held may show a key without the lock
-//! that the last holder of the latch has just written: two transactions would both find the key free. So the
-//! latches come first, *all* keys' latches, and they are held until the storage has the changes.
+//! A *read* goes through these:
 //!
-//! The term goes with the write for the same reason as in a compare-and-swap (`standalone::storage`): what was
-//! decided from one leader's data must not be written under another.
+//! ```text
+//! raise max_ts  ->  memory locks  ->  reader  ->  safe point  ->  command  ->  response
+//! ```
+//!
+//! The order of the steps matters. If a reader is opened before the latches are held, it may miss a
+//! lock that the previous holder of the latches has just written. Two transactions would then both
+//! find the key free. So a write first acquires the latches of *all* its keys. It holds them until
+//! the storage has the changes.
+//!
+//! The write goes to the storage with the reader's term, as in a compare-and-swap (see
+//! `standalone::storage`). A decision from one leader's data must not be written under another
+//! leader.
+//!
+//! Some writes also tell their client about the current value of a key. An `Insert` succeeds only
+//! if there is no value, and a pessimistic lock can return the value. These writes are reads at the
+//! transaction's timestamp, too. So they also raise `max_ts`, while they hold the latches.
+//! Otherwise, an older transaction could later commit below that timestamp and make the response
+//! wrong.
 //!
 //! # Errors
 //!
-//! A handler returns `Result`; [`respond`] turns it into the response that the client gets. What is left is this
-//! machine's trouble, for a gRPC status.
+//! A handler returns a `Result`, and [`respond`] converts it to the client's response. The
+//! remaining errors are local to this machine and become a gRPC status.
 
 mod finish;
+mod portions;
 mod reads;
 mod respond;
 mod waits;
@@ -50,7 +60,7 @@ use crate::timer::Timer;
 use crate::{Error, Result, TimeStamp};
 use finish::Finishing;
 
-/// The handlers of a store. Clones share everything.
+/// The handlers of a store. Clones share all state.
 pub struct TxnApi<S> {
     storage: Arc<S>,
     latches: Latches,
@@ -76,8 +86,8 @@ impl<S> Clone for TxnApi<S> {
 }
 
 impl<S: Storage> TxnApi<S> {
-    /// Handlers over `storage`. All handlers of one store must share `latches` and `concurrency`; whoever
-    /// watches leadership tells the latter.
+    /// Creates the handlers over `storage`. All handlers of one store must share `latches` and
+    /// `concurrency`. The component that watches leadership must report changes to `concurrency`.
     pub fn new(
         storage: Arc<S>,
         latches: Latches,
@@ -95,20 +105,25 @@ impl<S: Storage> TxnApi<S> {
         }
     }
 
-    /// The same, where keys may lie in other regions. Without, all keys are taken to be here.
+    /// Adds access to keys in other regions. Without this, all keys are expected in this storage.
     #[must_use]
     pub fn with_elsewhere(self, elsewhere: Arc<dyn Elsewhere>) -> Self {
         TxnApi { elsewhere: Some(elsewhere), ..self }
     }
 
-    /// Runs a command that may write: `decide` with the latches of all `keys` held, then writes what it decided.
+    /// Runs a command that may write: calls `decide` with the latches of all `keys` held, then
+    /// writes its changes and returns its response.
     ///
-    /// You will need [`key::lock_key`] (a latch has the name of the lock that it guards), [`Latches::acquire`], [`Storage::reader`], [`MvccReader::new`], [`StorageReader::term`],
-    /// [`Storage::write`], and `locks_of` and `wake` for those who wait. What must have happened before the reader is opened? Until when are the
-    /// latches held? Which names does Rust drop at once?
+    /// You will need [`key::lock_key`] for the names of the latches, [`Latches::acquire`],
+    /// [`Storage::reader`], [`MvccReader::new`], [`StorageReader::term`], [`Storage::write`],
+    /// `locks_of` and `wake`. Acquire all latches before you open the reader, and hold them until
+    /// the write has completed. (Rust drops a value that is bound to `_` at once.) Write all
+    /// changes in one batch, in the term of the reader. If there are no changes, do not write.
+    /// After the write, wake the requests that wait for the changed locks.
     ///
     /// # Errors
-    /// The command's; nothing is written then. And the storage's: unless they are definite, it may have happened.
+    /// The errors of the command; then nothing is written. And the errors of the storage: unless
+    /// such an error is definite, the write may have happened.
     async fn execute<R: Send>(
         &self,
         context: &Context,
@@ -117,7 +132,7 @@ impl<S: Storage> TxnApi<S> {
     ) -> Result<R> {
         // BEGIN SOLUTION 4B.execute
         let latched: Vec<Vec<u8>> = keys.into_iter().map(|k| key::lock_key(k.as_ref())).collect();
-        // Before the reader: what it shows must still be true when we write.
+        // Latch first, so that the reader's data is still current when we write.
         let _latches = self.latches.acquire(latched.iter().map(Vec::as_slice)).await;
         let reader = self.storage.reader(context).await?;
         let decided = decide(&MvccReader::new(&reader))?;
@@ -132,7 +147,8 @@ impl<S: Storage> TxnApi<S> {
         // END SOLUTION
     }
 
-    /// The locks of these engine keys have changed: whoever waits for them may look again.
+    /// Wakes the requests that wait for these locks. `locks` has the engine keys of the changed
+    /// locks.
     fn wake(&self, locks: &[Vec<u8>]) {
         for engine_key in locks {
             if let Ok(key) = key::key_of_lock(engine_key) {
@@ -142,28 +158,51 @@ impl<S: Storage> TxnApi<S> {
         }
     }
 
-    /// Refuses to lock for a transaction that is older than the collected garbage: the rollback record that would
-    /// have told it that it is dead may be gone.
+    /// Refuses to lock keys for a transaction that is older than the collected garbage. The
+    /// transaction may have been rolled back, and its rollback record may have been collected.
     ///
     /// # Errors
-    /// `abort`.
+    /// `abort`, if the transaction started at or below the safe point.
     fn check_age(&self, start_version: u64) -> Result<()> {
         let safe_point = self.concurrency.safe_point();
         if start_version > safe_point.get() {
             return Ok(());
         }
         let abort =
-            format!("transaction {start_version} is older than the GC safe point {safe_point}");
+            format!("transaction {start_version} is not above the GC safe point {safe_point}");
         Err(KeyError { abort, ..Default::default() }.into())
     }
 
-    /// How many requests wait for locks.
+    /// Registers a read inside a write of the transaction `start_version`, which tells its client
+    /// about the values of `keys` at `ts`. Call this while the latches are held. Any memory locks
+    /// then belong to writes with an unknown outcome.
+    ///
+    /// # Errors
+    /// The errors of [`Concurrency::begin_read`].
+    fn read_in_write<'k>(
+        &self,
+        start_version: u64,
+        ts: u64,
+        keys: impl IntoIterator<Item = &'k [u8]>,
+    ) -> Result<()> {
+        let mut keys = keys.into_iter().peekable();
+        if keys.peek().is_none() {
+            return Ok(());
+        }
+        // A retry may find the memory locks of its first attempt.
+        let own = vec![start_version.into()];
+        let ts = start_version.max(ts).into();
+        let reading = Reading { bypass: own, ..Reading::at(ts) };
+        self.concurrency.begin_read(&reading, keys)
+    }
+
+    /// Returns the number of requests that wait for locks.
     pub fn waiting(&self) -> usize {
         self.waits.len()
     }
 }
 
-/// The engine keys of the locks that a batch changes.
+/// Returns the engine keys of the locks that a batch changes.
 fn locks_of(batch: &[Modify]) -> Vec<Vec<u8>> {
     batch
         .iter()
@@ -176,31 +215,42 @@ fn locks_of(batch: &[Modify]) -> Vec<Vec<u8>> {
         .collect()
 }
 
-/// The context of a request; absent means all defaults, as everywhere in protobuf.
+/// Returns the context of a request, or the defaults if it is absent, as protobuf requires.
 fn context(context: Option<&Context>) -> Context {
     context.cloned().unwrap_or_default()
 }
 
-/// A read at `version`, past the locks that the client knows about.
+/// Creates a read at `version` that ignores the locks in the client's `resolved_locks`, and reads
+/// the values in the locks of its `committed_locks`.
 fn reading(context: &Context, version: u64) -> Reading {
-    let bypass = context.resolved_locks.iter().map(|&ts| TimeStamp::new(ts)).collect();
-    Reading { ts: version.into(), bypass }
+    let timestamps = |numbers: &[u64]| numbers.iter().map(|&ts| TimeStamp::new(ts)).collect();
+    Reading {
+        ts: version.into(),
+        bypass: timestamps(&context.resolved_locks),
+        committed: timestamps(&context.committed_locks),
+    }
 }
 
-/// Refuses a key that is too long, or whose position lies in the tail region, which holds no data.
+/// Refuses a key that is too long or belongs to the tail region, which contains no data.
 ///
 /// # Errors
 /// `KeyTooLarge` or `Refused`, of `standalone`.
 fn check_key(key: &[u8]) -> Result<()> {
-    if key.len() > MAX_KEY_LEN {
-        let refused = standalone::Error::KeyTooLarge { len: key.len(), limit: MAX_KEY_LEN };
-        return Err(refused.into());
-    }
-    // The tail begins at the encoding of eight ff bytes.
+    check_key_len(key)?;
+    // The tail region starts at the encoding of eight ff bytes.
     if key.len() >= 8 && key::lock_key(key)[1..] >= TAIL_START[..] {
         let text =
             "keys from eight ff bytes on are reserved for the empty last region: use a lower key";
         return Err(standalone::Error::Refused(text.into()).into());
+    }
+    Ok(())
+}
+
+/// Refuses a key that is too long. This is enough for a read: it finds nothing in the tail region.
+fn check_key_len(key: &[u8]) -> Result<()> {
+    if key.len() > MAX_KEY_LEN {
+        let refused = standalone::Error::KeyTooLarge { len: key.len(), limit: MAX_KEY_LEN };
+        return Err(refused.into());
     }
     Ok(())
 }
@@ -218,7 +268,7 @@ fn check_value(value: &[u8]) -> Result<()> {
     Ok(())
 }
 
-/// Whether an error leaves open if the write happened.
+/// Returns true if the write may have happened in spite of this error.
 fn is_indefinite(error: &Error) -> bool {
     matches!(error, Error::Storage(error) if !error.is_definite())
 }

@@ -1,29 +1,31 @@
-//! Where in a response an error goes.
+//! The fields of the responses that report errors.
 
 use proto::errorpb;
 use proto::kvrpcpb::{
     BatchGetResponse, BatchRollbackResponse, CheckSecondaryLocksResponse, CheckTxnStatusResponse,
     CleanupResponse, CommitResponse, DeleteRangeResponse, GcResponse, GetResponse, KeyError,
-    MvccGetByKeyResponse, PessimisticLockResponse, PessimisticRollbackResponse, PrewriteResponse,
-    ResolveLockResponse, ScanLockResponse, ScanResponse, TxnHeartBeatResponse,
+    KvPair, MvccGetByKeyResponse, PessimisticLockResponse, PessimisticRollbackResponse,
+    PrewriteResponse, ResolveLockResponse, ScanLockResponse, ScanResponse, TxnHeartBeatResponse,
     UnsafeDestroyRangeResponse,
 };
 
 use crate::{Error, Result};
 
-/// A response with a place for errors.
+/// A response that can report errors.
 pub trait Response: Default {
-    /// Says that the request went to the wrong region.
+    /// Reports that the request went to the wrong region.
     fn set_region_error(&mut self, error: errorpb::Error);
-    /// Says what state of a key stands in the way.
+    /// Reports that the state of a key prevents the operation.
     fn set_key_error(&mut self, error: KeyError);
 }
 
-/// The response to send: errors that the client must be told become part of it. A bad request is an `abort`, with
-/// its text: a gRPC status would be tried ten times.
+/// Converts the result of a handler to the response. Errors that the client must handle become part
+/// of the response. An invalid request becomes an `abort` with its reason, because clients would
+/// retry a gRPC status ten times.
 ///
 /// # Errors
-/// What is left is this machine's trouble (or an answer too large to be one), for a gRPC status.
+/// Errors of this machine, and responses that are too large. The caller returns them as a gRPC
+/// status.
 pub fn respond<R: Response>(result: Result<R>) -> standalone::Result<R> {
     let mut response = R::default();
     match result {
@@ -37,6 +39,16 @@ pub fn respond<R: Response>(result: Result<R>) -> standalone::Result<R> {
         Err(Error::Storage(error)) => return Err(error),
     }
     Ok(response)
+}
+
+/// Sets the error of a response that contains pairs. Official clients look for a lock in `error`,
+/// but for all other errors in the pairs. Without a pair, they would take the response for an empty
+/// result.
+fn set_error(place: &mut Option<KeyError>, pairs: &mut Vec<KvPair>, error: KeyError) {
+    if error.locked.is_none() {
+        pairs.push(KvPair { error: Some(error.clone()), ..Default::default() });
+    }
+    *place = Some(error);
 }
 
 macro_rules! responses {
@@ -55,8 +67,8 @@ macro_rules! responses {
 
 responses! {
     GetResponse: self, error => self.error = Some(error);
-    BatchGetResponse: self, error => self.error = Some(error);
-    ScanResponse: self, error => self.error = Some(error);
+    BatchGetResponse: self, error => set_error(&mut self.error, &mut self.pairs, error);
+    ScanResponse: self, error => set_error(&mut self.error, &mut self.pairs, error);
     PrewriteResponse: self, error => self.errors.push(error);
     CommitResponse: self, error => self.error = Some(error);
     BatchRollbackResponse: self, error => self.error = Some(error);

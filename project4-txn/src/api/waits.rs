@@ -1,4 +1,4 @@
-//! The handlers that may have to wait: for a lock, or for a timestamp.
+//! The handlers that may wait for a lock or for a timestamp.
 
 use proto::errorpb::{self, StaleCommand};
 use proto::kvrpcpb::{KeyError, PessimisticLockRequest, PessimisticLockResponse};
@@ -10,26 +10,27 @@ use crate::lock_wait::Wait;
 use crate::timer::{Sleep, before};
 use crate::{Error, Result};
 
-/// The longest wait for a lock, in milliseconds, and the one that a request gets which names none: official
-/// clients give a call two seconds.
+/// The longest wait for a lock, in milliseconds. It is also the default if a request does not set a
+/// timeout. Official clients limit each call to two seconds.
 const MAX_LOCK_WAIT_MS: u64 = 1_000;
 
-/// How long a request is held while the region's `max_ts` cannot be relied on, in milliseconds.
+/// The longest wait for a region to be in sync, in milliseconds.
 const SYNC_HOLD_MS: u64 = 1_000;
 
-/// What one attempt to lock came to.
+/// The result of one attempt to lock.
 enum Attempt {
     Locked(Box<PessimisticLockResponse>),
     Wait(Wait, Error),
 }
 
 impl<S: Storage> TxnApi<S> {
-    /// Locks keys for a pessimistic transaction, and waits for those who hold them. A waiter that is woken asks
-    /// again from the start: all its keys, or none.
+    /// Locks keys for a pessimistic transaction, and waits while other transactions hold them. A
+    /// request that wakes up tries again from the start: it locks all its keys, or none.
     ///
     /// # Errors
-    /// `errors`: `locked` when its patience is over (at once, if it has none), `deadlock` with the ring if the
-    /// wait would never end; else see [`commands::pessimistic_lock`]. The storage's.
+    /// - `locked`, after the request's timeout. A negative `wait_timeout` means not to wait.
+    /// - `deadlock`, with the cycle, if the wait would never end.
+    /// - The key errors of [`commands::pessimistic_lock`], and errors of the storage.
     pub async fn kv_pessimistic_lock(
         &self,
         request: PessimisticLockRequest,
@@ -56,18 +57,23 @@ impl<S: Storage> TxnApi<S> {
         }
     }
 
-    /// One attempt. Who has to wait takes a place in the table while the latches are still held.
+    /// Tries once to lock the keys. If the request must wait, it is added to the table while the
+    /// latches are still held.
     fn attempt(
         &self,
         reader: &crate::mvcc::MvccReader,
         request: &PessimisticLockRequest,
     ) -> Result<Decided<Attempt>> {
+        if commands::reads_values(request) {
+            let keys = request.mutations.iter().map(|mutation| &mutation.key[..]);
+            self.read_in_write(request.start_version, request.for_update_ts, keys)?;
+        }
         let decided = commands::pessimistic_lock(reader, request)?;
         let attempt = match decided.response {
             Locking::Done(response) => Attempt::Locked(response),
             Locking::Wait { key, lock } => {
                 let locked = KeyError { locked: Some(lock.to_info(&key)), ..Default::default() };
-                // Negative: the client would rather know at once.
+                // Negative: the client does not want to wait.
                 if request.wait_timeout < 0 {
                     return Err(locked.into());
                 }
@@ -78,11 +84,11 @@ impl<S: Storage> TxnApi<S> {
         Ok(Decided::new(decided.modifies, attempt))
     }
 
-    /// Holds a request until the region's `max_ts` can be relied on.
+    /// Waits until the region's `max_ts` is in sync.
     ///
     /// # Errors
-    /// `StaleCommand`, after a second: the client asks PD, and comes again. (`MaxTimestampNotSynced` would go
-    /// straight to its user.)
+    /// `StaleCommand`, after a second. The client then asks PD for the region and retries. (Clients
+    /// would report `MaxTimestampNotSynced` directly to their users.)
     pub(super) async fn wait_until_synced(&self, region: u64) -> Result<()> {
         if self.concurrency.is_synced(region) {
             return Ok(());
@@ -91,11 +97,11 @@ impl<S: Storage> TxnApi<S> {
         if before(self.concurrency.synced(region), &mut sleep).await {
             return Ok(());
         }
-        Err(later(format!("region {region} has a new leader, which waits for a timestamp")))
+        Err(later(format!("region {region} has a new leader that has no timestamp yet: retry")))
     }
 }
 
-/// An error after which the client asks PD, and comes again: `StaleCommand`.
+/// Creates a `StaleCommand` error, after which the client asks PD for the region and retries.
 pub(super) fn later(message: String) -> Error {
     let error =
         errorpb::Error { message, stale_command: Some(StaleCommand {}), ..Default::default() };

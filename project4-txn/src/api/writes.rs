@@ -10,17 +10,30 @@ use proto::kvrpcpb::{
     UnsafeDestroyRangeResponse,
 };
 use standalone::Storage;
+use standalone::storage::MAX_BATCH_LEN;
 
 use super::{TxnApi, check_key, check_keys, check_value, context, is_indefinite};
 use crate::commands::{self, Decided};
 use crate::mvcc::{Lock, LockKind, MvccReader};
 use crate::{Error, Result, TimeStamp};
 
+/// The result of one attempt to roll back.
+enum RollbackStep {
+    /// All keys are rolled back.
+    Done(Box<BatchRollbackResponse>),
+    /// Nothing was written. This key must be rolled back before the others.
+    PrimaryFirst(Vec<u8>),
+    /// Nothing was written. No key is committed, but the changes need several log entries.
+    InPortions,
+}
+
 impl<S: Storage> TxnApi<S> {
-    /// Phase one. Async commit and one-phase commit wait until the region's `max_ts` can be relied on.
+    /// Phase one of a commit. Async commit and one-phase commit wait until the region's `max_ts` is
+    /// in sync.
     ///
     /// # Errors
-    /// `errors`: see [`commands::prewrite`]. The storage's.
+    /// `errors`: see [`commands::prewrite`]. `abort`, for a transaction that is not above the GC
+    /// safe point. Errors of the storage.
     pub async fn kv_prewrite(&self, request: PrewriteRequest) -> Result<PrewriteResponse> {
         for mutation in &request.mutations {
             check_key(&mutation.key)?;
@@ -32,10 +45,21 @@ impl<S: Storage> TxnApi<S> {
             return self.prewrite_and_promise(&context, &request).await;
         }
         let keys = request.mutations.iter().map(|mutation| &mutation.key);
-        self.execute(&context, keys, |reader| commands::prewrite(reader, &request, None)).await
+        self.execute(&context, keys, |reader| {
+            self.read_in_prewrite(&request)?;
+            commands::prewrite(reader, &request, None)
+        })
+        .await
     }
 
-    /// A prewrite for which this store chooses the commit timestamp: see [`concurrency`](crate::concurrency).
+    /// Registers the read of a prewrite that checks whether keys exist.
+    fn read_in_prewrite(&self, request: &PrewriteRequest) -> Result<()> {
+        let (start, at) = (request.start_version, request.for_update_ts);
+        self.read_in_write(start, at, commands::keys_read(request))
+    }
+
+    /// Prewrites keys with a commit timestamp that this store chooses: see
+    /// [`concurrency`](crate::concurrency).
     async fn prewrite_and_promise(
         &self,
         context: &Context,
@@ -47,10 +71,12 @@ impl<S: Storage> TxnApi<S> {
             let mut promised = None;
             let result = self
                 .execute(context, keys(), |reader| {
-                    // Again, now that the reader has a term: leadership may have changed while we waited.
+                    // Check again now that the reader has a term: the leader may have changed
+                    // during the wait.
                     if !self.concurrency.is_synced(context.region_id) {
                         return Ok(Decided::only(None));
                     }
+                    self.read_in_prewrite(request)?;
                     let start_ts = TimeStamp::new(request.start_version);
                     let (primary, ttl) = (&request.primary_lock, request.lock_ttl);
                     let lock = Lock::new(LockKind::Put, primary, start_ts, ttl);
@@ -62,7 +88,7 @@ impl<S: Storage> TxnApi<S> {
                     let locks = self.concurrency.promise(floor.into(), lock, keys());
                     let chosen = locks.min_commit_ts();
                     promised = Some(locks);
-                    // Too late for what the client allows: then it is an ordinary transaction.
+                    // Above the client's limit, the transaction continues as an ordinary one.
                     let allowed =
                         request.max_commit_ts == 0 || chosen.get() <= request.max_commit_ts;
                     let decided = commands::prewrite(reader, request, allowed.then_some(chosen))?;
@@ -79,19 +105,20 @@ impl<S: Storage> TxnApi<S> {
         }
     }
 
-    /// Phase two.
+    /// Phase two of a commit.
     ///
     /// # Errors
-    /// `error`: see [`commands::commit`]. The storage's.
+    /// `error`: see [`commands::commit`]. Errors of the storage.
     pub async fn kv_commit(&self, request: CommitRequest) -> Result<CommitResponse> {
         let context = context(request.context.as_ref());
         self.execute(&context, &request.keys, |reader| commands::commit(reader, &request)).await
     }
 
-    /// Gives up, and sees to it that what is still on its way fails.
+    /// Rolls back all keys, or none. Prewrites that arrive later fail. If the changes do not fit
+    /// into one log entry, the whole request is checked first and then written in portions.
     ///
     /// # Errors
-    /// `error`: see [`commands::batch_rollback`]. The storage's.
+    /// `error`: see [`commands::batch_rollback`]. Errors of the storage.
     pub async fn kv_batch_rollback(
         &self,
         request: BatchRollbackRequest,
@@ -104,25 +131,41 @@ impl<S: Storage> TxnApi<S> {
             let attempt = self.execute(&context, &request.keys, |reader| {
                 let absent = commands::absent_primary(reader, &request)?;
                 if let Some(primary) = absent.filter(|_| !primary_went) {
-                    return Ok(Decided::only(Err(primary)));
+                    return Ok(Decided::only(RollbackStep::PrimaryFirst(primary)));
                 }
-                let decided = commands::batch_rollback(reader, &request)?;
-                Ok(Decided::new(decided.modifies, Ok(decided.response)))
+                let Decided { modifies, response } = commands::batch_rollback(reader, &request)?;
+                if commands::entry_len(&modifies) <= MAX_BATCH_LEN {
+                    return Ok(Decided::new(modifies, RollbackStep::Done(Box::new(response))));
+                }
+                // Here, too, the primary goes first, because the portions do not take effect at the
+                // same moment.
+                let primary = commands::async_primary(reader, &request)?;
+                let primary = primary.filter(|_| !primary_went);
+                let next = primary.map_or(RollbackStep::InPortions, RollbackStep::PrimaryFirst);
+                Ok(Decided::only(next))
             });
             match attempt.await? {
-                Ok(response) => return Ok(response),
-                Err(primary) => {
+                RollbackStep::Done(response) => return Ok(*response),
+                RollbackStep::PrimaryFirst(primary) => {
                     self.roll_back_primary(&context, request.start_version, primary).await?;
                     primary_went = true;
                 }
+                RollbackStep::InPortions => break,
             }
         }
+        let start_version = request.start_version;
+        self.execute_in_portions(&context, &request.keys, |reader, keys| {
+            let keys = keys.to_vec();
+            let part = BatchRollbackRequest { start_version, keys, ..Default::default() };
+            commands::batch_rollback(reader, &part)
+        })
+        .await
     }
 
-    /// Rolls back a primary whose owner's time is over.
+    /// Rolls back a transaction at its primary if its time to live is over.
     ///
     /// # Errors
-    /// `error`: see [`commands::cleanup`]. The storage's.
+    /// `error`: see [`commands::cleanup`]. Errors of the storage.
     pub async fn kv_cleanup(&self, request: CleanupRequest) -> Result<CleanupResponse> {
         check_key(&request.key)?;
         let context = context(request.context.as_ref());
@@ -144,22 +187,31 @@ impl<S: Storage> TxnApi<S> {
     /// Releases pessimistic locks.
     ///
     /// # Errors
-    /// The storage's.
+    /// Errors of the storage.
     pub async fn kv_pessimistic_rollback(
         &self,
         request: PessimisticRollbackRequest,
     ) -> Result<PessimisticRollbackResponse> {
         let context = context(request.context.as_ref());
-        self.execute(&context, &request.keys, |reader| {
-            commands::pessimistic_rollback(reader, &request)
+        let (start_version, for_update_ts) = (request.start_version, request.for_update_ts);
+        self.execute_in_portions(&context, &request.keys, |reader, keys| {
+            let keys = keys.to_vec();
+            let part = PessimisticRollbackRequest {
+                start_version,
+                for_update_ts,
+                keys,
+                ..Default::default()
+            };
+            commands::pessimistic_rollback(reader, &part)
         })
         .await
     }
 
-    /// What became of a transaction? An async-commit one whose time is over is finished first.
+    /// Returns the status of a transaction. If it uses async commit and its time to live is over,
+    /// it is finished first.
     ///
     /// # Errors
-    /// `error`: see [`commands::check_txn_status`]. The storage's.
+    /// `error`: see [`commands::check_txn_status`]. Errors of the storage.
     pub async fn kv_check_txn_status(
         &self,
         request: CheckTxnStatusRequest,
@@ -167,21 +219,40 @@ impl<S: Storage> TxnApi<S> {
         check_key(&request.primary_key)?;
         let context = context(request.context.as_ref());
         self.note([request.lock_ts, request.caller_start_ts]);
-        let ask = || {
-            self.execute(&context, [&request.primary_key], |reader| {
-                commands::check_txn_status(reader, &request)
-            })
-        };
-        let status = ask().await?;
-        let Some(lock) = commands::outlived(&request, &status) else { return Ok(status) };
-        self.finish(&context, lock).await;
-        ask().await
+        let mut status = self.status_now(&context, &request).await?;
+        if let Some(lock) = commands::outlived(&request, &status) {
+            self.finish(&context, lock).await;
+            status = self.status_now(&context, &request).await?;
+        }
+        commands::let_reader_pass(&request, &mut status);
+        Ok(status)
     }
 
-    /// Is an async-commit transaction complete on these keys?
+    /// Checks the status of a transaction. If its primary has an outdated lock, removes that first.
+    async fn status_now(
+        &self,
+        context: &Context,
+        request: &CheckTxnStatusRequest,
+    ) -> Result<CheckTxnStatusResponse> {
+        loop {
+            let attempt = self.execute(context, [&request.primary_key], |reader| {
+                if let Some(unlock) = commands::remove_outdated_lock(reader, request)? {
+                    return Ok(Decided::new(unlock, None));
+                }
+                let decided = commands::check_txn_status(reader, request)?;
+                Ok(Decided::new(decided.modifies, Some(decided.response)))
+            });
+            if let Some(status) = attempt.await? {
+                return Ok(status);
+            }
+        }
+    }
+
+    /// Checks whether an async-commit transaction has locked all of these keys: see
+    /// [`commands::check_secondary_locks`].
     ///
     /// # Errors
-    /// The storage's.
+    /// Errors of the storage.
     pub async fn kv_check_secondary_locks(
         &self,
         request: CheckSecondaryLocksRequest,
@@ -195,10 +266,10 @@ impl<S: Storage> TxnApi<S> {
         .await
     }
 
-    /// The owner is alive.
+    /// Keeps a transaction alive.
     ///
     /// # Errors
-    /// `error`: see [`commands::txn_heart_beat`]. The storage's.
+    /// `error`: see [`commands::txn_heart_beat`]. Errors of the storage.
     pub async fn kv_txn_heart_beat(
         &self,
         request: TxnHeartBeatRequest,
@@ -210,11 +281,13 @@ impl<S: Storage> TxnApi<S> {
         .await
     }
 
-    /// Finishes what decided transactions have left in the region. The keys are looked for first, and then
-    /// latched: nobody latches a whole region.
+    /// Resolves all locks that the request's transactions have left in the region. It answers only
+    /// when all are resolved, because the client then treats the region as clean. It first searches
+    /// for the locks, and then latches and resolves them, one portion at a time.
     ///
     /// # Errors
-    /// `error`: see [`commands::resolve_lock`]. The storage's.
+    /// `error`: see [`commands::resolve_lock`]. Errors of the storage. Locks that were resolved
+    /// before the error stay resolved.
     pub async fn kv_resolve_lock(
         &self,
         request: ResolveLockRequest,
@@ -222,21 +295,35 @@ impl<S: Storage> TxnApi<S> {
         let context = context(request.context.as_ref());
         self.note([request.start_version]);
         self.note(request.txn_infos.iter().map(|info| info.txn));
-        let reader = self.open(&context).await?;
-        let keys = commands::find_locks(&MvccReader::new(&reader), &request)?;
-        drop(reader);
-        self.execute(&context, &keys, |reader| commands::resolve_lock(reader, &request, &keys))
-            .await
+        let mut start = Vec::new();
+        loop {
+            let reader = self.open(&context).await?;
+            let found = commands::locks_from(&MvccReader::new(&reader), &request, &start)?;
+            drop(reader);
+            if !found.keys.is_empty() {
+                let resolving = self.execute_in_portions(&context, &found.keys, |reader, keys| {
+                    commands::resolve_lock(reader, &request, keys)
+                });
+                resolving.await?;
+            }
+            match found.next {
+                Some(next) => start = next,
+                None => return Ok(ResolveLockResponse::default()),
+            }
+        }
     }
 
-    /// Collects what nobody can see at or above the safe point, a chunk of keys at a time.
+    /// Collects all versions that no read at or above the safe point can see, one portion at a
+    /// time.
     ///
     /// # Errors
-    /// `error.abort`: the safe point is from the future. The storage's; what was collected before stays collected.
+    /// `error.abort`, if the safe point is in the future or above the scheduler's. Errors of the
+    /// storage. Earlier portions stay collected.
     pub async fn kv_gc(&self, request: GcRequest) -> Result<GcResponse> {
         let context = context(request.context.as_ref());
         let safe_point = TimeStamp::new(request.safe_point);
-        // A prewrite from so long ago would no longer find the rollback that forbids it.
+        // First refuse older prewrites, which might no longer find their transaction's rollback
+        // record.
         self.concurrency.raise_safe_point(safe_point)?;
         let mut from = Some(Vec::new());
         while let Some(start) = from {
@@ -251,10 +338,10 @@ impl<S: Storage> TxnApi<S> {
         Ok(GcResponse::default())
     }
 
-    /// Removes a range of keys with all versions and locks, past all transactions.
+    /// Removes a range of keys with all versions and locks. It ignores running transactions.
     ///
     /// # Errors
-    /// The storage's.
+    /// Errors of the storage.
     pub async fn kv_delete_range(
         &self,
         request: DeleteRangeRequest,
@@ -266,10 +353,11 @@ impl<S: Storage> TxnApi<S> {
         Ok(DeleteRangeResponse::default())
     }
 
-    /// As [`TxnApi::kv_delete_range`], for this store's part of the range, whatever region it is in.
+    /// Does the same as [`TxnApi::kv_delete_range`] for this store's part of the range, in all its
+    /// regions.
     ///
     /// # Errors
-    /// The storage's.
+    /// Errors of the storage.
     pub async fn unsafe_destroy_range(
         &self,
         request: UnsafeDestroyRangeRequest,

@@ -1,4 +1,4 @@
-//! The calls of `tikvpb.Tikv` that the commands make, each with its answer.
+//! The calls of `tikvpb.Tikv` that the commands use, each with its response type.
 
 use proto::errorpb;
 use proto::kvrpcpb::{
@@ -17,20 +17,20 @@ use txn::client::{Request, Response};
 
 /// A request to a region.
 pub trait Call: Clone + Send + Sync + 'static {
-    /// What comes back.
+    /// The type of the response.
     type Answer: Send;
 
-    /// Sends it, to the peer that the context names.
+    /// Sends the request to the peer in the context.
     ///
     /// # Errors
-    /// The line's, and what no answer has a place for.
+    /// A failed connection, and errors without a place in the response.
     fn send(
         self,
         store: TikvClient<Channel>,
         context: Context,
     ) -> impl Future<Output = Result<Self::Answer, Status>> + Send;
 
-    /// Why this peer does not answer, if it does not.
+    /// Returns the region error of a response, if there is one.
     fn region_error(answer: &Self::Answer) -> Option<&errorpb::Error>;
 }
 
@@ -72,10 +72,10 @@ calls!(
     SplitRegionRequest => split_region -> SplitRegionResponse,
 );
 
-/// Sends a request of a transaction's client, to the peer that it names.
+/// Sends a request of the transaction client to the peer in its context.
 ///
 /// # Errors
-/// The line's, and what no answer has a place for.
+/// A failed connection, and errors without a place in the response.
 pub async fn deliver(request: Request, store: TikvClient<Channel>) -> Result<Response, Status> {
     macro_rules! by_name {
         ($($name:ident),+) => {

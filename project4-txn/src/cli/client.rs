@@ -1,19 +1,22 @@
-//! A small client: knows which store leads which region, and asks again where that helps.
+//! A small client that finds the leader of each region and retries where that helps.
 //!
-//! The map is a cache. It is filled from PD, mended by a store that names another leader, and otherwise forgotten where it
-//! was wrong: the next question fills it again.
+//! Its region map is a cache, filled from PD. If a store names another leader, the entry is
+//! corrected. Any other wrong entry is removed, and the next request asks PD again.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use multiraft::raftstore::server::Pd;
 use proto::errorpb;
 use proto::kvrpcpb::Context;
 use proto::metapb::{Peer, Region};
 use proto::tikvpb::tikv_client::TikvClient;
+use standalone::raw::MAX_ANSWER_LEN;
+use standalone::server::Security;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 use tonic::{Code, Status};
 use txn::TimeStamp;
 use txn::client::{Request, Response};
@@ -23,108 +26,111 @@ use super::pd::{Scheduler, said};
 use super::tso::Tso;
 use crate::AnyError;
 
-/// How long one goes on asking.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The time limit for all attempts of a call.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Between two attempts: the first pause, and the longest.
+/// The first pause between two attempts, and the longest.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(200));
 
-/// Connections to each store. HTTP/2 needs one, but a single one is a single task's work on either side.
+/// The number of connections to each store. One would be enough for HTTP/2, but a single task would
+/// then handle it on each side.
 const CONNECTIONS: usize = 4;
 
-/// A client.
+/// A client for raw and transactional calls.
 pub struct Client {
     pd: Scheduler,
     tso: Tso,
-    // Locks because many tasks share these; held for a few operations, never across a wait.
-    /// What goes on behind the users' backs.
+    // Mutexes, because many tasks share these fields. They are held for a few operations, never
+    // across a wait.
+    /// Background work of commits and rollbacks.
     behind: Mutex<JoinSet<()>>,
     map: Mutex<Map>,
 }
 
 #[derive(Default)]
 struct Map {
-    /// By their first position. They may overlap when one of them is old: the one that begins last is asked.
+    /// The regions by their first position. Outdated entries may overlap; then the one with the
+    /// higher start is used.
     regions: BTreeMap<Vec<u8>, Route>,
     addresses: BTreeMap<u64, String>,
-    doors: BTreeMap<String, Door>,
+    connections: BTreeMap<String, Connections>,
 }
 
-/// A region, and who leads it as far as we know.
+/// A region and its presumed leader.
 #[derive(Clone)]
 struct Route {
     region: Region,
     leader: Peer,
 }
 
-/// The connections to a store, taken in turn.
-struct Door {
-    connections: Vec<TikvClient<Channel>>,
+/// The connections to a store, used in turn.
+struct Connections {
+    all: Vec<TikvClient<Channel>>,
     next: usize,
 }
 
-/// Why there is no answer.
+/// The reason why a call failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Failed {
-    /// Asked for as long as it makes sense. It may have happened.
-    #[error("gave up after {} s; the last answer: {_0}. `tinykv ctl store` and `region` show what PD knows", PATIENCE.as_secs())]
+    /// All attempts failed. The last one may still have taken effect.
+    #[error("gave up after {} s; the last answer: {_0}. `tinykv ctl store` and `region` show what PD knows", TIMEOUT.as_secs())]
     GaveUp(String),
-    /// It did not happen, and asking again would not help.
+    /// The call had no effect, and a retry would not help.
     #[error("{0}")]
     Refused(String),
 }
 
-/// What became of one attempt.
+/// The result of a failed attempt.
 enum Attempt {
-    /// The store knows better: ask there, at once.
+    /// The store has named another leader. Retry there at once.
     Elsewhere,
-    /// Ask again a little later.
+    /// Retry after a pause. Contains the reason.
     Later(String),
     Refused(String),
 }
 
 impl Client {
-    /// Finds the cluster.
+    /// Connects to the cluster of this PD.
     ///
     /// # Errors
-    /// There is no PD at this address, in words.
-    pub async fn connect(address: &str) -> Result<Client, AnyError> {
-        let pd = Scheduler::connect(address).await?;
+    /// There is no PD at this address. The text gives the reason and the next step.
+    pub async fn connect(address: &str, security: &Security) -> Result<Client, AnyError> {
+        let pd = Scheduler::connect(address, security).await?;
         let tso = Tso::new(pd.line().clone());
         Ok(Client { pd, tso, behind: Mutex::default(), map: Mutex::default() })
     }
 
-    /// Does something that nobody waits for.
+    /// Starts work in the background.
     pub fn behind(&self, work: impl Future<Output = ()> + Send + 'static) {
         let mut behind = self.behind.lock().unwrap_or_else(PoisonError::into_inner);
-        // What is done leaves room.
+        // Remove finished tasks first.
         while behind.try_join_next().is_some() {}
         behind.spawn(work);
     }
 
-    /// Waits until all of that is done: before the process ends.
+    /// Waits until all background work is done. Call this before the process ends.
     pub async fn settled(&self) {
         let behind =
             std::mem::take(&mut *self.behind.lock().unwrap_or_else(PoisonError::into_inner));
         behind.join_all().await;
     }
 
-    /// Who knows where everything is.
+    /// Returns the connection to PD.
     pub fn pd(&self) -> &Scheduler {
         &self.pd
     }
 
     fn map(&self) -> MutexGuard<'_, Map> {
-        // Nothing below panics while it holds the lock.
+        // No code panics while it holds the mutex.
         self.map.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A timestamp that is larger than all that were handed out before this was called.
+    /// Returns a timestamp that is larger than all that were issued before this call.
     ///
     /// # Errors
-    /// [`Failed::GaveUp`]: PD does not answer.
+    /// [`Failed::GaveUp`], if PD does not answer.
     pub async fn timestamp(&self) -> Result<TimeStamp, Failed> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             match self.timestamp_once().await {
                 Ok(ts) => return Ok(ts),
@@ -134,7 +140,7 @@ impl Client {
         }
     }
 
-    /// The same, asked for once.
+    /// Returns a timestamp, with a single attempt.
     ///
     /// # Errors
     /// PD does not answer.
@@ -142,10 +148,10 @@ impl Client {
         self.tso
             .get()
             .await
-            .ok_or_else(|| format!("PD at {} gives no timestamp", self.pd.address()))
+            .ok_or_else(|| format!("PD at {} returned no timestamp", self.pd.address()))
     }
 
-    /// Asks the leader of the region at this position; again, where that helps.
+    /// Sends a call to the leader of the region at this position. Retries where that helps.
     ///
     /// # Errors
     /// See [`Failed`].
@@ -153,7 +159,8 @@ impl Client {
         Ok(self.ask_region(position, call).await?.0)
     }
 
-    /// The same, with the region that answered: what is asked for may go on behind its end.
+    /// Does the same as [`Client::ask`], and also returns the region. A scan can then continue at
+    /// the region's end.
     ///
     /// # Errors
     /// See [`Failed`].
@@ -162,19 +169,19 @@ impl Client {
         position: &[u8],
         call: C,
     ) -> Result<(C::Answer, Region), Failed> {
-        let mut patience = Patience::new();
+        let mut backoff = Backoff::new();
         loop {
             match self.ask_once(position, call.clone()).await {
                 Ok(answered) => return Ok(answered),
-                Err(again) => again.wait(&mut patience).await?,
+                Err(again) => again.wait(&mut backoff).await?,
             }
         }
     }
 
-    /// Asks once.
+    /// Sends a call with a single attempt.
     ///
     /// # Errors
-    /// What to do next: see [`Again::wait`].
+    /// [`Again::wait`] decides whether to retry.
     pub async fn ask_once<C: Call>(
         &self,
         position: &[u8],
@@ -200,10 +207,10 @@ impl Client {
         }
     }
 
-    /// The region of a position, and who leads it, as far as anybody knows.
+    /// Returns the region at a position, and its presumed leader.
     ///
     /// # Errors
-    /// Nobody does.
+    /// PD does not know the region or its leader.
     pub async fn region(&self, position: &[u8]) -> Result<(Region, Peer), String> {
         match self.route(position).await {
             Ok(Route { region, leader }) => Ok((region, leader)),
@@ -211,16 +218,16 @@ impl Client {
         }
     }
 
-    /// Sends a request of a transaction's to a store, once. What the store says about the region is noted here, and may
-    /// be all that the response has.
+    /// Sends a request of a transaction to a store, with a single attempt. If the response has a
+    /// region error, the region map is updated, and the response is still returned.
     ///
     /// # Errors
-    /// There is no answer. It may have happened.
+    /// There is no answer. The request may have taken effect.
     pub async fn deliver(&self, store: u64, request: Request) -> Result<Response, String> {
         let context = request.context();
         let (region, peer) = (context.region_id, context.peer.unwrap_or_default());
-        let (door, address) = self.store(store).await.map_err(Attempt::why)?;
-        match calls::deliver(request, door).await {
+        let (connection, address) = self.store(store).await.map_err(Attempt::why)?;
+        match calls::deliver(request, connection).await {
             Ok(response) => {
                 if let Some(error) = response.region_error() {
                     self.learn(region, peer, error);
@@ -234,7 +241,7 @@ impl Client {
         }
     }
 
-    /// The region of a position.
+    /// Returns the region at a position, from the map or from PD.
     async fn route(&self, position: &[u8]) -> Result<Route, Attempt> {
         let known = self.map().route(position);
         if let Some(route) = known {
@@ -250,7 +257,7 @@ impl Client {
         Ok(route)
     }
 
-    /// A line to a store, and where it is.
+    /// Returns a connection to a store, and a text with its id and address for messages.
     async fn store(&self, id: u64) -> Result<(TikvClient<Channel>, String), Attempt> {
         if !self.map().addresses.contains_key(&id) {
             let stores = self.pd.stores().await.map_err(Attempt::Later)?;
@@ -258,12 +265,12 @@ impl Client {
         }
         let mut map = self.map();
         let address = map.addresses.get(&id).cloned();
-        let address = address.ok_or_else(|| Attempt::Later(format!("nobody knows store {id}")))?;
-        let store = map.connection(&address).map_err(Attempt::Refused)?;
+        let address = address.ok_or_else(|| Attempt::Later(format!("PD has no store {id}")))?;
+        let store = map.connection(&address, self.pd.line()).map_err(Attempt::Refused)?;
         Ok((store, format!("store {id} at {address}")))
     }
 
-    /// What a store says about the region that this peer of it was asked about.
+    /// Updates the region map after a region error. `asked` is the peer that returned it.
     fn learn(&self, region: u64, asked: Peer, error: &errorpb::Error) -> Attempt {
         if let Some(leader) = error.not_leader.as_ref().and_then(|not| not.leader)
             && leader.id != asked.id
@@ -277,7 +284,8 @@ impl Client {
         Attempt::Later(error.message.clone())
     }
 
-    /// The region is not what it was, or its store is away, or somewhere else.
+    /// Removes a region and its store's address from the map, because one of them may be out of
+    /// date.
     fn forget(&self, region: u64) {
         let mut map = self.map();
         let Map { regions, addresses, .. } = &mut *map;
@@ -290,11 +298,11 @@ impl Client {
         });
     }
 
-    /// Sorts keys by the region that has them now, so that each region can be asked for its part. A part has at most
-    /// `most` bytes, or one key.
+    /// Groups keys by their current region, so that each region gets one request. The keys must be
+    /// sorted. A part has at most `most` bytes, unless a single key is larger.
     ///
     /// # Errors
-    /// PD's.
+    /// Errors of PD.
     pub async fn parts<K>(
         &self,
         keys: impl IntoIterator<Item = (Vec<u8>, K, usize)>,
@@ -303,11 +311,11 @@ impl Client {
         let mut parts: Vec<(Vec<u8>, Vec<K>)> = Vec::new();
         let mut last: Option<(u64, usize)> = None;
         for (position, key, bytes) in keys {
-            let mut patience = Patience::new();
+            let mut backoff = Backoff::new();
             let region = loop {
                 match self.route(&position).await {
                     Ok(route) => break route.region.id,
-                    Err(attempt) => Again(attempt).wait(&mut patience).await?,
+                    Err(attempt) => Again(attempt).wait(&mut backoff).await?,
                 }
             };
             match (&mut last, parts.last_mut()) {
@@ -327,46 +335,46 @@ impl Client {
     }
 }
 
-/// An attempt that brought no answer.
+/// A failed attempt.
 pub struct Again(Attempt);
 
 impl Again {
-    /// Waits until it makes sense to ask again.
+    /// Waits until the next attempt.
     ///
     /// # Errors
-    /// It makes none any more.
-    pub async fn wait(self, patience: &mut Patience) -> Result<(), Failed> {
+    /// A retry would not help, or the time limit is reached.
+    pub async fn wait(self, backoff: &mut Backoff) -> Result<(), Failed> {
         match &self.0 {
             Attempt::Refused(why) => return Err(Failed::Refused(why.clone())),
             Attempt::Elsewhere => {}
             Attempt::Later(_) => {
-                sleep(patience.pause).await;
-                patience.pause = (patience.pause * 2).min(PAUSE.1);
+                sleep(backoff.pause).await;
+                backoff.pause = (backoff.pause * 2).min(PAUSE.1);
             }
         }
-        if Instant::now() >= patience.deadline { Err(Failed::GaveUp(self.0.why())) } else { Ok(()) }
+        if Instant::now() >= backoff.deadline { Err(Failed::GaveUp(self.0.why())) } else { Ok(()) }
     }
 }
 
 impl Attempt {
     fn why(self) -> String {
         match self {
-            Attempt::Elsewhere => "the leader moves".into(),
+            Attempt::Elsewhere => "the region has a new leader".into(),
             Attempt::Later(why) | Attempt::Refused(why) => why,
         }
     }
 }
 
-/// What is left of it.
-pub struct Patience {
+/// The remaining time for the attempts of a call.
+pub struct Backoff {
     deadline: Instant,
     pause: Duration,
 }
 
-impl Patience {
-    /// All of it.
-    pub fn new() -> Patience {
-        Patience { deadline: Instant::now() + PATIENCE, pause: PAUSE.0 }
+impl Backoff {
+    /// Starts with the full time limit.
+    pub fn new() -> Backoff {
+        Backoff { deadline: Instant::now() + TIMEOUT, pause: PAUSE.0 }
     }
 }
 
@@ -377,24 +385,28 @@ impl Map {
         (end.is_empty() || position < &end[..]).then(|| route.clone())
     }
 
-    fn connection(&mut self, address: &str) -> Result<TikvClient<Channel>, String> {
-        if !self.doors.contains_key(address) {
-            let endpoint = Endpoint::from_shared(format!("http://{address}"))
-                .map_err(|e| format!("a store's address is {address}: {e}"))?
+    fn connection(&mut self, address: &str, pd: &Pd) -> Result<TikvClient<Channel>, String> {
+        if !self.connections.contains_key(address) {
+            let endpoint = pd
+                .endpoint(address)
+                .map_err(|e| format!("a store has the invalid address {address}: {e}"))?
                 .connect_timeout(Duration::from_secs(1))
                 .timeout(Duration::from_secs(5))
                 .tcp_nodelay(true);
-            let connect = || TikvClient::new(endpoint.connect_lazy());
-            let connections = (0..CONNECTIONS).map(|_| connect()).collect();
-            self.doors.insert(address.to_owned(), Door { connections, next: 0 });
+            let connect = || {
+                TikvClient::new(endpoint.connect_lazy()).max_decoding_message_size(MAX_ANSWER_LEN)
+            };
+            let all = (0..CONNECTIONS).map(|_| connect()).collect();
+            self.connections.insert(address.to_owned(), Connections { all, next: 0 });
         }
-        let door = self.doors.get_mut(address).ok_or("it was just put there")?;
-        door.next = (door.next + 1) % CONNECTIONS;
-        Ok(door.connections[door.next].clone())
+        let store = self.connections.get_mut(address).ok_or("it was just put there")?;
+        store.next = (store.next + 1) % CONNECTIONS;
+        Ok(store.all[store.next].clone())
     }
 }
 
-/// A broken line says nothing about the question; the rest of the statuses do.
+/// Decides whether a gRPC status allows a retry. A failed connection allows one, because no store
+/// has refused the request.
 fn judged(status: &Status, who: &str) -> Attempt {
     let why = format!("{who}: {}", said(status));
     match status.code() {

@@ -1,4 +1,4 @@
-//! The little of HTTP that it takes to ask a status page on this machine.
+//! A minimal HTTP client for the status pages.
 
 use std::time::Duration;
 
@@ -8,16 +8,17 @@ use tokio::time::timeout;
 
 use crate::AnyError;
 
-/// How long an answer may take.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The time limit for a response.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The longest answer that is read, in bytes.
+/// The maximum length of a response, in bytes.
 const LONGEST: u64 = 64 << 20;
 
-/// Asks, and returns what is said. `header` is a whole line.
+/// Sends a request and returns the body of the response. `header` is a whole line.
 ///
 /// # Errors
-/// Nobody is there, or what he says instead.
+/// The address cannot be reached, or the status is not 200. The text is then the body of the
+/// response.
 pub async fn ask(
     method: &str,
     addr: &str,
@@ -35,8 +36,8 @@ pub async fn ask(
         stream.take(LONGEST).read_to_end(&mut answer).await?;
         Ok::<_, std::io::Error>(String::from_utf8_lossy(&answer).into_owned())
     };
-    let late = || format!("the status pages at {addr} did not answer for {} s", PATIENCE.as_secs());
-    let answer = timeout(PATIENCE, exchange).await.map_err(|_| late())?;
+    let late = || format!("the status pages at {addr} did not answer for {} s", TIMEOUT.as_secs());
+    let answer = timeout(TIMEOUT, exchange).await.map_err(|_| late())?;
     let answer = answer.map_err(|e| {
         format!(
             "the status pages at {addr} cannot be reached ({e}): name the scheduler's with --status"
@@ -50,9 +51,9 @@ pub async fn ask(
             Err(format!("the status pages at {addr} answer {code} to {method} {path}").into())
         }
         Some(_) => Err(body.into()),
-        None => Err(format!(
-            "who answers at {addr} are no status pages: name the scheduler's with --status"
-        )
-        .into()),
+        None => {
+            Err(format!("{addr} does not serve status pages: name the scheduler's with --status")
+                .into())
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! The commands.
+//! The commands of `tinykv`.
 
 pub mod bench;
 mod calls;

@@ -1,4 +1,5 @@
-//! The scheduler (PD), as the commands ask it: each answer comes within seconds, or says in words why there is none.
+//! The commands' access to the scheduler (PD). Each call ends within seconds, with an answer or
+//! with the reason why there is none.
 
 use std::time::Duration;
 
@@ -9,55 +10,56 @@ use proto::pdpb::{
     GetAllStoresRequest, GetMembersRequest, GetRegionByIdRequest, GetRegionRequest,
     GetRegionResponse,
 };
+use raftkv::server::endpoint;
+use standalone::server::Security;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use tonic::transport::Endpoint;
 use tonic::{Code, Status};
 
-/// How long one waits for PD to be there, and for the answer to a single question.
-const PATIENCE: Duration = Duration::from_secs(3);
+/// The time limit for connecting to PD, and for the answer to one call.
+const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What to do when there is none.
+/// The next step if there is no PD.
 const START: &str = "Start a cluster (`cargo playground`), or name its PD with --pd";
 
-/// A line to PD.
+/// A connection to PD.
 pub struct Scheduler {
     address: String,
     pd: Pd,
 }
 
 impl Scheduler {
-    /// Finds out which cluster it is of.
+    /// Connects to PD and learns the id of its cluster.
     ///
     /// # Errors
-    /// There is no PD at this address: who is, and what to do.
-    pub async fn connect(address: &str) -> Result<Scheduler, String> {
+    /// There is no PD at this address. The text says what answers there instead, and what to do.
+    pub async fn connect(address: &str, security: &Security) -> Result<Scheduler, String> {
         let wrong = |what: String| format!("`--pd` is {address}: {what}");
         let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
         if port.is_none() {
             return Err(wrong("it must be HOST:PORT, as in 127.0.0.1:2379".into()));
         }
-        match timeout(PATIENCE, Pd::connect(address)).await {
+        match timeout(TIMEOUT, Pd::connect_with(address, security)).await {
             Ok(Ok(pd)) => Ok(Scheduler { address: address.into(), pd }),
             Ok(Err(what)) => Err(wrong(what)),
-            Err(_) => Err(wrong(who_is_there(address).await)),
+            Err(_) => Err(wrong(who_is_there(address, security).await)),
         }
     }
 
-    /// Where it is.
+    /// Returns PD's address.
     pub fn address(&self) -> &str {
         &self.address
     }
 
-    /// For questions that have their own patience.
+    /// Returns the connection, for calls with their own time limit.
     pub fn line(&self) -> &Pd {
         &self.pd
     }
 
-    /// The region at a position, as PD knows it.
+    /// Returns the region at a position, as PD knows it.
     ///
     /// # Errors
-    /// There is no answer, in words.
+    /// The text gives the reason.
     pub async fn region_at(&self, position: &[u8]) -> Result<GetRegionResponse, String> {
         let region_key = position.to_vec().into();
         let ask =
@@ -65,20 +67,20 @@ impl Scheduler {
         self.ask(self.pd.client().get_region(ask)).await
     }
 
-    /// A region by its id.
+    /// Returns the region with this id.
     ///
     /// # Errors
-    /// As [`Scheduler::region_at`].
+    /// The errors of [`Scheduler::region_at`].
     pub async fn region_by_id(&self, region_id: u64) -> Result<GetRegionResponse, String> {
         let header = Some(self.pd.header());
         let ask = GetRegionByIdRequest { header, region_id, ..Default::default() };
         self.ask(self.pd.client().get_region_by_id(ask)).await
     }
 
-    /// All stores.
+    /// Returns all stores.
     ///
     /// # Errors
-    /// As [`Scheduler::region_at`].
+    /// The errors of [`Scheduler::region_at`].
     pub async fn stores(&self) -> Result<Vec<Store>, String> {
         let ask = GetAllStoresRequest { header: Some(self.pd.header()), ..Default::default() };
         Ok(self.ask(self.pd.client().get_all_stores(ask)).await?.stores)
@@ -89,15 +91,15 @@ impl Scheduler {
         asking: impl Future<Output = Result<tonic::Response<T>, Status>>,
     ) -> Result<T, String> {
         let address = &self.address;
-        match timeout(PATIENCE, asking).await {
+        match timeout(TIMEOUT, asking).await {
             Ok(Ok(answer)) => Ok(answer.into_inner()),
             Ok(Err(status)) => Err(format!("PD at {address}: {}", said(&status))),
-            Err(_) => Err(format!("PD at {address} has not answered for {} s", PATIENCE.as_secs())),
+            Err(_) => Err(format!("PD at {address} did not answer in {} s", TIMEOUT.as_secs())),
         }
     }
 }
 
-/// What a status says, down to the reason: "transport error" alone is none.
+/// Returns the text of a status with its causes, because "transport error" alone explains nothing.
 pub fn said(status: &Status) -> String {
     let mut text = status.message().to_owned();
     let mut source = std::error::Error::source(status);
@@ -111,33 +113,39 @@ pub fn said(status: &Status) -> String {
     if text.is_empty() { format!("{:?}", status.code()) } else { text }
 }
 
-/// Why nobody at this address says of which cluster it is the PD.
-async fn who_is_there(address: &str) -> String {
-    match timeout(PATIENCE, TcpStream::connect(address)).await {
+/// Finds out why PD's cluster id is not available at this address.
+async fn who_is_there(address: &str, security: &Security) -> String {
+    match timeout(TIMEOUT, TcpStream::connect(address)).await {
         Ok(Ok(_)) => {}
-        Ok(Err(error)) => return format!("nobody answers there ({error}). {START}"),
-        Err(_) => return format!("nobody answers there. {START}"),
+        Ok(Err(error)) => return format!("cannot connect ({error}). {START}"),
+        Err(_) => return format!("cannot connect in time. {START}"),
     }
     let ask = async {
-        let channel = Endpoint::from_shared(format!("http://{address}"))?.connect().await?;
+        let channel = endpoint(address, security)?.connect().await?;
         let asked = PdClient::new(channel).get_members(GetMembersRequest::default()).await;
         Ok::<_, tonic::transport::Error>(asked.err())
     };
-    match timeout(PATIENCE, ask).await {
+    match timeout(TIMEOUT, ask).await {
         Ok(Ok(None)) => "it answers now: try again".into(),
         Ok(Ok(Some(status))) if status.code() == Code::Unimplemented => {
-            format!("a store answers there, or another service, and no PD. {START}")
+            format!("this is a store or another service, not PD. {START}")
         }
         Ok(Ok(Some(status))) => {
             let said = said(&status);
-            format!("who answers there is no PD: the status pages, perhaps ({said}). {START}")
+            format!("this is not PD, but it may be the status pages ({said}). {START}")
         }
-        Ok(Err(error)) => {
-            format!("who answers there is no PD: the status pages, perhaps ({error}). {START}")
+        Ok(Err(error)) if security.is_on() => {
+            format!(
+                "there is no PD with TLS and a certificate of your authority ({error}). {START}"
+            )
         }
+        Ok(Err(error)) => format!(
+            "this is not PD without TLS. It may need --cacert, --cert and --key, or it may be the \
+             status pages ({error}). {START}"
+        ),
         Err(_) => format!(
-            "somebody takes the connection, and says nothing for {} s. {START}",
-            PATIENCE.as_secs()
+            "the server accepts the connection, but does not answer for {} s. {START}",
+            TIMEOUT.as_secs()
         ),
     }
 }

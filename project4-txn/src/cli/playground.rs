@@ -1,4 +1,4 @@
-//! `tinykv playground`: everything in one process.
+//! `tinykv playground`: a whole cluster in one process.
 
 use std::io::{self, Write as _};
 use std::path::PathBuf;
@@ -11,22 +11,22 @@ use txn::server::{Config, Pages, Playground, PlaygroundConfig, Solo};
 use crate::dashboard::control::{Control, Order};
 use crate::{AnyError, dashboard};
 
-/// The flags.
+/// The options of the playground.
 #[derive(clap::Args)]
 pub struct Args {
-    /// How many stores; 1 is a store without replication or scheduler
+    /// The number of stores; a single store has no replication and no scheduler
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     stores: u16,
 
-    /// Where clients reach PD: this is the address to give to a client
+    /// The address of PD; give this address to clients
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2379")]
     pd_addr: String,
 
-    /// Where the first store is; the others take the ports behind it, and port 0 picks free ones
+    /// The address of the first store; the others use the next ports, and port 0 picks free ones
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:20160")]
     addr: String,
 
-    /// Where the scheduler's status pages are
+    /// The address of the scheduler's status pages and the dashboard
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2381")]
     status_addr: String,
 
@@ -34,21 +34,22 @@ pub struct Args {
     #[arg(long, value_name = "DIR", default_value = "./tinykv-data")]
     data: PathBuf,
 
-    /// Keep nothing: data lives in a temporary directory, which is removed at the end
+    /// Keep the data in a temporary directory, which is deleted at the end
     #[arg(long, conflicts_with = "data")]
     memory: bool,
 
-    /// Memory for cached pages, in MiB, of each store
+    /// Memory for cached pages in each store, in MiB
     #[arg(long, value_name = "N", default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..))]
     cache_mib: u16,
 
-    /// What to log, to standard error: error, warn, info, debug, trace, or a filter like `txn=debug`
+    /// The log output on standard error: error, warn, info, debug, trace, or a filter like
+    /// `txn=debug`
     #[arg(long, value_name = "FILTER", default_value = "warn")]
     pub log: String,
 }
 
 impl Args {
-    /// Those of a playground that is asked for without any.
+    /// Returns the default options, for `tinykv` without a command.
     pub fn usual() -> Args {
         #[derive(clap::Parser)]
         struct Usual {
@@ -61,7 +62,8 @@ impl Args {
 
 /// Runs a playground until it is interrupted.
 pub async fn run(args: &Args) -> Result<(), AnyError> {
-    // Listened for before anything is open, so that a signal during the start ends it in order, too.
+    // Watch for signals before anything is open. Then a signal during the start also causes a clean
+    // shutdown.
     let interrupted = interrupted()?;
     if args.stores == 1 {
         return solo(args, interrupted).await;
@@ -96,7 +98,7 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
             Some((order, answer)) = orders.recv() => {
                 let done = obey(&mut playground, order).await;
                 control.told(&pd, playground.slots());
-                // Who asked may have gone.
+                // The client may have disconnected.
                 let _ = answer.send(done);
             }
         }
@@ -105,7 +107,7 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
     done
 }
 
-/// Does what somebody asked for on the page, or by `tinykv ctl`.
+/// Executes a command of the dashboard or of `tinykv ctl`.
 async fn obey(playground: &mut Playground, order: Order) -> Result<String, String> {
     match order {
         Order::Stop(id) => {
@@ -136,16 +138,17 @@ async fn solo(args: &Args, interrupted: impl Future<Output = ()>) -> Result<(), 
     Ok(())
 }
 
-/// The address `n` ports behind this one; port 0 stays 0.
+/// Returns the address with a port that is higher by `n`. Port 0 stays 0.
 fn behind(addr: &str, n: u16) -> Result<String, String> {
-    let wrong = || format!("`addr` is {addr}: it must be HOST:PORT, with {n} more ports behind it");
+    let wrong = || format!("`addr` is {addr}: it must be HOST:PORT, with {n} more ports after it");
     let (host, port) = addr.rsplit_once(':').ok_or_else(wrong)?;
     let port: u16 = port.parse().map_err(|_| wrong())?;
     let port = if port == 0 { 0 } else { port.checked_add(n).ok_or_else(wrong)? };
     Ok(format!("{host}:{port}"))
 }
 
-/// The first line is for programs that start us, the rest for people.
+/// Returns the text that is printed after the start. Programs that start this one read the first
+/// line. The rest is for the user.
 fn welcome(playground: &Playground, data: &str) -> String {
     let (pd, status) = (playground.scheduler().addr(), playground.scheduler().status_addr());
     let line = |store: &StoreServer| {
@@ -163,19 +166,19 @@ fn welcome(playground: &Playground, data: &str) -> String {
     )
 }
 
-/// A reader that hung up is no reason to end.
+/// Prints text to standard output. Ignores a closed pipe.
 fn tell(text: &str) {
     let _ = io::stdout().write_all(text.as_bytes());
     let _ = io::stdout().flush();
 }
 
-/// A directory of its own, removed at the end.
+/// Creates a temporary directory, which is removed at the end.
 fn scratch() -> Result<TempDir, AnyError> {
     let made = tempfile::Builder::new().prefix("tinykv-").tempdir();
     made.map_err(|error| {
         let here = std::env::temp_dir();
         let here = here.display();
-        format!("no temporary directory can be made in {here}: {error}; set TMPDIR, or give --data")
+        format!("cannot create a temporary directory in {here}: {error}; set TMPDIR or use --data")
             .into()
     })
 }

@@ -1,4 +1,4 @@
-//! `tinykv scheduler` and `tinykv store`: one part of a cluster, a process of its own.
+//! `tinykv scheduler` and `tinykv store`: one server of a cluster, in a separate process.
 
 use std::io::{self, Write as _};
 
@@ -11,11 +11,13 @@ use standalone::server::interrupted;
 
 /// Runs a scheduler.
 pub async fn scheduler(settings: &scheduler::Settings) -> Result<(), AnyError> {
-    // Listened for before anything is open, so that a signal during the start ends it in order, too.
+    // Watch for signals before anything is open. Then a signal during the start also causes a clean
+    // shutdown.
     let interrupted = interrupted()?;
     let scheduler = Scheduler::start_with(settings, dashboard::of_scheduler).await?;
     let (addr, status_addr) = (scheduler.addr(), scheduler.status_addr());
-    // One line for programs that start us; the rest is log. A reader that hung up is no reason to end.
+    // One line for programs that start this one; everything else is log output. Ignore a closed
+    // pipe.
     let data = settings.data.display();
     let _ = writeln!(io::stdout(), "ready addr={addr} status-addr={status_addr} data={data}");
     let failed = tokio::select! {

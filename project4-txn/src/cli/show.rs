@@ -1,17 +1,18 @@
-//! Keys and values as text.
+//! Keys and values as printable text.
 
 use std::fmt::Display;
 use std::io::{self, Write as _};
 
-/// A line to standard output.
+/// Prints a line to standard output.
 ///
 /// # Errors
-/// Who reads has hung up, as `head` does; there is nobody to tell any more.
+/// The reader has closed the pipe, as `head` does. There is nothing left to do.
 pub fn say(line: impl Display) -> io::Result<()> {
     writeln!(io::stdout(), "{line}")
 }
 
-/// Text as it is; other bytes as `\xff`, and what would be taken for that with a `\` before it.
+/// Returns text unchanged, and other bytes as escapes such as `\xff`. Text with a `\` is also
+/// escaped, because it could be read as an escape.
 pub fn show(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
         Ok(text) if !text.chars().any(|c| c.is_control() || c == '\\') => text.to_owned(),
@@ -19,10 +20,11 @@ pub fn show(bytes: &[u8]) -> String {
     }
 }
 
-/// The other way round: `\xff`, `\n` and their like stand for bytes, anything else for itself.
+/// Converts text to bytes, as the reverse of [`show`]: escapes such as `\xff` and `\n` stand for
+/// bytes.
 ///
 /// # Errors
-/// Which escape is none.
+/// The text contains an invalid escape.
 pub fn bytes(text: &str) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     let mut rest = text;

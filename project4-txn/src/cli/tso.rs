@@ -1,7 +1,8 @@
-//! Timestamps, many at a time.
+//! Timestamps in batches.
 //!
-//! Whoever wants one leaves a place for it; while one request is under way the next ones gather, and go as one. So a
-//! thousand transactions a second cost as many questions as there are round trips in that second.
+//! While one request to the scheduler is on its way, the next callers queue up. The next request
+//! then gets the timestamps for all of them. So even a thousand transactions per second need only
+//! one request per round trip.
 
 use std::time::Duration;
 
@@ -13,30 +14,31 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use txn::TimeStamp;
 
-/// Those who wait for a place in a request: when there are more, they wait for that, too.
+/// The maximum number of queued callers. When the queue is full, further callers wait for a place.
 const WAITING: usize = 1024;
 
-/// The most timestamps that go into one request. Official clients ask for so many.
+/// The maximum number of timestamps in one request, as in official clients.
 const BATCH: usize = 64;
 
-/// How long an answer may take.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// The time limit for an answer.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 type Place = oneshot::Sender<TimeStamp>;
 
-/// Asks the scheduler for timestamps.
+/// A source of timestamps.
 pub struct Tso(mpsc::Sender<Place>);
 
 impl Tso {
-    /// Must be called on a tokio runtime. Ends when it is dropped.
+    /// Starts the task that requests the timestamps. Call this on a tokio runtime. The task ends
+    /// when the result is dropped.
     pub fn new(pd: Pd) -> Tso {
         let (queue, places) = mpsc::channel(WAITING);
         tokio::spawn(serve(pd, places));
         Tso(queue)
     }
 
-    /// A timestamp that is larger than all that were handed out before this was called; none if the scheduler did not
-    /// answer.
+    /// Returns a timestamp that is larger than all that were issued before this call, or `None` if
+    /// the scheduler did not answer.
     pub async fn get(&self) -> Option<TimeStamp> {
         let (place, filled) = oneshot::channel();
         self.0.send(place).await.ok()?;
@@ -46,14 +48,14 @@ impl Tso {
 
 async fn serve(pd: Pd, mut places: mpsc::Receiver<Place>) {
     while let Some(first) = places.recv().await {
-        // Whose request has failed finds out by a place that is dropped, and decides whether to ask again.
+        // If a request fails, its callers see their channel closed and decide whether to retry.
         if let Err(status) = converse(&pd, &mut places, first).await {
-            tracing::debug!(error = status.message(), "no timestamps");
+            tracing::debug!(error = status.message(), "cannot get timestamps");
         }
     }
 }
 
-/// One stream, until it breaks or nobody asks any more.
+/// Uses one stream until it breaks or the source is dropped.
 async fn converse(pd: &Pd, queue: &mut mpsc::Receiver<Place>, first: Place) -> Result<(), Status> {
     let (asks, stream) = mpsc::channel(1);
     let mut answers = pd.client().tso(ReceiverStream::new(stream)).await?.into_inner();
@@ -68,11 +70,11 @@ async fn converse(pd: &Pd, queue: &mut mpsc::Receiver<Place>, first: Place) -> R
         let count = u32::try_from(places.len()).unwrap_or(u32::MAX);
         let ask = TsoRequest { header: Some(pd.header()), count, ..Default::default() };
         asks.send(ask).await.map_err(|_| ended())?;
-        let answer = timeout(PATIENCE, answers.message()).await;
+        let answer = timeout(TIMEOUT, answers.message()).await;
         let answer = answer.map_err(|_| Status::deadline_exceeded("no answer"))??;
         let largest = answer.and_then(|answer| answer.timestamp).ok_or_else(ended)?;
         let largest = (largest.physical.cast_unsigned() << 18) + largest.logical.cast_unsigned();
-        // The answer names the largest of the batch.
+        // The response has the largest timestamp of the batch.
         for (behind, place) in (0..).zip(places.drain(..).rev()) {
             let _ = place.send(TimeStamp::new(largest - behind));
         }

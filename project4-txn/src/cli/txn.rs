@@ -1,13 +1,15 @@
-//! A transaction for the commands: stage 4D's client ([`txn::client`]) with sockets and clocks.
+//! Transactions for the commands: stage 4D's client ([`txn::client`]) with sockets and clocks.
 //!
-//! That client decides everything that a transaction has to decide, waits for nothing, and asks through its outbox. Here is who
-//! carries that out: timestamps come from the scheduler, regions from the map that all transactions of a process share
-//! ([`Client`]), requests go to stores, and an answer that does not come is [`Answer::Nothing`].
+//! That client makes all decisions of a transaction. It never waits, and puts its requests into an
+//! outbox. This file executes them. Timestamps come from the scheduler. Regions come from a map
+//! that all transactions of the process share ([`Client`]). Other requests go to the stores. A
+//! missing answer becomes [`Answer::Nothing`].
 //!
-//! It has no scans. [`Txn::scan`] asks region by region, and has the keys that are locked read by the client, which knows
-//! what to do about locks.
+//! The client has no scans. [`Txn::scan`] scans region by region, and lets the client read the
+//! locked keys, because it knows how to resolve locks.
 //!
-//! Optimistic, without async commit: the commands need no more. An application takes an official client.
+//! Transactions are optimistic and do not use async commit, which is enough for the commands.
+//! Applications should use an official client.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,62 +27,66 @@ use txn::mvcc::key;
 use super::client::{self, Client};
 use super::show::show;
 
-/// A piece of work is sent so often, with eight seconds of pauses in all: longer than a lock lives.
+/// The maximum number of attempts for a piece of work. They take eight seconds of pauses in total,
+/// which is longer than a lock lives.
 const TRIES: u32 = 24;
 
-/// After so long in one call nobody is asked any more. What is under way by then comes to its end, or is given up.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The time limit for one call. After that, nothing new is sent, and requests on their way complete
+/// or fail.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The most bytes of keys and values that one transaction writes: they may all go to one region, in one request.
+/// The maximum size of a transaction's keys and values, in bytes. Its locks are never renewed, so
+/// it must finish before they expire.
 const MOST: usize = 4 << 20;
 
-/// Why a transaction did not go on.
+/// The reason why a transaction failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Failed {
-    /// Another transaction was faster. It has not happened, and never will.
-    #[error("{0}: nothing was written, begin again")]
+    /// Another transaction was faster. This one is not committed and never will be.
+    #[error("{0}: nothing was written, retry the transaction")]
     Conflict(String),
-    /// Nobody knows whether the transaction was committed.
-    #[error("nobody knows whether it was committed: {0}")]
+    /// It is unknown whether the transaction was committed.
+    #[error("it is unknown whether the transaction was committed: {0}")]
     Unknown(String),
-    /// Something stands in the way, or is not as it should be. Nothing was written.
+    /// The transaction is blocked or got an unexpected answer. Nothing was written.
     #[error("{0}")]
     Stuck(String),
-    /// What stands below a transaction.
+    /// An error of the underlying client.
     #[error(transparent)]
     Client(#[from] client::Failed),
 }
 
-/// A transaction. Dropped without a commit, it has written nothing.
+/// A transaction. If it is dropped without a commit, it has written nothing.
 pub struct Txn {
     shared: Arc<Client>,
     decider: decider::Client,
     start: TimeStamp,
     writes: BTreeMap<Key, Option<Vec<u8>>>,
-    /// When its clock was at 0.
+    /// The zero of the client's clock.
     zero: Instant,
-    /// What was asked, and is not answered.
+    /// The requests without an answer.
     asked: FuturesUnordered<BoxFuture<'static, (u64, Result<Answer, String>)>>,
-    /// What stood in the way last; nothing, since a store has done what it was asked.
+    /// The last obstacle. `None` if a store has since answered without one.
     obstacle: Option<Obstacle>,
 }
 
-/// What a transaction may run into.
+/// The reason why a transaction makes no progress.
 enum Obstacle {
     Lock(LockInfo),
     NoAnswer(String),
 }
 
-/// What a commit did.
+/// The timestamps of a committed transaction.
 pub struct Committed {
-    /// What it reads.
+    /// The start timestamp, at which the transaction reads.
     pub start: TimeStamp,
-    /// Where it stands in time.
+    /// The commit timestamp.
     pub commit: TimeStamp,
 }
 
 impl Txn {
-    /// Begins one, as of now. `one_pc`: a store may commit at once what it holds alone (TiKV's 1PC).
+    /// Begins a transaction at the current time. With `one_pc`, a store may commit at once if it
+    /// has all keys of the transaction (TiKV's 1PC).
     ///
     /// # Errors
     /// There is no timestamp.
@@ -105,22 +111,22 @@ impl Txn {
         }
     }
 
-    /// What it reads: everything that was committed up to here.
+    /// Returns the start timestamp. The transaction reads everything that was committed up to it.
     pub fn start(&self) -> TimeStamp {
         self.start
     }
 
-    /// How many keys it will write.
+    /// Returns the number of keys that the transaction will write.
     pub fn len(&self) -> usize {
         self.writes.len()
     }
 
-    /// Keeps a write back until the commit.
+    /// Buffers a write until the commit.
     pub fn put(&mut self, key: impl Into<Vec<u8>>, value: impl Into<Vec<u8>>) {
         self.write(key.into(), Some(value.into()));
     }
 
-    /// Keeps a removal back until the commit.
+    /// Buffers a deletion until the commit.
     pub fn delete(&mut self, key: impl Into<Vec<u8>>) {
         self.write(key.into(), None);
     }
@@ -133,18 +139,19 @@ impl Txn {
         }
     }
 
-    /// Reads a key: its own write, or what was committed when it began.
+    /// Reads a key. Returns the transaction's own write, or the value at the start of the
+    /// transaction.
     ///
     /// # Errors
-    /// A lock that does not go, and what stands below.
+    /// A lock that does not go away, and errors of the underlying client.
     pub async fn get(&mut self, wanted: &[u8]) -> Result<Option<Vec<u8>>, Failed> {
         Ok(self.read(&[wanted.to_vec()]).await?.remove(wanted).flatten())
     }
 
-    /// Reads several keys in one round.
+    /// Reads several keys at once.
     ///
     /// # Errors
-    /// As [`Txn::get`].
+    /// The errors of [`Txn::get`].
     pub async fn read(&mut self, keys: &[Key]) -> Result<BTreeMap<Key, Option<Vec<u8>>>, Failed> {
         let now = self.now();
         self.decider.get(keys, now);
@@ -154,10 +161,11 @@ impl Txn {
         }
     }
 
-    /// Reads the keys from `start` up to, and without, `end` (empty: to the end), `limit` at most.
+    /// Reads the pairs from `start` (included) to `end` (excluded), at most `limit`. An empty `end`
+    /// means no end.
     ///
     /// # Errors
-    /// A lock that does not go, and what stands below.
+    /// The errors of [`Txn::get`].
     pub async fn scan(
         &mut self,
         start: &[u8],
@@ -167,7 +175,7 @@ impl Txn {
         let in_range = |key: &[u8]| key >= start && (end.is_empty() || key < end);
         let own: Vec<_> = self.writes.iter().filter(|(key, _)| in_range(key)).collect();
         let own: BTreeMap<Key, _> = own.into_iter().map(|(k, v)| (k.clone(), v.clone())).collect();
-        // Own removals may hide as many of what is there.
+        // Own deletions may hide this many of the committed pairs.
         let hidden = u32::try_from(own.len()).unwrap_or(u32::MAX);
         let mut found = self.committed(start, end, limit.saturating_add(hidden)).await?;
         for (key, write) in own {
@@ -179,7 +187,8 @@ impl Txn {
         Ok(found.into_iter().take(limit as usize).collect())
     }
 
-    /// The same without its own writes, region by region.
+    /// Reads the committed pairs of a range, region by region, without the transaction's own
+    /// writes.
     async fn committed(
         &mut self,
         start: &[u8],
@@ -199,7 +208,7 @@ impl Txn {
             };
             let (answer, region) = self.shared.ask_region(&key::encode(&from), ask).await?;
             if let Some(error) = answer.error {
-                // Of all that the range has: it counts once the lock is gone.
+                // The lock blocks the whole range. After it is resolved, scan again.
                 self.read(&[lock(&error)?.key.to_vec()]).await?;
                 continue;
             }
@@ -214,11 +223,12 @@ impl Txn {
             }
             if !locked.is_empty() {
                 let read = self.read(&locked).await?.into_iter();
-                // Its own writes are put on top later.
+                // The caller applies the transaction's own writes later.
                 found.extend(read.filter_map(|(key, value)| Some((key, value?))));
             }
             match last {
-                // What was locked may be no value after all.
+                // Continue after the last key, even if fewer pairs were found: a locked key may
+                // have no value.
                 Some(last) if full => from = [&last[..], b"\0"].concat(),
                 _ if region.end_key.is_empty() => break,
                 _ => {
@@ -233,11 +243,12 @@ impl Txn {
         Ok(found)
     }
 
-    /// Commits. `None`: it has written nothing, and needs no commit. What is left to do once that is decided goes on behind
-    /// the user's back: see [`Client::settled`].
+    /// Commits. Returns `None` if the transaction has written nothing and needs no commit. The
+    /// remaining work continues in the background: see [`Client::settled`].
     ///
     /// # Errors
-    /// [`Failed::Unknown`]: perhaps it has happened. All others: it has not.
+    /// After [`Failed::Unknown`], the transaction may be committed. After all other errors, it is
+    /// not.
     pub async fn commit(mut self) -> Result<Option<Committed>, Failed> {
         let bytes: usize = self
             .writes
@@ -262,9 +273,10 @@ impl Txn {
         outcome
     }
 
-    /// The rest of a commit, or of a rollback. Who meets a lock that is left behind does the same, but has to ask first.
+    /// Finishes the rest of a commit or a rollback. Otherwise, other clients would have to resolve
+    /// the remaining locks, after a status check.
     async fn finish(mut self) {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         while self.decider.is_busy() {
             self.carry_out(end);
             if !self.step().await {
@@ -277,21 +289,21 @@ impl Txn {
         u64::try_from(self.zero.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// What the call that is under way comes to.
+    /// Runs the current call and returns its outcome.
     async fn outcome(&mut self) -> Outcome {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         self.obstacle = None;
         loop {
             if let Some(outcome) = self.carry_out(end) {
                 return outcome;
             }
             if !self.step().await {
-                return Outcome::Failed("the transaction waits for nothing".into());
+                return Outcome::Failed("the transaction has nothing to wait for".into());
             }
         }
     }
 
-    /// Carries out what the client wants, and returns what the call came to, if it is over.
+    /// Starts the requests of the client. Returns the outcome of the call if it has ended.
     fn carry_out(&mut self, end: Instant) -> Option<Outcome> {
         let mut done = None;
         for effect in self.decider.take_effects() {
@@ -307,7 +319,7 @@ impl Txn {
                 | Effect::Send { id, .. }
                     if late =>
                 {
-                    // What stood in the way stays what it was.
+                    // Keep the last obstacle as the reason.
                     (id, Box::pin(std::future::ready(Err(String::new()))))
                 }
                 Effect::AskTimestamp { id } => {
@@ -335,7 +347,8 @@ impl Txn {
         done
     }
 
-    /// Waits for an answer, or for the time at which something is to be sent again. False: there is nothing to wait for.
+    /// Waits for an answer, or for the time of the next retry. Returns false if there is nothing to
+    /// wait for.
     async fn step(&mut self) -> bool {
         let wakes = self.decider.wakes_at().map(|at| self.zero + Duration::from_millis(at));
         let time = async {
@@ -361,7 +374,7 @@ impl Txn {
         true
     }
 
-    /// Takes note of what stands in the way.
+    /// Records the obstacle in an answer, if there is one.
     fn note(&mut self, answer: Result<Answer, String>) -> Answer {
         let answer = match answer {
             Ok(answer) => answer,
@@ -378,11 +391,12 @@ impl Txn {
                     let errors = answer.pairs.iter().filter_map(|pair| pair.error.as_ref());
                     errors.chain(&answer.error).find_map(|error| error.locked.clone())
                 }
-                // What is no lock ends the transaction, whatever else there is.
+                // Any error except a lock ends the transaction.
                 Response::Prewrite(answer) if answer.errors.iter().all(|e| e.locked.is_some()) => {
                     answer.errors.iter().find_map(|error| error.locked.clone())
                 }
-                // About a lock: it stands there until its key can be read or written.
+                // These answers are about a lock. The lock stays the obstacle until its key can be
+                // read or written.
                 Response::CheckTxnStatus(_) | Response::ResolveLock(_) => return answer,
                 _ => None,
             };
@@ -391,13 +405,13 @@ impl Txn {
         answer
     }
 
-    /// A call that did not come to what it should, in words.
+    /// Converts an unexpected outcome to an error with its reason.
     fn failed(&self, outcome: Outcome) -> Failed {
         let why = |why: String| match &self.obstacle {
             None => why,
-            Some(Obstacle::NoAnswer(last)) => format!("{why}; the last: {last}"),
+            Some(Obstacle::NoAnswer(last)) => format!("{why}; the last error: {last}"),
             Some(Obstacle::Lock(lock)) => format!(
-                "`{}` is locked by transaction {}, whose primary key is `{}`, and that did not end. `tinykv ctl mvcc {}` shows the lock",
+                "`{}` is still locked by transaction {}, whose primary key is `{}`. `tinykv ctl mvcc {}` shows the lock",
                 show(&lock.key),
                 lock.lock_version,
                 show(&lock.primary_lock),
@@ -408,12 +422,12 @@ impl Txn {
             Outcome::Aborted(text) if self.obstacle.is_none() => Failed::Conflict(text),
             Outcome::Unknown(text) => Failed::Unknown(why(text)),
             Outcome::Aborted(text) | Outcome::Failed(text) => Failed::Stuck(why(text)),
-            other => Failed::Stuck(format!("the transaction came to {other:?}")),
+            other => Failed::Stuck(format!("unexpected outcome of the transaction: {other:?}")),
         }
     }
 }
 
-/// The lock that an error is about.
+/// Returns the lock in an error.
 fn lock(error: &KeyError) -> Result<&LockInfo, Failed> {
     error.locked.as_ref().ok_or_else(|| Failed::Stuck(format!("{error:?}")))
 }

@@ -1,4 +1,4 @@
-//! Phase two: the primary's commit is the transaction's.
+//! Phase two of a commit. The commit of the primary commits the transaction.
 
 use proto::kvrpcpb::{CommitRequest, CommitResponse};
 
@@ -8,10 +8,11 @@ use super::{Client, Key, Outcome, Phase, Request};
 use crate::TimeStamp;
 
 impl Client {
-    /// All keys are locked, and the oracle has given a timestamp: commit the primary, and nothing else yet.
+    /// Commits the primary at `commit_ts`, and no other key yet. All keys are locked at this point.
     ///
-    /// You will need [`Phase::Committing`], [`Job::CommitPrimary`] and `self.txn.primary`. If an earlier commit of the primary
-    /// is without an answer, that is not forgotten.
+    /// You will need [`Phase::Committing`], [`Job::CommitPrimary`], `self.start` and
+    /// `self.txn.primary`. Keep `unsure` from the previous phase if it is true: an earlier commit
+    /// without an answer may still take effect.
     pub(super) fn commit_at(&mut self, commit_ts: TimeStamp) {
         // BEGIN SOLUTION 4D.commit
         let unsure = matches!(
@@ -24,7 +25,7 @@ impl Client {
         // END SOLUTION
     }
 
-    /// The order to commit these keys.
+    /// Creates the request to commit these keys.
     pub(super) fn commit_request(start_ts: TimeStamp, at: TimeStamp, keys: &[Key]) -> Request {
         Request::Commit(CommitRequest {
             start_version: start_ts.get(),
@@ -34,12 +35,18 @@ impl Client {
         })
     }
 
-    /// The primary's store has answered.
+    /// Handles the response to the primary's commit.
     ///
-    /// You will need [`Job::CommitRest`] for the other keys, at the timestamp that the *response* tells (an earlier attempt may
-    /// have committed at another), then `self.end`. `commit_ts_expired`: a reader was promised that nothing is committed so
-    /// early, so a new timestamp is needed ([`Job::TimeToCommit`]). Any other error: there is no lock and no commit, so others
-    /// have rolled the transaction back, for good: `self.abort`. A message of ours that is still on its way finds no lock either.
+    /// You will need [`Job::CommitRest`], [`Job::TimeToCommit`], `self.end` and `self.abort` with a
+    /// `reason`. There are three cases:
+    ///
+    /// - No error: the transaction is committed. Commit the other keys in the background and end
+    ///   with `Committed`. Use the timestamp of the *response*, because an earlier attempt may have
+    ///   committed at another one.
+    /// - `commit_ts_expired`: a reader relies on a later commit, so get a new commit timestamp.
+    /// - Any other error: there is neither a lock nor a commit, so others have rolled back the
+    ///   transaction. This is final, even if an earlier commit request is still on its way, because
+    ///   it will not find a lock either.
     pub(super) fn primary_committed(&mut self, response: &CommitResponse) {
         // BEGIN SOLUTION 4D.commit
         match &response.error {

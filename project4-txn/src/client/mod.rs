@@ -1,46 +1,58 @@
-//! The client's half of Percolator: who begins, writes, commits, and cleans up after others (stage 4D).
+//! The client's half of Percolator: begins and commits transactions, and resolves locks of others
+//! (stage 4D).
 //!
-//! The store's half decides about keys, one request at a time, and never talks to another store. What makes a
-//! transaction of it is the client: it holds the writes back until the end, knows which region has which key, and
-//! sends its messages in an order in which it may die after any of them.
+//! A store decides only for its own keys, one request at a time. The client turns these decisions
+//! into a transaction. It buffers the writes until the commit and knows which region has which key.
+//! It can die after any of its messages, and the order of the messages keeps the data correct.
 //!
 //! ```text
-//! begin      a timestamp: this is its name, and the moment that it sees
-//! get        keys grouped by region; a lock in the way is asked about at its primary, and cleared
-//! put        into a buffer here
-//! commit     prewrite all keys, everywhere at once; one of them, the primary, is named in every lock
-//!            a second timestamp
-//!            commit the primary: this one write is the moment in which the transaction happens
-//!            tell the user; commit the rest in the background
+//! begin      get a timestamp: it identifies the transaction, and the moment that it reads
+//! get        group the keys by region; check and resolve the locks that block the read
+//! put        write into a local buffer
+//! commit     prewrite all keys, in all regions at once; each lock names one key, the primary
+//!            get a second timestamp
+//!            commit the primary: with this one write, the transaction is committed
+//!            report to the user; commit the other keys in the background
 //! ```
 //!
-//! # The struct that decides
+//! # How the client works
 //!
-//! [`Client`] is plain: calls and answers go in, with the time ([`Client::answered`], [`Client::tick`]); what it wants goes
-//! into its outbox ([`Effect`]). Sockets, timers and time-outs are its driver's; in the simulator the driver is a node of
-//! the world that can die between any two messages, in the commands of `tinykv` it is `cli/txn.rs`.
+//! [`Client`] has no sockets and no clock. The caller passes in calls, answers and the time
+//! ([`Client::answered`], [`Client::tick`]), and takes requests from its outbox ([`Effect`]). A
+//! driver owns the sockets, timers and timeouts. In the simulator, the driver is a node that can
+//! die between any two messages. In the commands of `tinykv`, it is `cli/txn.rs`.
 //!
-//! Inside there are pieces of *work* (`work.rs`): a job, and the keys that it is about. A piece that spans regions is cut;
-//! one that fails with a region error sleeps and is cut anew, since the region may have been split; one that meets a
-//! lock clears it first (`resolve.rs`) and is sent again.
+//! Internally, the client handles pieces of *work* (`work.rs`): a job and its keys. A piece is
+//! split if it covers several regions or is too large for one request (`parts.rs`). After a region
+//! error, it waits and is split again, because the region may have changed. If it finds a lock, the
+//! client first resolves the lock (`resolve.rs`) and then sends the piece again.
 //!
 //! # Invariants
 //!
 //! - The primary is one key, the same in all requests of a transaction.
-//! - A secondary is committed only after the primary's commit has been answered with yes.
-//! - [`Outcome::Committed`] and [`Outcome::Aborted`] are true for ever. If a commit's answer is lost and no later one
-//!   decides, the user hears [`Outcome::Unknown`], and nothing is rolled back: it may have happened.
-//! - What the user reads is one moment, and its own writes on top.
+//! - A secondary is committed only after the primary's store has confirmed the commit of the
+//!   primary.
+//! - [`Outcome::Committed`] and [`Outcome::Aborted`] are final. If the response to a commit is
+//!   lost, and no later one decides, the outcome is [`Outcome::Unknown`]. Nothing is rolled back
+//!   then, because the transaction may be committed.
+//! - Reads see one moment, together with the transaction's own writes.
 //!
 //! # Left out
 //!
-//! Scans, pessimistic locks, heartbeats for transactions longer than their locks' lives (others may roll those back, and
-//! the user hears it), and async commit: after its client's death somebody has to ask all secondaries, which TiKV's
-//! Rust client does not do either. One transaction at a time: whoever wants more has more clients. TiKV's Go client draws
-//! its pauses at random, so that losers of a race do not meet again; here, as in the Rust one, they double and are the same each time.
-//! Percolator's paper is section 2.2; TiKV's clients add the one-phase commit ([`Config::one_pc`]).
+//! - Scans and pessimistic locks.
+//! - Heartbeats. If a transaction takes longer than its locks live, others may roll it back. Its
+//!   user then gets an error.
+//! - Async commit. After the client's death, another client would have to check all secondaries,
+//!   which TiKV's Rust client does not do either.
+//! - Several transactions at a time. Use one client for each.
+//! - Random pauses. TiKV's Go client uses them so that the losers of a race do not collide again.
+//!   Here, as in the Rust client, the pauses double and are always the same.
+//!
+//! The protocol is in section 2.2 of the Percolator paper. TiKV's clients add the one-phase commit
+//! ([`Config::one_pc`]).
 
 mod commit;
+mod parts;
 mod prewrite;
 mod read;
 mod regions;
@@ -62,56 +74,57 @@ pub use wire::{Request, Response};
 /// A user's key.
 pub type Key = Vec<u8>;
 
-/// How a client behaves. Times in milliseconds.
+/// The settings of a client. Times are in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Config {
-    /// How long a lock is respected by others, counted from its prewrite.
+    /// The time to live of a lock, counted from its prewrite.
     pub lock_ttl: u64,
-    /// Ask for a commit in one phase where all keys lie in one region.
+    /// Use one-phase commit if all keys belong to one region.
     pub one_pc: bool,
-    /// How often a piece of work is sent before it is given up.
+    /// The maximum number of attempts for a piece of work.
     pub tries: u32,
-    /// The first pause between two tries, and the longest; each is twice the one before.
+    /// The first pause between two attempts, and the longest one. Each pause is twice as long as
+    /// the previous one.
     pub pauses: (u64, u64),
 }
 
 impl Default for Config {
-    /// As the official clients: ten tries, 1.5 seconds of pauses in all.
+    /// The values of the official clients: ten attempts, with pauses of one second in total.
     fn default() -> Self {
         Config { lock_ttl: 3_000, one_pc: false, tries: 10, pauses: (2, 500) }
     }
 }
 
-/// What the client wants of its driver. Each question has a number, and is answered once, by
-/// [`Client::answered`] with that number.
+/// A request to the driver. Each request except `Done` has a number. The driver answers it once, by
+/// a call to [`Client::answered`] with that number.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Effect {
-    /// A timestamp of the oracle's.
+    /// Get a timestamp from the oracle.
     AskTimestamp {
-        /// The question's number.
+        /// The number of the request.
         id: u64,
     },
-    /// The region that has this position (a memcomparable encoding), and who leads it.
+    /// Find the region that contains this position (a memcomparable encoding), and its leader.
     AskRegion {
-        /// The question's number.
+        /// The number of the request.
         id: u64,
-        /// Any position of the region.
+        /// A position in the region.
         position: Vec<u8>,
     },
     /// Send a request to a store.
     Send {
-        /// The question's number.
+        /// The number of the request.
         id: u64,
-        /// The store.
+        /// The id of the store.
         store: u64,
-        /// What it is asked.
+        /// The message to send.
         request: Box<Request>,
     },
-    /// The call is over.
+    /// The user's call has ended.
     Done(Outcome),
 }
 
-/// The answer to a question.
+/// The answer to a request of the client.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Answer {
     /// A timestamp.
@@ -120,70 +133,74 @@ pub enum Answer {
     Region(Box<Region>, Option<Peer>),
     /// A store's response.
     Response(Box<Response>),
-    /// Nothing came: the line is down, or the time is over. What was asked may have been done, or may be done yet.
+    /// No answer, because the connection failed or the time was over. The store may have executed
+    /// the request, or may still do so.
     Nothing,
 }
 
-/// What a call came to.
+/// The outcome of a user's call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
     /// The transaction has begun, at this timestamp.
     Began(TimeStamp),
-    /// What the keys hold, at the transaction's moment and with its own writes.
+    /// The values of the keys at the transaction's start, with its own writes.
     Read(BTreeMap<Key, Option<Vec<u8>>>),
-    /// It has happened, at this timestamp.
+    /// The transaction is committed at this timestamp.
     Committed(TimeStamp),
-    /// It has not happened and never will: why.
+    /// The transaction is not committed and never will be. Contains the reason.
     Aborted(String),
-    /// Nobody knows whether it has happened, or will: why.
+    /// It is unknown whether the transaction is committed or will be. Contains the reason.
     Unknown(String),
-    /// The call could not be carried out; nothing was written by it, and the transaction goes on.
+    /// The call failed, and the transaction continues. The call has written nothing. Contains the
+    /// reason.
     Failed(String),
 }
 
-/// What the user waits for.
+/// The state of the transaction, and the answer that the client waits for.
 #[derive(Debug)]
 enum Phase {
-    /// Nothing has begun, or all is over.
+    /// There is no transaction.
     Idle,
-    /// For the start timestamp.
+    /// Waits for the start timestamp.
     Beginning,
-    /// For nothing.
+    /// The transaction has begun, and no call is running.
     Active,
-    /// For these keys.
+    /// Waits for the values of the keys in `left`.
     Reading { left: BTreeSet<Key>, found: BTreeMap<Key, Option<Vec<u8>>> },
-    /// For the locks of these keys. `unsure`: a commit in one phase was sent, and not answered.
+    /// Waits for the locks of the keys in `left`. `unsure` is true if a one-phase commit was sent
+    /// and not answered.
     Prewriting { left: BTreeSet<Key>, unsure: bool },
-    /// For the primary's commit. `unsure`: one was sent, and not answered.
+    /// Waits for the primary's commit. `unsure` is true if a commit was sent and not answered.
     Committing { unsure: bool },
 }
 
-/// The transaction.
+/// The current transaction.
 #[derive(Debug, Default)]
 struct Txn {
     start_ts: TimeStamp,
-    /// When it began, by the client's clock.
+    /// The time at which it began, by the client's clock.
     began: u64,
-    /// What it will write; `None` deletes.
+    /// The buffered writes. `None` deletes the key.
     writes: BTreeMap<Key, Option<Vec<u8>>>,
-    /// The key that was written first.
+    /// The first key that was written.
     primary: Option<Key>,
 }
 
-/// A client. See the module.
+/// A client. See the module documentation.
 #[derive(Debug)]
 pub struct Client {
     config: Config,
     regions: Regions,
     txn: Txn,
     phase: Phase,
-    /// The number of the call that is under way: answers to earlier ones come too late.
+    /// The number of the current call. Answers to earlier calls are ignored.
     call: u64,
-    /// Questions without an answer, and for a store's the region.
+    /// The work that waits for an answer, by the number of the request. Requests to a store also
+    /// have the region.
     asked: BTreeMap<u64, (Work, Option<u64>)>,
-    /// Work that goes on at a time.
+    /// The work that continues at a given time.
     sleeping: Vec<(u64, Work)>,
-    /// What became of other transactions: their commit timestamp, zero if they were rolled back.
+    /// The outcomes of other transactions: their commit timestamp, or zero after a rollback.
     fates: BTreeMap<TimeStamp, TimeStamp>,
     effects: Vec<Effect>,
     next_id: u64,
@@ -191,7 +208,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client that knows no region yet.
+    /// Creates a client that knows no regions yet.
     pub fn new(config: Config) -> Self {
         Client {
             config,
@@ -208,7 +225,7 @@ impl Client {
         }
     }
 
-    /// Begins a transaction. What an earlier one has left to do in the background goes on.
+    /// Begins a transaction. Background work of an earlier transaction continues.
     pub fn begin(&mut self, now: u64) {
         self.now = now;
         self.call += 1;
@@ -225,16 +242,16 @@ impl Client {
         if matches!(self.phase, Phase::Active) {
             self.read(keys);
         } else {
-            self.done(Outcome::Failed("there is no transaction to read in".into()));
+            self.done(Outcome::Failed("cannot read: no transaction has begun".into()));
         }
     }
 
-    /// Notes a write.
+    /// Buffers a write.
     pub fn put(&mut self, key: Key, value: Vec<u8>) {
         self.write(key, Some(value));
     }
 
-    /// Notes a removal.
+    /// Buffers a deletion.
     pub fn delete(&mut self, key: Key) {
         self.write(key, None);
     }
@@ -244,27 +261,28 @@ impl Client {
         self.txn.writes.insert(key, value);
     }
 
-    /// Commits. The outcome is `Committed`, `Aborted` or `Unknown`, and the transaction is over with it.
+    /// Commits and ends the transaction. The outcome is `Committed`, `Aborted` or `Unknown`.
     pub fn commit(&mut self, now: u64) {
         self.now = now;
         self.call += 1;
         if !matches!(self.phase, Phase::Active) {
-            self.done(Outcome::Failed("there is no transaction to commit".into()));
+            self.done(Outcome::Failed("cannot commit: no transaction has begun".into()));
         } else if self.txn.writes.is_empty() {
-            // It has read one moment, and that is all that it promised.
+            // A transaction that only reads has nothing to commit.
             self.end(Outcome::Committed(self.txn.start_ts));
         } else {
             self.prewrite();
         }
     }
 
-    /// Gives the transaction up; nothing was sent yet, so nothing has to be undone. There is no outcome.
+    /// Drops a transaction before its commit, without an outcome. The stores know nothing of it
+    /// yet, so there is nothing to undo.
     pub fn forget(&mut self) {
         self.call += 1;
         self.phase = Phase::Idle;
     }
 
-    /// The answer to a question. One that nobody waits for any more is passed over.
+    /// Handles the answer to a request. Ignores it if the call that needed it has ended.
     pub fn answered(&mut self, id: u64, answer: Answer, now: u64) {
         self.now = now;
         let Some((work, region)) = self.asked.remove(&id) else { return };
@@ -273,7 +291,7 @@ impl Client {
         }
     }
 
-    /// Time has passed.
+    /// Handles the passing of time: continues the work that is due.
     pub fn tick(&mut self, now: u64) {
         self.now = now;
         let (due, later) =
@@ -287,30 +305,30 @@ impl Client {
         }
     }
 
-    /// When [`Client::tick`] has something to do next.
+    /// Returns the time of the next [`Client::tick`] that has work to do.
     pub fn wakes_at(&self) -> Option<u64> {
         self.sleeping.iter().map(|(at, _)| *at).min()
     }
 
-    /// Whether something is under way, in the background too.
+    /// Returns true if any work is in progress, including background work.
     pub fn is_busy(&self) -> bool {
         !self.asked.is_empty() || !self.sleeping.is_empty()
     }
 
-    /// What the client wants, in this order.
+    /// Returns the requests to the driver, in order.
     pub fn take_effects(&mut self) -> Vec<Effect> {
         std::mem::take(&mut self.effects)
     }
 
-    /// The call is over; the transaction is not.
+    /// Ends the call but not the transaction.
     fn done(&mut self, outcome: Outcome) {
         self.effects.push(Effect::Done(outcome));
     }
 
-    /// The transaction is over.
+    /// Ends the transaction.
     fn end(&mut self, outcome: Outcome) {
         self.phase = Phase::Idle;
-        // What is left of the foreground is of no use to anybody.
+        // The remaining foreground work is no longer needed.
         self.call += 1;
         self.done(outcome);
     }

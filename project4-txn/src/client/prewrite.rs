@@ -1,4 +1,4 @@
-//! Phase one: a lock on every key that will be written.
+//! Phase one of a commit: lock every key that the transaction writes.
 
 use proto::kvrpcpb::{KeyError, LockInfo, Mutation, Op, PrewriteRequest, PrewriteResponse};
 
@@ -6,24 +6,25 @@ use super::work::{Job, Work};
 use super::{Client, Key, Outcome, Phase, Request};
 
 impl Client {
-    /// Begins to prewrite all keys, in all regions at once.
+    /// Starts to prewrite all keys, in all regions at once.
     pub(super) fn prewrite(&mut self) {
         let keys: Vec<Key> = self.txn.writes.keys().cloned().collect();
         self.phase = Phase::Prewriting { left: keys.iter().cloned().collect(), unsure: false };
         self.start(Job::Prewrite, keys);
     }
 
-    /// Whether a prewrite of these keys is to commit them at once: they are all that the transaction writes, and lie in
-    /// one region, or they would have been cut.
+    /// Returns true if a prewrite of these keys can use one-phase commit. This requires all keys of
+    /// the transaction in one request, and so in one region.
     pub(super) fn in_one_phase(&self, keys: &[Key]) -> bool {
         self.config.one_pc && keys.len() == self.txn.writes.len()
     }
 
-    /// The request for a part of the keys.
+    /// Creates the request for a part of the keys.
     ///
-    /// You will need [`Mutation`] with `Op::Put` or `Op::Del`, `self.txn` and `self.in_one_phase`. Every lock names the primary,
-    /// and says how long its owner may be silent: the configured time, and on top of it the age that the transaction has
-    /// already (`self.now`, `self.txn.began`), since others count from its start.
+    /// You will need [`Mutation`] with `Op::Put` or `Op::Del`, `self.txn`, `self.config` and
+    /// `self.in_one_phase` (for `try_one_pc`). Every lock names the primary. Stores count the
+    /// `lock_ttl` from the start of the transaction. So it is the configured time to live plus the
+    /// transaction's current age (`self.now` and `self.txn.began`).
     pub(super) fn prewrite_request(&self, keys: &[Key]) -> Request {
         // BEGIN SOLUTION 4D.prewrite
         let mutation = |key: &Key| {
@@ -47,11 +48,13 @@ impl Client {
         // END SOLUTION
     }
 
-    /// A part of the keys was prewritten, or was not.
+    /// Handles the response for a part of the keys.
     ///
-    /// You will need `split_errors`, `self.clear` and `Work::met` for locks, `self.abort` for everything else (`reason`). If all is well:
-    /// [`Phase::Prewriting`] knows which keys are left, and when none is, it is time for [`Job::TimeToCommit`]. A response with
-    /// a `one_pc_commit_ts` has committed everything: `self.end`.
+    /// You will need `split_errors`, `self.clear` with `Work::met`, and `self.abort` with a
+    /// `reason`. Clear the locks that block the prewrite. Any other error aborts the transaction.
+    /// If the response has a `one_pc_commit_ts`, everything is committed at that timestamp:
+    /// `self.end`. Otherwise, remove the keys from `left` of [`Phase::Prewriting`]. When no key is
+    /// left, start [`Job::TimeToCommit`].
     pub(super) fn prewritten(&mut self, work: Work, response: &PrewriteResponse) {
         // BEGIN SOLUTION 4D.prewrite
         let (locks, fatal) = split_errors(&response.errors);
@@ -75,19 +78,19 @@ impl Client {
     }
 }
 
-/// The locks that a prewrite met, and the first error that no waiting helps against.
+/// Returns the locks that block a prewrite, and the first error that waiting cannot solve.
 fn split_errors(errors: &[KeyError]) -> (Vec<LockInfo>, Option<&KeyError>) {
     let locks = errors.iter().filter_map(|error| error.locked.clone()).collect();
     (locks, errors.iter().find(|error| error.locked.is_none()))
 }
 
-/// Why a store refuses, for the user.
+/// Returns the reason for a refusal, as a text for the user.
 pub(super) fn reason(error: &KeyError) -> String {
     if let Some(conflict) = &error.conflict {
         let key = conflict.key.escape_ascii();
         return match conflict.conflict_commit_ts {
-            0 => format!("it was rolled back on {key}"),
-            at => format!("{key} was written by {}, committed at {at}", conflict.conflict_ts),
+            0 => format!("the transaction was rolled back on {key}"),
+            at => format!("{key} was committed by {} at {at}", conflict.conflict_ts),
         };
     }
     [&error.abort, &error.retryable]

@@ -1,4 +1,4 @@
-//! Reading one moment, through locks.
+//! Reads at the transaction's start timestamp.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use super::work::{Job, Work};
 use super::{Client, Key, Outcome, Phase, Request};
 
 impl Client {
-    /// Begins to read keys. Those that the transaction has written itself are known already.
+    /// Starts to read keys. The transaction's own writes are already known.
     pub(super) fn read(&mut self, keys: &[Key]) {
         let mut found = BTreeMap::new();
         let mut left = BTreeSet::new();
@@ -31,7 +31,7 @@ impl Client {
         }
     }
 
-    /// The request for a part of the keys.
+    /// Creates the request for a part of the keys.
     pub(super) fn read_request(&self, keys: &[Key]) -> Request {
         Request::BatchGet(BatchGetRequest {
             keys: keys.iter().map(|key| key.clone().into()).collect(),
@@ -40,10 +40,12 @@ impl Client {
         })
     }
 
-    /// A part of the keys was read.
+    /// Handles the response for a part of the keys.
     ///
-    /// You will need `locks_of` and `self.clear` for a part that met locks (nothing of it counts then), `Work::met`, [`Phase::Reading`],
-    /// and `finish_reading` when no key is left. A key that the response leaves out is absent.
+    /// You will need `locks_of`, `self.clear`, `Work::met`, [`Phase::Reading`] and
+    /// `finish_reading`. If the part is blocked by locks, ignore its values and clear the locks
+    /// first. Otherwise, move its keys from `left` to `found`. A key that is missing from the
+    /// response is absent. Finish when no key is left.
     pub(super) fn have_read(&mut self, work: Work, response: &BatchGetResponse) {
         // BEGIN SOLUTION 4D.read
         let locks = locks_of(response);
@@ -62,7 +64,18 @@ impl Client {
         // END SOLUTION
     }
 
-    /// Everything is there.
+    /// Ends a read without a result. The transaction has written nothing and may continue.
+    pub(super) fn fail_read(&mut self, why: String) {
+        if !matches!(self.phase, Phase::Reading { .. }) {
+            return;
+        }
+        self.phase = Phase::Active;
+        // The answers for the other parts are no longer needed.
+        self.call += 1;
+        self.done(Outcome::Failed(why));
+    }
+
+    /// Ends a read when all keys are found.
     fn finish_reading(&mut self) {
         let Phase::Reading { found, .. } = std::mem::replace(&mut self.phase, Phase::Active) else {
             return;
@@ -71,7 +84,14 @@ impl Client {
     }
 }
 
-/// The locks that a read met: of single keys, or of the whole request.
+/// Returns the reason if a store refuses to read at this timestamp, because it is below the GC safe
+/// point or in the future. Without this check, the keys would count as absent.
+pub(super) fn refusal_of(response: &BatchGetResponse) -> Option<String> {
+    let error = response.error.as_ref().filter(|error| error.locked.is_none())?;
+    Some(if error.abort.is_empty() { format!("{error:?}") } else { error.abort.clone() })
+}
+
+/// Returns the locks that block a read, on single keys or on the whole request.
 fn locks_of(response: &BatchGetResponse) -> Vec<LockInfo> {
     let errors = response.pairs.iter().filter_map(|pair| pair.error.as_ref());
     errors.chain(&response.error).filter_map(|error| error.locked.clone()).collect()

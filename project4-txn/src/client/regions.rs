@@ -1,7 +1,8 @@
-//! What a client believes about regions: which has which key, and who leads it.
+//! The client's cache of regions and their leaders.
 //!
-//! It is a belief: regions are cut and move while requests are on their way. A store that is asked for what it does not
-//! have says so, in a *region error*, and nothing was done then. So a wrong belief costs a round trip, never an answer.
+//! The cache may be out of date, because regions split and move while requests are on their way. If
+//! a store gets a request for a region that it does not have, it does nothing and returns a *region
+//! error*. So an outdated entry costs a round trip but never leads to a wrong answer.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use proto::metapb::{Peer, Region};
 use super::Key;
 use crate::mvcc::key::encode;
 
-/// A region, as it was when the scheduler was asked, and the peer that is taken for its leader.
+/// A region, as the scheduler last described it, and its presumed leader.
 #[derive(Debug, Clone)]
 pub(super) struct Known {
     pub region: Region,
@@ -20,7 +21,7 @@ pub(super) struct Known {
 }
 
 impl Known {
-    /// What a request to this region says about it.
+    /// Returns the context for a request to this region.
     pub fn context(&self) -> Context {
         Context {
             region_id: self.region.id,
@@ -31,24 +32,24 @@ impl Known {
     }
 }
 
-/// When to ask again.
+/// The time of the next attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Again {
     AtOnce,
     AfterAPause,
 }
 
-/// The regions that are known, by their first position. They do not overlap.
+/// The known regions, by their first position. They do not overlap.
 #[derive(Debug, Default)]
 pub(super) struct Regions {
     by_start: BTreeMap<Vec<u8>, Known>,
 }
 
 impl Regions {
-    /// The region that has a key, if it is known.
+    /// Returns the region that contains a key, if it is known.
     ///
-    /// Regions are ranges of *positions*, and a key's position is its encoding ([`encode`]). An empty `end_key` means no
-    /// end.
+    /// Regions are ranges of *positions*. The position of a key is its encoding ([`encode`]). The
+    /// `start_key` is included and the `end_key` is excluded; an empty `end_key` means no end.
     pub fn find(&self, key: &[u8]) -> Option<&Known> {
         // BEGIN SOLUTION 4D.group
         let position = encode(key);
@@ -58,8 +59,8 @@ impl Regions {
         // END SOLUTION
     }
 
-    /// Cuts a list of keys by region: the parts, one for each region that has any of them, and the keys whose region is
-    /// not known. No key is in two parts, and none gets lost.
+    /// Groups keys by region. Returns one part for each region that contains any of the keys, and
+    /// the keys whose region is unknown. Every key is in exactly one of them.
     pub fn group(&self, keys: &[Key]) -> (Vec<(Known, Vec<Key>)>, Vec<Key>) {
         // BEGIN SOLUTION 4D.group
         let mut parts: BTreeMap<u64, (Known, Vec<Key>)> = BTreeMap::new();
@@ -77,7 +78,7 @@ impl Regions {
         // END SOLUTION
     }
 
-    /// Takes note of a region, in place of all that it overlaps.
+    /// Adds a region, and removes all regions that it overlaps.
     pub fn learn(&mut self, region: Region, leader: Peer) {
         let before = |a: &[u8], end: &[u8]| end.is_empty() || a < end;
         self.by_start.retain(|_, known| {
@@ -89,17 +90,20 @@ impl Regions {
         self.by_start.insert(region.start_key.to_vec(), Known { region, leader });
     }
 
-    /// Believes nothing about a region any more: the next request that needs it asks the scheduler first.
+    /// Removes a region. The next request that needs it asks the scheduler first.
     pub fn forget(&mut self, region: u64) {
         self.by_start.retain(|_, known| known.region.id != region);
     }
 
-    /// A store has refused a request because of its region: what to believe from now on, and when to ask again.
+    /// Handles a region error: updates the cache and returns when to retry.
     ///
-    /// You will need `forget`, and the leader of what is known. A store that names the leader is sure of it; then the
-    /// request can go there at once. One that names just who was asked tells nothing new. Whatever else it says, what is
-    /// known about the region is out of date; and it takes a moment until a leader is elected, or the scheduler knows about
-    /// a split, so there is no use in asking at once.
+    /// You will need `forget` and the `leader` of the known region. A store may name the leader in
+    /// its `not_leader` error. If that is another peer than the known leader, send the next request
+    /// there, at once.
+    ///
+    /// In every other case, the cached region is out of date: forget it, and retry after a pause.
+    /// An immediate retry would not help. An election takes a moment, and so does the scheduler's
+    /// update after a split.
     pub fn refused(&mut self, region: u64, error: &errorpb::Error) -> Again {
         // BEGIN SOLUTION 4D.refused
         let hint = error.not_leader.as_ref().and_then(|not_leader| not_leader.leader);

@@ -1,8 +1,9 @@
-//! Other people's locks.
+//! Resolving the locks of other transactions.
 //!
-//! Whoever meets a lock asks at its primary what became of the owner. If that is decided, the lock can be finished, by
-//! anybody, and the way is free. If the owner is alive, there is nothing to do but to wait. The question itself may decide: an
-//! owner whose time is over is rolled back by it.
+//! A client that finds a lock checks the status of its owner at the owner's primary. If the owner
+//! is committed or rolled back, any client can resolve the lock and continue. If the owner is
+//! alive, the client must wait. The check itself may decide: it rolls back an owner whose time to
+//! live is over.
 
 use proto::kvrpcpb::{
     CheckTxnStatusRequest, CheckTxnStatusResponse, LockInfo, ResolveLockRequest,
@@ -14,12 +15,14 @@ use super::{Client, Request};
 use crate::TimeStamp;
 
 impl Client {
-    /// Goes on with a piece of work that has met locks: with the first of them, or, when there is none left, with the
-    /// work itself.
+    /// Continues a piece of work that is blocked by locks. Handles the first of its locks, or sends
+    /// the work again if no lock is left.
     ///
-    /// You will need `self.fates` (what was found out about a transaction stays true), [`Step::Resolve`],
-    /// [`Step::Timestamp`] (to ask about an owner takes the time of now, from the oracle) and `self.send`. Work that is sent
-    /// again because its locks are gone has used a try: `self.again` with a pause of 0.
+    /// You will need `self.fates`, [`Step::Resolve`], [`Step::Timestamp`] and `self.send`. An
+    /// outcome in `self.fates` is final, so do not ask for it again. If the outcome is unknown, get
+    /// a timestamp first: the status check needs the current time of the oracle. If no lock is
+    /// left, set the step to [`Step::Job`]. Then retry at once with `self.again` and a pause of 0,
+    /// which counts as an attempt.
     pub(super) fn clear(&mut self, work: Work) {
         // BEGIN SOLUTION 4D.resolve
         let mut work = work;
@@ -28,15 +31,16 @@ impl Client {
             return self.again(work, 0);
         };
         work.step = match self.fates.get(&lock.lock_version.into()) {
-            Some(fate) => Step::Resolve(*fate),
+            Some(commit_ts) => Step::Resolve(*commit_ts),
             None => Step::Timestamp,
         };
         self.send(work);
         // END SOLUTION
     }
 
-    /// The question about a lock's owner, at this time. If the primary has never heard of the owner, and its time is not
-    /// over, it may be on its way: then it counts as alive.
+    /// Creates the status check for a lock's owner, at this time. If the primary has no lock and no
+    /// record yet, the prewrite may still be on its way. So the owner counts as alive until its
+    /// time to live is over.
     pub(super) fn check_request(&self, lock: &LockInfo, at: TimeStamp) -> Request {
         let expires = TimeStamp::new(lock.lock_version).physical() + lock.lock_ttl;
         Request::CheckTxnStatus(CheckTxnStatusRequest {
@@ -49,10 +53,11 @@ impl Client {
         })
     }
 
-    /// What became of the first lock's owner.
+    /// Handles the status of the first lock's owner.
     ///
-    /// You will need `self.pause` for an owner that is alive (`lock_ttl`), `self.fates` and `self.clear`. The fate of a
-    /// committed one is its `commit_version`; of one that was rolled back, zero. An error says nothing about the owner.
+    /// You will need `self.pause`, `self.fates` and `self.clear`. If the owner is alive (`lock_ttl`
+    /// is above 0), pause. An error says nothing about the owner, so pause, too. Otherwise, record
+    /// the outcome and continue: it is the `commit_version`, which is zero after a rollback.
     pub(super) fn checked(&mut self, work: Work, response: &CheckTxnStatusResponse) {
         // BEGIN SOLUTION 4D.resolve
         if response.error.is_some() || response.lock_ttl > 0 {
@@ -65,16 +70,16 @@ impl Client {
         // END SOLUTION
     }
 
-    /// The order to finish the locks of a transaction, in the region of this one.
-    pub(super) fn resolve_request(lock: &LockInfo, fate: TimeStamp) -> Request {
+    /// Creates the request that resolves the locks of a transaction in the region of this lock.
+    pub(super) fn resolve_request(lock: &LockInfo, commit_ts: TimeStamp) -> Request {
         Request::ResolveLock(ResolveLockRequest {
             start_version: lock.lock_version,
-            commit_version: fate.get(),
+            commit_version: commit_ts.get(),
             ..Default::default()
         })
     }
 
-    /// The first lock is finished.
+    /// Handles the response to the request that resolves the first lock.
     pub(super) fn resolved(&mut self, mut work: Work, response: &ResolveLockResponse) {
         if response.error.is_some() {
             return self.pause(work);

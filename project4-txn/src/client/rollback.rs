@@ -1,4 +1,4 @@
-//! Giving up, and cleaning up after oneself.
+//! Rollbacks of the client's own transaction.
 
 use proto::kvrpcpb::BatchRollbackRequest;
 
@@ -7,10 +7,12 @@ use super::{Client, Key, Outcome, Request};
 use crate::TimeStamp;
 
 impl Client {
-    /// The transaction has failed for certain: tell the user, and roll back in the background.
+    /// Aborts a transaction that has definitely failed: reports the reason to the user, and rolls
+    /// back in the background.
     ///
-    /// You will need [`Job::Rollback`] and `self.end`. Which keys? Not only those whose prewrite was answered with yes: a
-    /// prewrite that is still on its way would leave a lock, and the rollback's record is what stops it.
+    /// You will need [`Job::Rollback`], `self.start` and `self.end`. Roll back all keys that the
+    /// transaction writes, even those whose prewrite was not answered. Such a prewrite may still
+    /// arrive and would leave a lock. The record of the rollback stops it.
     pub(super) fn abort(&mut self, why: String) {
         // BEGIN SOLUTION 4D.rollback
         let keys: Vec<Key> = self.txn.writes.keys().cloned().collect();
@@ -19,7 +21,7 @@ impl Client {
         // END SOLUTION
     }
 
-    /// The order to roll these keys back.
+    /// Creates the request to roll back these keys.
     pub(super) fn rollback_request(start_ts: TimeStamp, keys: &[Key]) -> Request {
         Request::BatchRollback(BatchRollbackRequest {
             start_version: start_ts.get(),

@@ -1,4 +1,4 @@
-//! The messages that a client exchanges with stores, as one type for each direction.
+//! The messages between a client and stores, as one type for each direction.
 
 use prost::Message as _;
 use proto::errorpb;
@@ -6,14 +6,14 @@ use proto::kvrpcpb::{self, Context};
 
 macro_rules! calls {
     ($($name:ident $method:literal $request:ident $response:ident;)+) => {
-        /// What a client asks of a store.
+        /// A request to a store.
         #[derive(Debug, Clone, PartialEq)]
         #[expect(missing_docs, reason = "the names are those of the RPCs")]
         pub enum Request {
             $($name(kvrpcpb::$request),)+
         }
 
-        /// What a store answers.
+        /// A response of a store.
         #[derive(Debug, Clone, PartialEq)]
         #[expect(missing_docs, reason = "the names are those of the RPCs")]
         pub enum Response {
@@ -21,21 +21,21 @@ macro_rules! calls {
         }
 
         impl Request {
-            /// The RPC's name in `tikvpb.Tikv`.
+            /// Returns the name of the RPC in `tikvpb.Tikv`.
             pub fn method(&self) -> &'static str {
                 match self {
                     $(Request::$name(_) => $method,)+
                 }
             }
 
-            /// The encoded message.
+            /// Returns the encoded message.
             pub fn encode(&self) -> Vec<u8> {
                 match self {
                     $(Request::$name(request) => request.encode_to_vec(),)+
                 }
             }
 
-            /// Whom it is for: a region, as it was, and a peer of it.
+            /// Returns the context: the region and its epoch, and the peer that should answer.
             pub fn context(&self) -> Context {
                 let context = match self {
                     $(Request::$name(request) => &request.context,)+
@@ -51,7 +51,8 @@ macro_rules! calls {
         }
 
         impl Response {
-            /// The response to an RPC, by its name; `None` if it is none, or another RPC.
+            /// Decodes the response to an RPC. Returns `None` if the name is unknown or the bytes
+            /// are invalid.
             pub fn decode(method: &str, bytes: &[u8]) -> Option<Response> {
                 match method {
                     $($method => kvrpcpb::$response::decode(bytes).ok().map(Response::$name),)+
@@ -59,7 +60,7 @@ macro_rules! calls {
                 }
             }
 
-            /// Why the store has done nothing, if it is the region's fault.
+            /// Returns the region error, if there is one. The store has then done nothing.
             pub fn region_error(&self) -> Option<&errorpb::Error> {
                 match self {
                     $(Response::$name(response) => response.region_error.as_ref(),)+

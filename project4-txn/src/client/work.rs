@@ -1,77 +1,89 @@
-//! Pieces of work: sent, answered, put to sleep, cut, given up.
+//! The pieces of work of a client: how they are sent, answered, paused, split and given up.
 //!
 //! ```text
-//!            keys grouped by region                  region error, or nothing came
-//!   start --------------------------> at a store --------------------------------> asleep --> start
-//!                                        | locked                                    (tries are counted)
-//!                                        v
-//!                  ask at the primary; clear the lock; start        (see `resolve.rs`)
+//!            keys grouped by region                 region error, or no answer
+//!   start -------------------------> at a store ------------------------------> pause --> start
+//!                                       | locked                          (attempts are counted)
+//!                                       v
+//!                 ask at the primary; resolve the lock; start        (see `resolve.rs`)
 //! ```
 
 use proto::kvrpcpb::LockInfo;
 
+use super::read::refusal_of;
 use super::regions::Again;
 use super::{Answer, Client, Effect, Key, Outcome, Phase, Request, Response};
 use crate::TimeStamp;
 use crate::mvcc::key::encode;
 
-/// What a piece of work is for.
+/// The purpose of a piece of work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Job {
-    /// The start timestamp.
+    /// Get the start timestamp.
     Begin,
     /// Read keys.
     Read,
     /// Lock keys.
     Prewrite,
-    /// The commit timestamp.
+    /// Get the commit timestamp.
     TimeToCommit,
     /// Commit the primary.
     CommitPrimary(TimeStamp),
-    /// Commit the other keys of a transaction that has happened. In the background.
+    /// Commit the other keys of a committed transaction, in the background. Contains its start and
+    /// commit timestamps.
     CommitRest(TimeStamp, TimeStamp),
-    /// Undo what a transaction that is given up may have written. In the background.
+    /// Roll back the keys of an aborted transaction, in the background. Contains its start
+    /// timestamp.
     Rollback(TimeStamp),
 }
 
-/// What comes next.
+/// The next request for a piece of work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Step {
-    /// The job itself.
+    /// The request of the job itself.
     Job,
-    /// A timestamp: it is the job, or the time at which a lock's owner is asked about.
+    /// A timestamp, either as the job's result or to check the status of a lock's owner at this
+    /// time.
     Timestamp,
-    /// At this time: what became of the owner of the first lock?
+    /// Check the status of the first lock's owner, at this time.
     Check(TimeStamp),
-    /// Finish the first lock: its owner has committed at this time, or (zero) was rolled back.
+    /// Resolve the first lock. Its owner has committed at this timestamp, or (zero) was rolled
+    /// back.
     Resolve(TimeStamp),
 }
 
 /// A piece of work.
 #[derive(Debug, Clone)]
 pub(super) struct Work {
-    /// The call that it belongs to.
+    /// The user's call that it belongs to.
     call: u64,
     pub job: Job,
     pub keys: Vec<Key>,
     pub step: Step,
-    /// The locks in its way.
+    /// The locks that block it.
     pub locks: Vec<LockInfo>,
     tries: u32,
     pause: u64,
 }
 
 impl Work {
-    /// The same, with these locks in its way.
+    /// Returns the same work, blocked by these locks.
     pub fn met(self, locks: Vec<LockInfo>) -> Work {
         Work { locks, ..self }
+    }
+
+    /// Returns the same work for only these keys.
+    fn part(&self, keys: Vec<Key>) -> Work {
+        let (call, job, step, tries, pause) =
+            (self.call, self.job, self.step, self.tries, self.pause);
+        Work { call, job, keys, step, locks: self.locks.clone(), tries, pause }
     }
 
     fn is_in_background(&self) -> bool {
         matches!(self.job, Job::CommitRest(..) | Job::Rollback(_))
     }
 
-    /// The keys that decide where the next request goes.
+    /// Returns the keys that determine the region of the next request.
     fn route(&self) -> Vec<Key> {
         match (self.step, self.locks.first()) {
             (Step::Check(_), Some(lock)) => vec![lock.primary_lock.to_vec()],
@@ -82,7 +94,7 @@ impl Work {
 }
 
 impl Client {
-    /// Begins a job.
+    /// Starts a job.
     pub(super) fn start(&mut self, job: Job, keys: Vec<Key>) {
         let step =
             if matches!(job, Job::Begin | Job::TimeToCommit) { Step::Timestamp } else { Step::Job };
@@ -91,12 +103,13 @@ impl Client {
         self.send(work);
     }
 
-    /// Whether nobody waits for it any more.
+    /// Returns true if the call that needed this work has ended.
     pub(super) fn is_stale(&self, work: &Work) -> bool {
         work.call != self.call && !work.is_in_background()
     }
 
-    /// Sends what comes next, cut by region; asks for the regions that are not known.
+    /// Sends the next requests, one or more for each region. First asks for regions that are
+    /// unknown.
     pub(super) fn send(&mut self, work: Work) {
         if work.step == Step::Timestamp {
             let id = self.ask(work, None);
@@ -104,13 +117,20 @@ impl Client {
         }
         let (parts, unknown) = self.regions.group(&work.route());
         for (known, keys) in parts {
-            let part =
-                if work.step == Step::Job { Work { keys, ..work.clone() } } else { work.clone() };
-            let mut request = self.request(&part);
-            request.set_context(known.context());
-            let (store, region) = (known.leader.store_id, known.region.id);
-            let id = self.ask(part, Some(region));
-            self.effects.push(Effect::Send { id, store, request: Box::new(request) });
+            // A request about a lock goes to the lock's region, and the job's keys stay together.
+            let parts = if work.step == Step::Job {
+                self.cut(work.job, keys)
+            } else {
+                vec![work.keys.clone()]
+            };
+            for keys in parts {
+                let part = work.part(keys);
+                let mut request = self.request(&part);
+                request.set_context(known.context());
+                let (store, region) = (known.leader.store_id, known.region.id);
+                let id = self.ask(part, Some(region));
+                self.effects.push(Effect::Send { id, store, request: Box::new(request) });
+            }
         }
         if let Some(first) = unknown.first() {
             let position = encode(first);
@@ -126,11 +146,11 @@ impl Client {
         self.next_id
     }
 
-    /// The request of a part.
+    /// Creates the request for a part of the work.
     fn request(&self, part: &Work) -> Request {
         match (part.step, part.job, part.locks.first()) {
             (Step::Check(at), _, Some(lock)) => self.check_request(lock, at),
-            (Step::Resolve(fate), _, Some(lock)) => Self::resolve_request(lock, fate),
+            (Step::Resolve(commit_ts), _, Some(lock)) => Self::resolve_request(lock, commit_ts),
             (_, Job::CommitPrimary(at), _) => {
                 Self::commit_request(self.txn.start_ts, at, &part.keys)
             }
@@ -141,7 +161,7 @@ impl Client {
         }
     }
 
-    /// An answer has come.
+    /// Handles an answer.
     pub(super) fn take(&mut self, mut work: Work, region: Option<u64>, answer: Answer) {
         match (answer, region) {
             (Answer::Timestamp(ts), None) if work.step == Step::Timestamp => match work.job {
@@ -167,7 +187,8 @@ impl Client {
                     Again::AfterAPause => self.pause(work),
                 },
             },
-            // Nothing came, or nothing that fits the question: the line is down, the leader gone, or unknown.
+            // No answer, or an unexpected one: the connection failed, or the leader is gone or
+            // unknown.
             (_, region) => {
                 if let Some(region) = region {
                     self.regions.forget(region);
@@ -178,20 +199,24 @@ impl Client {
         }
     }
 
-    /// A store has answered, and not with a region error.
+    /// Handles a store's response that has no region error.
     fn respond(&mut self, work: Work, response: Response) {
         match (work.step, response) {
             (Step::Check(_), Response::CheckTxnStatus(response)) => self.checked(work, &response),
             (Step::Resolve(_), Response::ResolveLock(response)) => self.resolved(work, &response),
-            (Step::Job, Response::BatchGet(response)) => self.have_read(work, &response),
+            (Step::Job, Response::BatchGet(response)) => match refusal_of(&response) {
+                Some(why) => self.fail_read(why),
+                None => self.have_read(work, &response),
+            },
             (Step::Job, Response::Prewrite(response)) => self.prewritten(work, &response),
             (Step::Job, Response::Commit(response)) => {
-                // Of the others: the primary's commit decided, and whatever stands there now, somebody has finished it.
+                // Ignore responses for secondaries. The transaction is already committed, and a
+                // missing lock was resolved by another client.
                 if let Job::CommitPrimary(_) = work.job {
                     self.primary_committed(&response);
                 }
             }
-            // A rollback that is refused: others have decided about this transaction.
+            // Ignore a refused rollback: other clients have already decided about this transaction.
             (Step::Job, Response::BatchRollback(_)) => {}
             _ => {
                 self.note_unsure(&work);
@@ -200,7 +225,7 @@ impl Client {
         }
     }
 
-    /// What was sent may have committed the transaction, and there is no answer.
+    /// Records that a request without an answer may have committed the transaction.
     fn note_unsure(&mut self, work: &Work) {
         let committing = matches!(work.job, Job::CommitPrimary(_))
             || (work.job == Job::Prewrite && self.in_one_phase(&work.keys));
@@ -212,14 +237,14 @@ impl Client {
         }
     }
 
-    /// Sends a piece of work again, later.
+    /// Sends a piece of work again after its pause.
     pub(super) fn pause(&mut self, mut work: Work) {
         let pause = work.pause;
         work.pause = (pause * 2).min(self.config.pauses.1);
         self.again(work, pause);
     }
 
-    /// Sends a piece of work again, after so many milliseconds; or gives it up.
+    /// Sends a piece of work again after `pause` milliseconds, or gives up after too many attempts.
     pub(super) fn again(&mut self, mut work: Work, pause: u64) {
         work.tries += 1;
         if work.tries >= self.config.tries {
@@ -229,7 +254,7 @@ impl Client {
             && !matches!(work.job, Job::Begin | Job::TimeToCommit)
             && pause > 0
         {
-            // Begins with the job: the lock may be gone by then.
+            // Start again with the job, because the lock may be gone by then.
             work.step = Step::Job;
             work.locks.clear();
         }
@@ -250,12 +275,7 @@ impl Client {
             Phase::Beginning => {
                 self.end(Outcome::Failed(why));
             }
-            Phase::Reading { .. } => {
-                self.phase = Phase::Active;
-                // Its other parts have nobody who waits for them.
-                self.call += 1;
-                self.done(Outcome::Failed(why));
-            }
+            Phase::Reading { .. } => self.fail_read(why),
             Phase::Committing { unsure: true } | Phase::Prewriting { unsure: true, .. } => {
                 self.end(Outcome::Unknown(why));
             }

@@ -1,4 +1,4 @@
-//! Phase two: turn locks into versions.
+//! Phase two of a commit: turn locks into versions.
 
 use proto::kvrpcpb::{CommitRequest, CommitResponse};
 
@@ -9,12 +9,13 @@ use crate::{Result, TimeStamp};
 /// Commits all keys of the request, or none.
 ///
 /// # Errors
-/// As [`commit_key`], for the first key that says no; and `abort` when the commit is not after the start.
+/// `abort`, if `commit_version` is not above `start_version`. Otherwise the errors of
+/// [`commit_key`], for the first key that fails.
 pub fn commit(reader: &MvccReader, request: &CommitRequest) -> Result<Decided<CommitResponse>> {
     let start_ts = TimeStamp::new(request.start_version);
     let commit_ts = TimeStamp::new(request.commit_version);
     if commit_ts <= start_ts {
-        let text = format!("a commit at {commit_ts} is not after the start at {start_ts}");
+        let text = format!("cannot commit at {commit_ts}: it is not after the start at {start_ts}");
         return Err(errors::abort(text).into());
     }
     let mut txn = MvccTxn::new(start_ts);
@@ -25,15 +26,19 @@ pub fn commit(reader: &MvccReader, request: &CommitRequest) -> Result<Decided<Co
     Ok(Decided::new(txn.into_modifies(), response))
 }
 
-/// Commits one key at `commit_ts`; returns the timestamp at which it is committed.
+/// Commits one key at `commit_ts`, and returns the timestamp of its commit.
 ///
-/// You will need [`MvccReader::load_lock`], [`MvccReader::find_record`], `commit_lock` and the functions of
-/// `errors`. If the transaction has no lock here, that is a success or a failure: which record says what? And a
-/// lock may have promised readers not to commit too early.
+/// You will need [`MvccReader::load_lock`], [`MvccReader::find_record`], `commit_lock` and the
+/// functions of `errors`. If this transaction has no lock on the key, its record decides whether
+/// the call succeeds. A repeated commit returns the timestamp of the first one. Another
+/// transaction's lock on the key does not matter. [`WriteKind::of_lock`] returns `None` for a
+/// pessimistic lock, which has nothing to commit.
 ///
 /// # Errors
-/// `commit_ts_expired`: below the lock's `min_commit_ts`. `retryable`: there is no lock (or none that says
-/// what to write), and no commit either.
+/// - `commit_ts_expired`: `commit_ts` is below the lock's `min_commit_ts`. Readers rely on that
+///   promise.
+/// - `retryable` ([`errors::lock_not_found`]): the transaction has no lock here, or only a
+///   pessimistic one, and no commit record.
 pub(super) fn commit_key(
     reader: &MvccReader,
     txn: &mut MvccTxn,
@@ -52,7 +57,7 @@ pub(super) fn commit_key(
             commit_lock(reader, txn, key, (lock, kind), commit_ts)?;
             Ok(commit_ts)
         }
-        // Somebody else's lock says nothing about us: our commit may lie below it.
+        // This transaction may have committed before another one locked the key.
         _ => match reader.find_record(key, txn.start_ts)? {
             Record::Committed { commit_ts, .. } => Ok(commit_ts),
             Record::RolledBack | Record::None => {
@@ -63,11 +68,13 @@ pub(super) fn commit_key(
     // END SOLUTION
 }
 
-/// Replaces a lock by the record that it stands for.
+/// Replaces a lock with its commit record.
 ///
-/// You will need [`Write::new`], `put_write` and `unlock`. The value, if it is long, is in its place already.
-/// If there is a rollback of another transaction at exactly `commit_ts` (in the lock's `rollback_ts`, or as a
-/// record), the new record has to say so, or that transaction's late prewrite would go through.
+/// You will need [`Write::new`], `put_write` and `unlock`. A long value is already in `default`.
+/// Another transaction may have been rolled back at exactly `commit_ts`. Then this timestamp is in
+/// the lock's `rollback_ts`, or the key has a rollback record there ([`MvccReader::seek_write`]).
+/// In this case, set `has_overlapped_rollback` in the new record. Otherwise, a late prewrite of the
+/// other transaction would succeed.
 fn commit_lock(
     reader: &MvccReader,
     txn: &mut MvccTxn,

@@ -1,20 +1,21 @@
-//! The key errors, one function each: which condition is which variant.
+//! Constructors for the key errors. Each condition has its own variant.
 
 use proto::kvrpcpb::write_conflict::Reason;
 use proto::kvrpcpb::{
     AlreadyExist, Assertion, AssertionFailed, CommitTsExpired, KeyError, PrimaryMismatch,
-    TxnNotFound, WriteConflict,
+    TxnLockNotFound, TxnNotFound, WriteConflict,
 };
 
 use crate::TimeStamp;
 use crate::mvcc::{Lock, Write};
 
-/// Another transaction holds `key`: find out about it, then come again.
+/// Another transaction holds a lock on `key`. The client resolves the lock or waits, and retries.
 pub fn locked(key: &[u8], lock: &Lock) -> KeyError {
     KeyError { locked: Some(lock.to_info(key)), ..Default::default() }
 }
 
-/// Somebody has committed `key` after this transaction started: it is over.
+/// Another transaction committed `key` after this one had started, so this transaction must
+/// restart.
 pub fn conflict(
     key: &[u8],
     primary: &[u8],
@@ -33,7 +34,7 @@ pub fn conflict(
     KeyError { conflict: Some(conflict), ..Default::default() }
 }
 
-/// This transaction has been rolled back on `key`: it is over.
+/// This transaction was rolled back on `key`, so it cannot continue.
 pub fn rolled_back(key: &[u8], primary: &[u8], start_ts: TimeStamp) -> KeyError {
     let conflict = WriteConflict {
         start_ts: start_ts.get(),
@@ -46,13 +47,13 @@ pub fn rolled_back(key: &[u8], primary: &[u8], start_ts: TimeStamp) -> KeyError 
     KeyError { conflict: Some(conflict), ..Default::default() }
 }
 
-/// `key` has a value, and the mutation demands that it has none.
+/// `key` has a value, but the mutation requires that it has none.
 pub fn already_exists(key: &[u8]) -> KeyError {
     let already_exist = Some(AlreadyExist { key: key.to_vec().into() });
     KeyError { already_exist, ..Default::default() }
 }
 
-/// What the client asserted about `key` is not so.
+/// The client's assertion about `key` is wrong.
 pub fn assertion_failed(
     key: &[u8],
     start_ts: TimeStamp,
@@ -69,19 +70,24 @@ pub fn assertion_failed(
     KeyError { assertion_failed: Some(assertion_failed), ..Default::default() }
 }
 
-/// The lock that was to be committed is not there, and neither is a commit: somebody has rolled it back, or it
-/// never came.
+/// A commit found neither the transaction's lock nor its commit record. The transaction was rolled
+/// back, or it never prewrote the key.
+///
+/// Some clients search the text for `TxnLockNotFound`, and newer ones read the field of that name.
 pub fn lock_not_found(key: &[u8], start_ts: TimeStamp) -> KeyError {
-    let retryable = format!("transaction {start_ts} has no lock on {}", key.escape_ascii());
-    KeyError { retryable, ..Default::default() }
+    let retryable =
+        format!("TxnLockNotFound: transaction {start_ts} has no lock on {}", key.escape_ascii());
+    let txn_lock_not_found = Some(TxnLockNotFound { key: key.to_vec().into() });
+    KeyError { retryable, txn_lock_not_found, ..Default::default() }
 }
 
-/// The pessimistic lock that a prewrite relies on is gone.
+/// A prewrite relies on a pessimistic lock that is gone.
 pub fn pessimistic_lock_not_found(key: &[u8], start_ts: TimeStamp) -> KeyError {
     abort(format!("transaction {start_ts} has lost its lock on {}", key.escape_ascii()))
 }
 
-/// The owner has promised readers to commit at or above its `min_commit_ts`.
+/// The commit timestamp is below the lock's `min_commit_ts`, which readers rely on. The client
+/// retries with a newer one.
 pub fn commit_ts_expired(key: &[u8], lock: &Lock, attempted: TimeStamp) -> KeyError {
     let expired = CommitTsExpired {
         start_ts: lock.start_ts.get(),
@@ -92,24 +98,24 @@ pub fn commit_ts_expired(key: &[u8], lock: &Lock, attempted: TimeStamp) -> KeyEr
     KeyError { commit_ts_expired: Some(expired), ..Default::default() }
 }
 
-/// It has been committed, and that cannot be undone.
+/// The transaction is committed on `key`, which cannot be undone.
 pub fn already_committed(key: &[u8], start_ts: TimeStamp, commit_ts: TimeStamp) -> KeyError {
     abort(format!("transaction {start_ts} has committed {} at {commit_ts}", key.escape_ascii()))
 }
 
-/// There is no lock of this transaction, so that there is nothing to keep alive.
+/// A heartbeat found no lock of this transaction on its primary.
 pub fn txn_not_found(primary: &[u8], start_ts: TimeStamp) -> KeyError {
     let not_found = TxnNotFound { start_ts: start_ts.get(), primary_key: primary.to_vec().into() };
     KeyError { txn_not_found: Some(not_found), ..Default::default() }
 }
 
-/// The lock names another primary than the one that was asked about.
+/// The lock's primary is not the key in the request.
 pub fn primary_mismatch(key: &[u8], lock: &Lock) -> KeyError {
     let mismatch = PrimaryMismatch { lock_info: Some(lock.to_info(key)) };
     KeyError { primary_mismatch: Some(mismatch), ..Default::default() }
 }
 
-/// There is no point in trying again; the text says why.
+/// A retry cannot succeed. The text gives the reason.
 pub fn abort(text: String) -> KeyError {
     KeyError { abort: text, ..Default::default() }
 }

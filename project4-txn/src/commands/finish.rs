@@ -1,23 +1,28 @@
-//! Async commit: what became of a transaction whose owner is gone?
+//! The outcome of an async-commit transaction whose client is gone.
 //!
-//! An ordinary transaction has happened when its primary says so. An async-commit one has happened as soon as *all* its locks
-//! are there. Nobody writes that down, and its user may have been told already. So the clock alone cannot roll it back.
-//! But its primary's lock lists the other keys. They are asked, wherever they are (`check_secondary_locks`), and each
-//! answer stays true: a key that is not locked when it is asked never will be. From the answers follows one fate, whoever
-//! asks, and it is the one that the owner has told:
+//! An ordinary transaction is committed when its primary has a commit record. An async-commit
+//! transaction is committed as soon as *all* its locks are written. There is no record of that
+//! moment, and the client may have already reported success. So an expired time to live is not a
+//! reason to roll it back.
+//!
+//! Instead, the primary's lock lists the other keys. `check_secondary_locks` checks these keys in
+//! all their regions. Each answer stays true: a key that is not locked at this time can never be
+//! locked later. So all observers derive the same outcome from the answers, and it is the one that
+//! the client reported:
 //!
 //! | the other keys | the transaction |
 //! |---|---|
 //! | one is committed | is committed, at that timestamp |
 //! | one is neither locked nor committed | is rolled back |
-//! | one is locked, but not for async commit | is rolled back: it was to commit at its primary, like any other, and has not |
-//! | all are locked | is committed, at the largest `min_commit_ts` of all locks, the primary's among them |
+//! | one is locked, but not for async commit | is rolled back: its primary has no commit record |
+//! | all are locked | is committed, at the largest `min_commit_ts`, primary included |
 //!
-//! Then the fate is written at the primary, and from there on it is like that of any transaction. Whoever was faster has
-//! written the same.
+//! The outcome is then written at the primary. From there on, the transaction is like any other. If
+//! another observer was faster, it has written the same outcome.
 //!
-//! Official clients leave this to one another, and the Rust one does it in a garbage collection only: readers of a dead
-//! client's keys would wait until then. So the server does it, when a CheckTxnStatus or a Cleanup meets such a lock.
+//! Official clients leave this work to each other, and the Rust client does it only during garbage
+//! collection. Until then, readers of a dead client's keys would have to wait. So this server does
+//! it itself when a CheckTxnStatus or a Cleanup finds such a lock.
 
 use std::collections::BTreeSet;
 
@@ -29,23 +34,26 @@ use proto::kvrpcpb::{
 use crate::mvcc::MvccReader;
 use crate::{Result, TimeStamp};
 
-/// How a transaction has ended.
+/// The outcome of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
-    /// With this `commit_ts`.
+    /// The transaction is committed at this `commit_ts`.
     Committed(TimeStamp),
-    /// Without a trace.
+    /// The transaction is rolled back.
     RolledBack,
 }
 
-/// The fate of an async-commit transaction, given its primary's lock and what its other keys answered
-/// (`check_secondary_locks`, one answer a region; one that decides may be the last).
+/// Returns the outcome of an async-commit transaction. `primary` is its lock on the primary.
+/// `answers` has the responses of `check_secondary_locks` for the other keys, one per region. They
+/// may be incomplete, because the search ends at the first answer that decides the outcome.
 ///
-/// You will need `commit_ts` and `locks` of the answers; `secondaries` and `min_commit_ts` of the lock; the table at the head of
-/// this file. It has an order: if one key is committed, what does it say about a lock that is missing elsewhere?
+/// You will need `commit_ts` and `locks` of the answers, `secondaries` and `min_commit_ts` of the
+/// primary's lock, and the table at the top of this file. The order of its rows matters: if one key
+/// is committed, a missing lock on another key has already been resolved. A transaction without
+/// secondaries is complete with the primary's lock.
 pub fn async_fate(primary: &LockInfo, answers: &[CheckSecondaryLocksResponse]) -> Fate {
     // BEGIN SOLUTION 4C.async_fate
-    // Resolved already: the locks may be gone on other keys, too.
+    // The transaction is being resolved, so locks may be missing on other keys.
     if let Some(answer) = answers.iter().find(|answer| answer.commit_ts > 0) {
         return Fate::Committed(answer.commit_ts.into());
     }
@@ -54,13 +62,14 @@ pub fn async_fate(primary: &LockInfo, answers: &[CheckSecondaryLocksResponse]) -
     if !primary.secondaries.iter().all(|key| held.contains(key)) {
         return Fate::RolledBack;
     }
-    // What the owner took: no key can have been read at or above it without its lock being seen.
+    // The same timestamp that the client chose. A read at or above it cannot have missed the locks.
     let promised = locks().map(|lock| lock.min_commit_ts).max().unwrap_or_default();
     Fate::Committed(promised.max(primary.min_commit_ts).into())
     // END SOLUTION
 }
 
-/// The primary's lock, if this answer says that an async-commit transaction is in the way whose time is over.
+/// Returns the primary's lock if this response reports an async-commit transaction whose time to
+/// live is over.
 pub fn outlived<'r>(
     request: &CheckTxnStatusRequest,
     response: &'r CheckTxnStatusResponse,
@@ -68,21 +77,22 @@ pub fn outlived<'r>(
     response.lock_info.as_ref().filter(|lock| is_outlived(lock, request.current_ts.into()))
 }
 
-/// Whether this is a lock of an async-commit transaction whose time is over at `now`.
+/// Returns true if the lock belongs to an async-commit transaction whose time to live is over at
+/// `now`.
 pub fn is_outlived(lock: &LockInfo, now: TimeStamp) -> bool {
     let until = TimeStamp::new(lock.lock_version).physical().saturating_add(lock.lock_ttl);
     lock.use_async_commit && until < now.physical()
 }
 
-/// The primary of an async-commit transaction that is to be rolled back on a key which it holds, while the primary is not
-/// one of the request's keys.
+/// Returns the primary of an async-commit transaction, if a rollback request covers one of its
+/// locks.
 ///
-/// Perhaps all its locks are there, and somebody is about to commit it for that reason. So the primary must be rolled
-/// back before the others are.
+/// All of its locks may be written, so another client may be about to commit it. The primary must
+/// therefore be rolled back before the other keys, or together with them.
 ///
 /// # Errors
-/// Those of the storage.
-pub fn absent_primary(
+/// Errors of the storage.
+pub fn async_primary(
     reader: &MvccReader,
     request: &BatchRollbackRequest,
 ) -> Result<Option<Vec<u8>>> {
@@ -90,10 +100,22 @@ pub fn absent_primary(
         if let Some(lock) = reader.load_lock(key)?
             && lock.start_ts.get() == request.start_version
             && lock.use_async_commit
-            && !request.keys.iter().any(|key| key[..] == lock.primary)
         {
             return Ok(Some(lock.primary));
         }
     }
     Ok(None)
+}
+
+/// Returns the result of [`async_primary`] if the primary is not among the request's keys. In this
+/// case, it is too early to roll back these keys.
+///
+/// # Errors
+/// Errors of the storage.
+pub fn absent_primary(
+    reader: &MvccReader,
+    request: &BatchRollbackRequest,
+) -> Result<Option<Vec<u8>>> {
+    let primary = async_primary(reader, request)?;
+    Ok(primary.filter(|primary| !request.keys.iter().any(|key| key[..] == primary[..])))
 }

@@ -1,107 +1,160 @@
-//! Removing what nobody can see any more.
+//! Garbage collection: removes versions that no reader can see.
 //!
-//! The *safe point* is a promise: no transaction reads below it any more, and no transaction that started at or
-//! below it is undecided. So of each key, the newest version at or below the safe point is the oldest that
-//! anybody can still see; what lies below it can go, and if it is itself a deletion, it can go, too. Rollback
-//! records at or below the safe point have done their work: prewrites from so long ago are refused at the door
-//! ([`TxnApi`](crate::TxnApi)).
+//! The *safe point* is a promise: no transaction reads below it, and each transaction that started
+//! at or below it is decided. So the newest version of a key at or below the safe point is the
+//! oldest one that a reader can still see. All versions below it can be removed, and that version
+//! itself, too, if it is a deletion. Rollback records at or below the safe point are no longer
+//! needed, because [`TxnApi`](crate::TxnApi) refuses prewrites of such old transactions.
+//!
+//! # Portions
+//!
+//! A key may have any number of versions. So the size of a portion is the size of the log entry
+//! that removes the garbage, not the number of keys. [`garbage`] finds the keys of one portion, and
+//! [`collect`] removes their garbage after they are latched. If a key has more garbage than fits
+//! into one portion, it is collected over several portions, starting with the oldest version.
+//! Readers never notice: an older version never outlives the deletion that hides it.
 
 use standalone::Modify;
 use standalone::engine::{CF_DEFAULT, CF_LOCK, CF_WRITE, Direction};
 
 use super::Decided;
+use super::portion::{PORTION_BYTES, PORTION_KEYS, entry_len};
 use crate::mvcc::{MvccReader, MvccTxn, Write, WriteKind, key};
 use crate::{Result, TimeStamp};
 
-/// Keys that are looked at, and then latched, together.
-const CHUNK: usize = 256;
-
-/// Keys that have something to collect.
+/// Keys with garbage.
 #[derive(Debug, Default)]
 pub struct Garbage {
-    /// The keys.
+    /// The keys. Their garbage fits into one portion, unless there is only one key.
     pub keys: Vec<Vec<u8>>,
-    /// Where to look for more; `None`: there is no more.
+    /// The key at which the next search starts, or `None` if there is no more garbage. If the last
+    /// of `keys` has more garbage than fits into the portion, this is that key.
     pub next: Option<Vec<u8>>,
 }
 
-/// The next keys from `start` on that have something to collect.
+/// Returns the next keys, from `start` on, that have garbage. The result covers at most one
+/// portion.
 ///
 /// # Errors
-/// Those of the storage.
+/// Errors of the storage.
 pub fn garbage(reader: &MvccReader, start: &[u8], safe_point: TimeStamp) -> Result<Garbage> {
     let range = key::range(start, &[]);
     let mut cursor = reader.inner().iter_cf(CF_WRITE, range, Direction::Forward)?;
-    let (mut garbage, mut seen) = (Garbage::default(), 0);
+    let (mut garbage, mut portion, mut seen) = (Garbage::default(), Portion::default(), 0);
     let mut there = cursor.advance()?;
     while there {
         let (key, _) = key::key_of_version(cursor.key())?;
-        if seen == CHUNK {
+        if seen == PORTION_KEYS {
             garbage.next = Some(key);
             break;
         }
         seen += 1;
-        if !removable(reader, &key, safe_point)?.is_empty() {
+        let before = portion.modifies.len();
+        let is_whole = portion.add_key(reader, &key, safe_point)?;
+        if portion.modifies.len() > before {
             garbage.keys.push(key.clone());
+        }
+        if !is_whole {
+            garbage.next = Some(key);
+            break;
         }
         there = cursor.seek(&key::after_versions(&key))?;
     }
     Ok(garbage)
 }
 
-/// Removes the garbage of these keys.
+/// Removes the garbage of these keys, up to one portion.
 ///
 /// # Errors
-/// Those of the storage.
+/// Errors of the storage.
 pub fn collect(
     reader: &MvccReader,
     keys: &[Vec<u8>],
     safe_point: TimeStamp,
 ) -> Result<Decided<()>> {
-    let mut modifies = Vec::new();
+    let mut portion = Portion::default();
     for key in keys {
-        for (commit_ts, write) in removable(reader, key, safe_point)? {
-            let mut txn = MvccTxn::new(write.start_ts);
-            txn.delete_write(key, commit_ts);
-            if write.kind == WriteKind::Put && write.short_value.is_none() {
-                txn.delete_value(key);
-            }
-            modifies.extend(txn.into_modifies());
+        if !portion.add_key(reader, key, safe_point)? {
+            break;
         }
     }
-    Ok(Decided::new(modifies, ()))
+    Ok(Decided::new(portion.modifies, ()))
 }
 
-/// The records of `key` that nobody can see any more.
-fn removable(
+/// The removals of one log entry.
+#[derive(Default)]
+struct Portion {
+    modifies: Vec<Modify>,
+    /// The sum of [`Modify::entry_len`], at most [`PORTION_BYTES`].
+    bytes: usize,
+}
+
+impl Portion {
+    /// Adds the garbage of `key`, starting with the oldest version. Returns false if it does not
+    /// fit completely.
+    fn add_key(&mut self, reader: &MvccReader, key: &[u8], safe_point: TimeStamp) -> Result<bool> {
+        // The lock should have been resolved before the safe point moved this far. Until then, its
+        // transaction may need the records.
+        if reader.load_lock(key)?.is_some_and(|lock| lock.start_ts <= safe_point) {
+            return Ok(true);
+        }
+        let visible = oldest_visible(reader, key, safe_point)?;
+        let versions = key::versions(key, safe_point);
+        let mut cursor = reader.inner().iter_cf(CF_WRITE, versions, Direction::Reverse)?;
+        while cursor.advance()? {
+            let (_, commit_ts) = key::key_of_version(cursor.key())?;
+            if Some(commit_ts) != visible
+                && !self.add(removal(key, commit_ts, &Write::parse(cursor.value())?))
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Adds changes that belong together. Returns false if they do not fit.
+    fn add(&mut self, modifies: Vec<Modify>) -> bool {
+        let bytes = entry_len(&modifies);
+        if self.bytes + bytes > PORTION_BYTES {
+            return false;
+        }
+        self.bytes += bytes;
+        self.modifies.extend(modifies);
+        true
+    }
+}
+
+/// Returns the commit timestamp of the oldest value that a reader at or above the safe point can
+/// see. `None` if the key has no value at the safe point.
+fn oldest_visible(
     reader: &MvccReader,
     key: &[u8],
     safe_point: TimeStamp,
-) -> Result<Vec<(TimeStamp, Write)>> {
-    // A lock from so long ago should have been resolved before. As long as it has not, its owner may need
-    // what is on record.
-    if reader.load_lock(key)?.is_some_and(|lock| lock.start_ts <= safe_point) {
-        return Ok(Vec::new());
-    }
-    let (mut found, mut below) = (Vec::new(), Some(safe_point));
-    let mut oldest_visible = false;
-    while let Some(ts) = below {
-        let Some((commit_ts, write)) = reader.seek_write(key, ts)? else { break };
-        below = commit_ts.prev();
-        if write.kind == WriteKind::Put && !oldest_visible {
-            oldest_visible = true;
-            continue;
+) -> Result<Option<TimeStamp>> {
+    let versions = key::versions(key, safe_point);
+    let mut cursor = reader.inner().iter_cf(CF_WRITE, versions, Direction::Forward)?;
+    while cursor.advance()? {
+        match Write::parse(cursor.value())?.kind {
+            WriteKind::Put => return Ok(Some(key::key_of_version(cursor.key())?.1)),
+            WriteKind::Delete => return Ok(None),
+            WriteKind::Lock | WriteKind::Rollback => {}
         }
-        // A deletion hides what is below as a value does, and is itself as good as nothing.
-        oldest_visible |= write.kind == WriteKind::Delete;
-        found.push((commit_ts, write));
     }
-    // From below: a deletion must not go before what it hides.
-    found.reverse();
-    Ok(found)
+    Ok(None)
 }
 
-/// Removes a range of users' keys with all that belongs to them, past all transactions.
+/// Removes a record and its long value.
+fn removal(key: &[u8], commit_ts: TimeStamp, write: &Write) -> Vec<Modify> {
+    let mut txn = MvccTxn::new(write.start_ts);
+    txn.delete_write(key, commit_ts);
+    if write.kind == WriteKind::Put && write.short_value.is_none() {
+        txn.delete_value(key);
+    }
+    txn.into_modifies()
+}
+
+/// Removes a range of user keys, with their locks, records and values. It ignores running
+/// transactions.
 pub fn delete_range(start: &[u8], end: &[u8]) -> Vec<Modify> {
     let range = key::range(start, end);
     [CF_LOCK, CF_WRITE, CF_DEFAULT]

@@ -1,19 +1,21 @@
-//! Reading keys at a timestamp.
+//! Reads of single keys at a timestamp.
 
 use proto::kvrpcpb::{BatchGetResponse, GetResponse, KvPair};
 
+use super::answer::AnswerLen;
 use super::errors;
-use crate::Result;
-use crate::mvcc::{MvccReader, Reading};
+use crate::mvcc::{MvccReader, Reading, WriteKind};
+use crate::{Result, TimeStamp};
 
-/// What `key` holds at the reading's timestamp.
+/// Returns the value of `key` at the reading's timestamp.
 ///
-/// You will need [`MvccReader::load_lock`], [`Lock::blocks`](crate::mvcc::Lock::blocks), `errors::locked` and
-/// [`MvccReader::get_value`]. A lock whose owner may commit within your snapshot hides what you are looking
-/// for. An absent key is `not_found`; an empty value is not absent.
+/// You will need [`MvccReader::load_lock`], [`Lock::blocks`](crate::mvcc::Lock::blocks),
+/// `errors::locked` and [`MvccReader::get_value`]. If the lock blocks the read, its owner may still
+/// commit a version that belongs to your snapshot. For an absent or deleted key, set `not_found`.
+/// An empty value is not absent.
 ///
 /// # Errors
-/// `locked`: somebody may be about to commit a version that this read must see.
+/// `locked`, if a lock blocks the read.
 pub fn get(reader: &MvccReader, key: &[u8], reading: &Reading) -> Result<GetResponse> {
     // BEGIN SOLUTION 4B.get
     if let Some(lock) = reader.load_lock(key)?
@@ -30,20 +32,62 @@ pub fn get(reader: &MvccReader, key: &[u8], reading: &Reading) -> Result<GetResp
     // END SOLUTION
 }
 
-/// What each of `keys` holds. Absent ones are left out; a locked one is a pair with an error, and the others
-/// are answered all the same.
+/// Returns the value of a single key, as [`read`] does. At [`TimeStamp::MAX`], it also ignores a
+/// lock whose primary is `key` itself.
+///
+/// Such a read asks for the newest committed version. The transaction is not committed as long as
+/// its primary is locked, unless it uses async commit. A read of several keys cannot do this: it
+/// could see the transaction on one key and miss it on another.
 ///
 /// # Errors
-/// Those of the storage.
+/// The errors of [`get`].
+pub fn point_get(reader: &MvccReader, key: &[u8], reading: &Reading) -> Result<GetResponse> {
+    if reading.ts == TimeStamp::MAX
+        && let Some(lock) = reader.load_lock(key)?
+        && lock.primary == key
+        && !lock.use_async_commit
+    {
+        let mut passing = reading.clone();
+        passing.bypass.push(lock.start_ts);
+        return get(reader, key, &passing);
+    }
+    read(reader, key, reading)
+}
+
+/// Returns the value of `key`, as [`get`] does. If the client knows that the owner of a blocking
+/// lock is committed ([`Reading::committed`]), the value is in the lock.
+///
+/// # Errors
+/// The errors of [`get`].
+pub fn read(reader: &MvccReader, key: &[u8], reading: &Reading) -> Result<GetResponse> {
+    if reading.committed.is_empty() {
+        return get(reader, key, reading);
+    }
+    let lock = reader.load_lock(key)?.filter(|lock| lock.blocks(reading));
+    match lock.and_then(|lock| lock.committed_version(&reading.committed)) {
+        Some(write) if write.kind == WriteKind::Put => {
+            let value = reader.load_value(key, write)?.into();
+            Ok(GetResponse { value, ..Default::default() })
+        }
+        Some(_) => Ok(GetResponse { not_found: true, ..Default::default() }),
+        None => get(reader, key, reading),
+    }
+}
+
+/// Returns the values of `keys`. Absent keys are left out. For a locked key, the response has a
+/// pair with an error. The other keys are not affected.
+///
+/// # Errors
+/// Errors of the storage, and `AnswerTooLarge` above 64 MiB.
 pub fn batch_get(
     reader: &MvccReader,
     keys: impl IntoIterator<Item = impl AsRef<[u8]>>,
     reading: &Reading,
 ) -> Result<BatchGetResponse> {
-    let mut response = BatchGetResponse::default();
+    let (mut response, mut len) = (BatchGetResponse::default(), AnswerLen::default());
     for key in keys {
         let key = key.as_ref();
-        let pair = match get(reader, key, reading) {
+        let pair = match read(reader, key, reading) {
             Ok(got) if got.not_found => continue,
             Ok(got) => KvPair { key: key.to_vec().into(), value: got.value, error: None },
             Err(crate::Error::Key(error)) => {
@@ -51,6 +95,7 @@ pub fn batch_get(
             }
             Err(error) => return Err(error),
         };
+        len.add(&pair)?;
         response.pairs.push(pair);
     }
     Ok(response)

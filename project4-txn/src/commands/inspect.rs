@@ -1,17 +1,18 @@
-//! Everything that is stored for a key, for people.
+//! Everything that is stored for a key, for debugging.
 
 use proto::kvrpcpb::{MvccInfo, MvccLock, MvccValue, MvccWrite, Op};
 use standalone::engine::{CF_DEFAULT, CF_WRITE, Direction};
 
+use super::answer::AnswerLen;
 use crate::mvcc::{MvccReader, Write, WriteKind, key};
 use crate::{Result, TimeStamp};
 
-/// The lock, the records and the values of `key`, the newest first.
+/// Returns the lock, the records and the values of `key`, from the newest to the oldest.
 ///
 /// # Errors
-/// Those of the storage.
+/// Errors of the storage, and `AnswerTooLarge` above 64 MiB.
 pub fn mvcc_info(reader: &MvccReader, key: &[u8]) -> Result<MvccInfo> {
-    let mut info = MvccInfo::default();
+    let (mut info, mut len) = (MvccInfo::default(), AnswerLen::default());
     if let Some(lock) = reader.load_lock(key)? {
         let shown = lock.to_info(key);
         info.lock = Some(MvccLock {
@@ -38,19 +39,22 @@ pub fn mvcc_info(reader: &MvccReader, key: &[u8]) -> Result<MvccInfo> {
             WriteKind::Lock => Op::Lock,
             WriteKind::Rollback => Op::Rollback,
         };
-        info.writes.push(MvccWrite {
+        let write = MvccWrite {
             r#type: kind.into(),
             start_ts: write.start_ts.get(),
             commit_ts: commit_ts.get(),
             short_value: write.short_value.unwrap_or_default().into(),
             has_overlapped_rollback: write.has_overlapped_rollback,
-        });
+        };
+        len.add(&write)?;
+        info.writes.push(write);
     }
     let mut cursor = reader.inner().iter_cf(CF_DEFAULT, versions(), Direction::Forward)?;
     while cursor.advance()? {
         let (_, start_ts) = key::key_of_version(cursor.key())?;
-        let value = cursor.value().to_vec().into();
-        info.values.push(MvccValue { start_ts: start_ts.get(), value });
+        let value = MvccValue { start_ts: start_ts.get(), value: cursor.value().to_vec().into() };
+        len.add(&value)?;
+        info.values.push(value);
     }
     Ok(info)
 }

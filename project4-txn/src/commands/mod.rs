@@ -1,43 +1,49 @@
-//! What each transactional call decides (stages 4B and 4C).
+//! The decisions of the transactional calls (stages 4B and 4C).
 //!
-//! Percolator's idea: a transaction over many keys, on many machines, hangs on *one* key, its primary. First
-//! every key is locked, with its new value beside the lock (*prewrite*). Then the primary's lock is replaced
-//! by a commit record; with that one write the transaction has happened. The other locks are
-//! commit records in all but name: whoever meets one asks at the primary, and finishes the work.
+//! In Percolator, a transaction writes many keys on many machines, but a single key decides it: its
+//! *primary*. First, the client locks every key and stores the new value beside the lock
+//! (*prewrite*). Then it replaces the primary's lock with a commit record. With this one write, the
+//! transaction is committed. The other locks now count as commit records: a client that finds one
+//! asks for the status at the primary and commits the key.
 //!
 //! ```text
 //!            a (primary)         b                    c
 //! prewrite   lock@10, value      lock@10 -> a         lock@10 -> a
-//! commit     write@12 (10)       lock@10 -> a         lock@10 -> a      <- from here on it has happened
+//! commit     write@12 (10)       lock@10 -> a         lock@10 -> a      <- committed from here on
 //! later      write@12 (10)       write@12 (10)        write@12 (10)
 //! ```
 //!
-//! Each command is a plain function: a reader and a request in, changes and a response out. It waits for
-//! nothing, holds nothing, and knows no clock; what surrounds it (latches, the storage, waiting) is
-//! [`TxnApi`](crate::TxnApi)'s. So a command can be read, and tested, alone.
+//! Each command is a plain function. It takes a reader and a request, and returns changes and a
+//! response. It never waits, holds no latches and reads no clock; [`TxnApi`](crate::TxnApi) takes
+//! care of latches, the storage and waiting. So you can read and test a command on its own.
 //!
 //! | file | commands |
 //! |---|---|
 //! | `get.rs` | Get, BatchGet |
 //! | `scan.rs` | Scan |
-//! | `prewrite.rs`, `prewrite_pessimistic.rs` | Prewrite: optimistic, pessimistic, async commit, one-phase commit |
+//! | `prewrite.rs`, `prewrite_pessimistic.rs` | Prewrite, async commit, one-phase commit |
 //! | `commit.rs` | Commit |
 //! | `rollback.rs` | BatchRollback, Cleanup, PessimisticRollback |
 //! | `status.rs` | CheckTxnStatus, TxnHeartBeat, CheckSecondaryLocks |
 //! | `resolve.rs` | ResolveLock, ScanLock |
 //! | `pessimistic.rs` | PessimisticLock |
-//! | `finish.rs` | what became of an async-commit transaction |
+//! | `finish.rs` | the outcome of an async-commit transaction whose client is gone |
 //! | `gc.rs` | GC, DeleteRange |
+//! | `portion.rs`, `answer.rs` | limits for the size of a batch and of a response |
 //! | `inspect.rs` | MvccGetByKey |
 //!
 //! # Invariants
 //!
-//! - *All or nothing.* A command that answers with an error has no changes.
-//! - *Idempotent, in every order.* Messages come twice, late, and after their opposite. A prewrite after the
-//!   rollback of the same transaction fails, for ever; a rollback after its commit fails, for ever; a second
-//!   commit succeeds and changes nothing. The records in `write` are what makes that possible.
-//! - *Errors are TiKV's.* Official clients act on the variant of the `KeyError`.
+//! - *All or nothing.* A command that returns an error changes nothing. (If a call covers more keys
+//!   than fit into a log entry, it runs one command for each portion of the keys: see
+//!   `portion.rs`.)
+//! - *Idempotent, in any order.* Messages can arrive twice, late, or after a message that
+//!   contradicts them. After a rollback, a prewrite of the same transaction always fails. After a
+//!   commit, a rollback always fails, and a second commit succeeds without changes. The records in
+//!   `write` make this possible.
+//! - *TiKV's errors.* Official clients act on the variant of the `KeyError`.
 
+mod answer;
 mod commit;
 mod errors;
 mod finish;
@@ -45,6 +51,7 @@ mod gc;
 mod get;
 mod inspect;
 mod pessimistic;
+mod portion;
 mod prewrite;
 mod prewrite_pessimistic;
 mod resolve;
@@ -55,33 +62,36 @@ mod status;
 use standalone::Modify;
 
 pub use commit::commit;
-pub use finish::{Fate, absent_primary, async_fate, is_outlived, outlived};
+pub use finish::{Fate, absent_primary, async_fate, async_primary, is_outlived, outlived};
 pub use gc::{Garbage, collect, delete_range, garbage};
-pub use get::{batch_get, get};
+pub use get::{batch_get, get, point_get, read};
 pub use inspect::mvcc_info;
-pub use pessimistic::{Locking, pessimistic_lock};
-pub use prewrite::prewrite;
-pub use resolve::{find_locks, resolve_lock, scan_lock};
+pub use pessimistic::{Locking, pessimistic_lock, reads_values};
+pub use portion::{PORTION_BYTES, PORTION_KEYS, entry_len};
+pub use prewrite::{keys_read, prewrite};
+pub use resolve::{FoundLocks, find_locks, locks_from, resolve_lock, scan_lock};
 pub use rollback::{batch_rollback, cleanup, pessimistic_rollback};
-pub use scan::scan;
-pub use status::{check_secondary_locks, check_txn_status, txn_heart_beat};
+pub use scan::{scan, scan_range};
+pub use status::{
+    check_secondary_locks, check_txn_status, let_reader_pass, remove_outdated_lock, txn_heart_beat,
+};
 
-/// What a command decided: these changes, and this answer once they are durable.
+/// The result of a command: its changes, and the response to send once they are durable.
 #[derive(Debug)]
 pub struct Decided<R> {
-    /// One batch, in its order. Empty: nothing is to be written.
+    /// One batch of changes, in order. If it is empty, there is nothing to write.
     pub modifies: Vec<Modify>,
-    /// What to answer then.
+    /// The response.
     pub response: R,
 }
 
 impl<R> Decided<R> {
-    /// These changes and this answer.
+    /// Creates a result with changes.
     pub fn new(modifies: Vec<Modify>, response: R) -> Self {
         Decided { modifies, response }
     }
 
-    /// An answer, and no change.
+    /// Creates a result without changes.
     pub fn only(response: R) -> Self {
         Decided { modifies: Vec::new(), response }
     }

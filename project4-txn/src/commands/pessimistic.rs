@@ -1,8 +1,9 @@
-//! Locking keys before it is known what will be written.
+//! Pessimistic locks, which a transaction takes before it knows what it will write.
 //!
-//! An optimistic transaction finds out at its end that somebody was faster, and has to do everything again. A
-//! pessimistic one locks each key when it touches it. It reads what is newest *now* (`for_update_ts`), not what
-//! was there at its start, so that it waits for others instead of failing after them.
+//! An optimistic transaction learns only at its end that another one was faster, and must start
+//! again. A pessimistic transaction locks each key when it first uses it. It reads the newest value
+//! *now* (at `for_update_ts`), not the value at its start. So it waits for other transactions
+//! instead of failing because of them.
 
 use proto::kvrpcpb::write_conflict::Reason;
 use proto::kvrpcpb::{Assertion, Mutation, PessimisticLockRequest, PessimisticLockResponse};
@@ -11,26 +12,36 @@ use super::{Decided, errors};
 use crate::mvcc::{Lock, LockKind, MvccReader, MvccTxn, Record, WriteKind};
 use crate::{Result, TimeStamp};
 
-/// What a lock request comes to.
+/// The result of a lock request.
 #[derive(Debug)]
 pub enum Locking {
     /// All keys are locked.
     Done(Box<PessimisticLockResponse>),
-    /// Another transaction holds this key. Nothing was locked.
+    /// Another transaction holds this key. No key was locked.
     Wait {
-        /// The key.
+        /// The locked key.
         key: Vec<u8>,
-        /// Its lock.
+        /// The lock of the other transaction.
         lock: Lock,
     },
+}
+
+/// Returns true if the response shows the values of the keys, or whether they exist. The request is
+/// then also a read at `for_update_ts`.
+pub fn reads_values(request: &PessimisticLockRequest) -> bool {
+    request.return_values
+        || request.check_existence
+        || request.lock_only_if_exists
+        || request.mutations.iter().any(|mutation| mutation.assertion() == Assertion::NotExist)
 }
 
 /// Locks all keys of the request, or none.
 ///
 /// # Errors
-/// `conflict`: a commit after `for_update_ts` (`PessimisticRetry`), or this transaction was rolled back here
-/// (`SelfRolledBack`). `already_exist`: the assertion says that there is no value, and there is. `abort`: this
-/// transaction has prewritten or committed the key already.
+/// - `conflict` with the reason `PessimisticRetry`: a key was committed after `for_update_ts`.
+/// - `conflict` with the reason `SelfRolledBack`: this transaction was rolled back on a key.
+/// - `already_exist`: a key has a value, but the mutation asserts that it has none.
+/// - `abort`: this transaction has already prewritten or committed a key.
 pub fn pessimistic_lock(
     reader: &MvccReader,
     request: &PessimisticLockRequest,
@@ -44,7 +55,7 @@ pub fn pessimistic_lock(
                 return Ok(Decided::only(Locking::Wait { key: key.to_vec(), lock }));
             }
             Some(lock) if lock.kind != LockKind::Pessimistic => {
-                let text = format!("{} is prewritten already", key.escape_ascii());
+                let text = format!("cannot lock {}: it is already prewritten", key.escape_ascii());
                 return Err(errors::abort(text).into());
             }
             own => own,
@@ -74,7 +85,7 @@ pub fn pessimistic_lock(
     Ok(Decided::new(txn.into_modifies(), Locking::Done(Box::new(response))))
 }
 
-/// Whether a key that this transaction does not hold yet may be locked.
+/// Checks whether the transaction may lock a key that it does not hold yet.
 fn check(reader: &MvccReader, request: &PessimisticLockRequest, key: &[u8]) -> Result<()> {
     let start_ts = TimeStamp::new(request.start_version);
     match reader.find_record(key, start_ts)? {

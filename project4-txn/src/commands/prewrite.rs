@@ -1,39 +1,46 @@
-//! Phase one: lock every key, and leave the new value with the lock.
+//! Phase one of a commit: lock every key and store the new value with the lock.
 //!
-//! Each key is checked by itself, and any of them can say no; then nothing of the request is written. The checks
-//! of an optimistic transaction are here, those of a pessimistic one in `prewrite_pessimistic.rs`.
+//! Each key is checked separately. If any key fails its check, nothing is written. This file has
+//! the checks of optimistic transactions; `prewrite_pessimistic.rs` has those of pessimistic ones.
 //!
-//! Two ways to save the second phase share this code. *Async commit*: the transaction has happened as soon as
-//! all its locks are there, at the largest `min_commit_ts` of them; whoever finds a lock can find out, since the
-//! primary's lock lists the others. *One-phase commit*: all keys are in this request, so that commit records
-//! are written in place of locks. In both, the timestamp is not the oracle's but this store's: above every read
-//! it has served. [`Concurrency`](crate::Concurrency) hands it in as `min_commit_ts`.
+//! Two optimizations that save the second phase share this code:
+//!
+//! - *Async commit*: the transaction is committed as soon as all its locks are written. Its commit
+//!   timestamp is the largest `min_commit_ts` of these locks. A client that finds one of the locks
+//!   can check the others, because the primary's lock lists them.
+//! - *One-phase commit*: all keys are in this request, so the store writes commit records instead
+//!   of locks.
+//!
+//! In both cases, this store chooses the timestamp, not the oracle. It must be above every read
+//! that the store has served. [`Concurrency`](crate::Concurrency) chooses it and passes it in as
+//! `min_commit_ts`.
 
 use proto::kvrpcpb::prewrite_request::PessimisticAction;
 use proto::kvrpcpb::write_conflict::Reason;
 use proto::kvrpcpb::{Assertion, AssertionLevel, Mutation, Op, PrewriteRequest, PrewriteResponse};
 
-use super::prewrite_pessimistic::check_pessimistic;
+use super::prewrite_pessimistic::{check_held, check_pessimistic};
 use super::{Decided, errors};
 use crate::mvcc::{Lock, LockKind, MvccReader, MvccTxn, Record, SHORT_VALUE_MAX, Write, WriteKind};
 use crate::{Error, Result, TimeStamp};
 
-/// What the checks of a key found.
+/// The result of the checks of a key.
 pub(super) enum Checked {
-    /// It is free: lock it. A lock of one's own that is replaced is handed on.
+    /// The key can be locked. Contains this transaction's own lock if the new one replaces it.
     Free(Option<Lock>),
-    /// The lock is there already: this is a retry.
+    /// The transaction has already prewritten the key, so this request is a retry.
     Locked(Lock),
-    /// It has been committed already: this is a late retry.
+    /// The transaction has already committed the key, so this request is a late retry.
     Committed(TimeStamp),
 }
 
 /// Locks all keys of the request, or none.
 ///
-/// `min_commit_ts` is there for async commit and one-phase commit, and is above all reads so far.
+/// `min_commit_ts` is set for async commit and one-phase commit. It is above all reads that this
+/// store has served.
 ///
 /// # Errors
-/// Those of the storage. Key errors are in the response, one for each key that said no.
+/// Errors of the storage. Key errors go into the response, one for each key that failed its check.
 pub fn prewrite(
     reader: &MvccReader,
     request: &PrewriteRequest,
@@ -66,9 +73,11 @@ struct Prewriting<'q> {
     start_ts: TimeStamp,
     min_commit_ts: Option<TimeStamp>,
     txn: MvccTxn,
-    /// One-phase commit: what is to be committed.
+    /// The locks that a one-phase commit turns into records: the key, the lock, and whether the key
+    /// was locked before.
     commits: Vec<(Vec<u8>, Lock, bool)>,
-    /// What each key's lock promises, or the commit that was found.
+    /// For each key, the `min_commit_ts` of its lock (zero if it is not for async commit), or the
+    /// timestamp of the commit that was found.
     promised: Vec<TimeStamp>,
 }
 
@@ -79,7 +88,14 @@ impl Prewriting<'_> {
         let optimistic = self.request.for_update_ts == 0
             || action == i32::from(PessimisticAction::DoConstraintCheck);
         let checked = if optimistic {
-            check_optimistic(reader, self.request, key)?
+            match check_optimistic(reader, self.request, key)? {
+                // A pessimistic lock has no value yet, so this is not a retry. The lock must be
+                // replaced.
+                Checked::Locked(own) if own.kind == LockKind::Pessimistic => {
+                    check_held(reader, self.request, key, own)?
+                }
+                checked => checked,
+            }
         } else {
             check_pessimistic(reader, self.request, at, key)?
         };
@@ -104,7 +120,7 @@ impl Prewriting<'_> {
         Ok(())
     }
 
-    /// Puts the lock of a key that said yes, or notes it for the commit in one phase.
+    /// Writes the lock of a key that passed its checks, or keeps it for a one-phase commit.
     fn lock(&mut self, mutation: &Mutation, own: Option<Lock>) {
         let (key, request) = (&mutation.key[..], self.request);
         let kind = match mutation.op() {
@@ -118,7 +134,7 @@ impl Prewriting<'_> {
         lock.min_commit_ts = request.min_commit_ts.into();
         let had_lock = own.is_some();
         if let Some(own) = own {
-            // What was promised about the lock that is replaced goes on.
+            // The new lock keeps the promises of the one that it replaces.
             lock.ttl = lock.ttl.max(own.ttl);
             lock.min_commit_ts = lock.min_commit_ts.max(own.min_commit_ts);
             lock.rollback_ts = own.rollback_ts;
@@ -162,8 +178,8 @@ impl Prewriting<'_> {
                     self.txn.unlock(&key);
                 }
             }
-            // A request that locks nothing (CheckNotExists alone) is committed, too. A retry hears the commit that
-            // has happened.
+            // A request without locks (only CheckNotExists) commits, too. A retry returns the
+            // timestamp of the commit that has already happened.
             let chosen = if self.promised.is_empty() { self.min_commit_ts } else { Some(highest) };
             response.one_pc_commit_ts = chosen.unwrap_or_default().get();
         } else if self.promised.iter().all(|promised| !promised.is_zero()) {
@@ -173,16 +189,24 @@ impl Prewriting<'_> {
     }
 }
 
-/// The checks of an optimistic transaction on one key: nobody else may hold it, and nobody may have committed
-/// it since the transaction started. What it read would no longer be true.
+/// Checks one key of an optimistic transaction. No other transaction may hold a lock on it, or have
+/// committed it after this transaction started. Otherwise, the values that this transaction has
+/// read would be out of date.
 ///
-/// You will need [`MvccReader::load_lock`], [`MvccReader::find_record`], [`MvccReader::newest_commit`] and the
-/// functions of `errors`. Prewrites come twice, and late: after the commit of the same transaction, and after
-/// its rollback. What is the right answer to each of these four?
+/// You will need [`MvccReader::load_lock`], [`MvccReader::find_record`],
+/// [`MvccReader::newest_commit`] and the functions of `errors`. The same prewrite may arrive twice.
+/// It may also arrive late: after the commit of its own transaction, or after its rollback. Decide
+/// between the variants of `Checked` and an error for each of these cases. Any lock of this
+/// transaction is `Checked::Locked`, even a pessimistic one, which the caller handles.
+///
+/// For a conflict, only the commit timestamp of the other transaction counts, not its start.
+/// Records of the kind `Lock` count, too, although they change no value.
 ///
 /// # Errors
-/// `locked`: another transaction's lock. `conflict`: a commit after the start (`Optimistic`), or a rollback of
-/// this transaction (`SelfRolledBack`).
+/// - `locked`: another transaction holds a lock on the key.
+/// - `conflict` with the reason `Optimistic`: the key was committed after the start of this
+///   transaction.
+/// - `conflict` with the reason `SelfRolledBack`: this transaction was rolled back on the key.
 fn check_optimistic(reader: &MvccReader, request: &PrewriteRequest, key: &[u8]) -> Result<Checked> {
     // BEGIN SOLUTION 4B.prewrite
     let start_ts = TimeStamp::new(request.start_version);
@@ -195,14 +219,15 @@ fn check_optimistic(reader: &MvccReader, request: &PrewriteRequest, key: &[u8]) 
     }
     match reader.find_record(key, start_ts)? {
         Record::Committed { commit_ts, .. } => return Ok(Checked::Committed(commit_ts)),
-        // A late message: to lock the key again would bring a dead transaction half to life.
+        // A late message. A new lock could still be committed, with the other keys rolled back.
         Record::RolledBack => {
             return Err(errors::rolled_back(key, &request.primary_lock, start_ts).into());
         }
         Record::None => {}
     }
     match reader.newest_commit(key)? {
-        // By its commit: one that started earlier and committed later was not in our snapshot.
+        // Compare the commit: a transaction that started earlier and committed later is not in our
+        // snapshot.
         Some((commit_ts, write)) if commit_ts > start_ts => {
             let newest = (commit_ts, &write);
             let primary = &request.primary_lock;
@@ -213,16 +238,30 @@ fn check_optimistic(reader: &MvccReader, request: &PrewriteRequest, key: &[u8]) 
     // END SOLUTION
 }
 
-/// What the mutation demands of the value that is there: none, for `Insert` and `CheckNotExists`; what its
-/// assertion says, if assertions are checked.
+/// Returns the keys of the request whose existence is checked. If the prewrite succeeds, the client
+/// knows whether they have values, as if it had read them at the transaction's timestamp.
+pub fn keys_read(request: &PrewriteRequest) -> impl Iterator<Item = &[u8]> {
+    let checked =
+        move |mutation: &&Mutation| must_be_absent(mutation) || asserts(request, mutation);
+    request.mutations.iter().filter(checked).map(|mutation| &mutation.key[..])
+}
+
+fn must_be_absent(mutation: &Mutation) -> bool {
+    matches!(mutation.op(), Op::Insert | Op::CheckNotExists)
+}
+
+fn asserts(request: &PrewriteRequest, mutation: &Mutation) -> bool {
+    request.assertion_level() != AssertionLevel::Off && mutation.assertion() != Assertion::None
+}
+
+/// Checks the key's current value against the mutation. `Insert` and `CheckNotExists` require that
+/// the key has no value. The client's assertion is checked only if the request enables assertions.
 fn check_existence(
     reader: &MvccReader,
     request: &PrewriteRequest,
     mutation: &Mutation,
 ) -> Result<()> {
-    let must_be_absent = matches!(mutation.op(), Op::Insert | Op::CheckNotExists);
-    let asserts =
-        request.assertion_level() != AssertionLevel::Off && mutation.assertion() != Assertion::None;
+    let (must_be_absent, asserts) = (must_be_absent(mutation), asserts(request, mutation));
     if !must_be_absent && !asserts {
         return Ok(());
     }

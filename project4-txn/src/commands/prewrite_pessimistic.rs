@@ -1,21 +1,48 @@
-//! The checks of a prewrite whose transaction has locked its keys before.
+//! The checks of a prewrite in a pessimistic transaction, which has locked its keys before.
 //!
-//! There is nothing to conflict with: the lock has kept everybody out since it was taken, and what is newer than
-//! the transaction's start and older than the lock was accepted then. What can go wrong is that the lock is gone.
+//! There are no write conflicts: the lock has kept other writers out since the transaction took it.
+//! Commits between the transaction's start and the lock were accepted at that time. The only danger
+//! is that the lock is gone.
 
 use proto::kvrpcpb::PrewriteRequest;
 use proto::kvrpcpb::prewrite_request::PessimisticAction;
+use proto::kvrpcpb::write_conflict::Reason;
 
 use super::errors;
 use super::prewrite::Checked;
-use crate::mvcc::{LockKind, MvccReader, Record};
+use crate::mvcc::{Lock, LockKind, MvccReader, Record};
 use crate::{Result, TimeStamp};
 
-/// Checks one key of a pessimistic transaction.
+/// Checks whether a key was committed after the start of this transaction, which holds the
+/// pessimistic lock `own` on it. If not, the prewrite replaces the lock.
+///
+/// The lock has kept other writers out since the transaction took it, but they may have committed
+/// before.
 ///
 /// # Errors
-/// `locked`: another transaction's lock on a key that was not locked before. `conflict`: a rollback of this
-/// transaction. `abort`: the lock is gone, and somebody may have written since.
+/// `conflict` with the reason `Optimistic`, for a commit after the start of the transaction.
+pub(super) fn check_held(
+    reader: &MvccReader,
+    request: &PrewriteRequest,
+    key: &[u8],
+    own: Lock,
+) -> Result<Checked> {
+    match reader.newest_commit(key)? {
+        Some((commit_ts, write)) if commit_ts > own.start_ts => {
+            let (primary, newest) = (&request.primary_lock, (commit_ts, &write));
+            let reason = Reason::Optimistic;
+            Err(errors::conflict(key, primary, own.start_ts, newest, reason).into())
+        }
+        _ => Ok(Checked::Free(Some(own))),
+    }
+}
+
+/// Checks one key of a pessimistic transaction. `at` is the index of its mutation in the request.
+///
+/// # Errors
+/// - `locked`: another transaction holds a key that this one did not lock before.
+/// - `conflict` with the reason `SelfRolledBack`: this transaction was rolled back on the key.
+/// - `abort`: the pessimistic lock is gone, and another transaction may have written since.
 pub(super) fn check_pessimistic(
     reader: &MvccReader,
     request: &PrewriteRequest,
@@ -53,8 +80,8 @@ pub(super) fn check_pessimistic(
         Record::None => {}
     }
     if must_be_locked {
-        // The lock was lost (TiKV keeps them in memory at times; a cleaner may have taken it). If nobody has
-        // written since the transaction started, nothing is lost with it.
+        // The lock is lost. (TiKV sometimes keeps such locks only in memory, or another client may
+        // have resolved it.) Without commits since the transaction's start, that does no harm.
         match reader.newest_commit(key)? {
             Some((commit_ts, _)) if commit_ts >= start_ts => {
                 return Err(errors::pessimistic_lock_not_found(key, start_ts).into());

@@ -1,4 +1,4 @@
-//! Finishing what a decided transaction has left behind.
+//! Commits or rolls back the locks that a decided transaction has left behind.
 
 use std::collections::BTreeMap;
 
@@ -6,46 +6,89 @@ use proto::kvrpcpb::{ResolveLockRequest, ResolveLockResponse, ScanLockRequest, S
 use standalone::engine::{CF_LOCK, Direction};
 
 use super::Decided;
+use super::answer::AnswerLen;
 use super::commit::commit_key;
 use super::rollback::rollback_key;
 use crate::mvcc::{Lock, LockKind, MvccReader, MvccTxn, key};
 use crate::{Result, TimeStamp};
 
-/// The fates that a request tells: `start_ts` to `commit_ts`, 0 for rolled back.
+/// Returns the outcomes of the transactions in the request, as a map from `start_ts` to
+/// `commit_ts`. A `commit_ts` of 0 means a rollback.
 fn fates(request: &ResolveLockRequest) -> BTreeMap<TimeStamp, TimeStamp> {
     let one = (request.start_version.into(), request.commit_version.into());
     let many = request.txn_infos.iter().map(|info| (info.txn.into(), info.status.into()));
     if request.txn_infos.is_empty() { [one].into() } else { many.collect() }
 }
 
-/// The keys that a ResolveLock will have to deal with: those that it names, or all in the region that these
-/// transactions have locked.
+/// Some of the locks that a ResolveLock has to resolve.
+#[derive(Debug, Default)]
+pub struct FoundLocks {
+    /// The locked keys, in order.
+    pub keys: Vec<Vec<u8>>,
+    /// The key at which the next search starts, or `None` if there are no more locks.
+    pub next: Option<Vec<u8>>,
+}
+
+/// The maximum number of locks that one search reads, of any transaction. A region may have any
+/// number of locks, and the search blocks its thread.
+const SEARCH: usize = 4096;
+
+/// Returns all keys that a ResolveLock has to resolve. These are the keys in the request or, if it
+/// has none, all keys of the region that its transactions have locked. [`locks_from`] finds them in
+/// parts.
 ///
 /// # Errors
-/// Those of the storage.
+/// Errors of the storage.
 pub fn find_locks(reader: &MvccReader, request: &ResolveLockRequest) -> Result<Vec<Vec<u8>>> {
-    if !request.keys.is_empty() {
-        return Ok(request.keys.iter().map(|key| key.to_vec()).collect());
+    let (mut keys, mut from) = (Vec::new(), Some(Vec::new()));
+    while let Some(start) = from {
+        let found = locks_from(reader, request, &start)?;
+        keys.extend(found.keys);
+        from = found.next;
     }
-    let fates = fates(request);
-    let mut keys = Vec::new();
-    locks_in(reader, &[], &[], |key, lock| {
-        if fates.contains_key(&lock.start_ts) {
-            keys.push(key);
-        }
-        true
-    })?;
     Ok(keys)
 }
 
-/// Commits or rolls back the locks that these transactions hold on `keys`.
-///
-/// You will need [`MvccReader::load_lock`], `fates`, `commit_key` and `rollback_key`. Between the search for the
-/// keys and now, when they are latched, some locks may have gone, or changed hands. A pessimistic lock of a
-/// committed transaction has nothing to commit, and goes.
+/// Returns the next keys, from `start` on, that a ResolveLock has to resolve.
 ///
 /// # Errors
-/// As `commit_key` and `rollback_key`.
+/// Errors of the storage.
+pub fn locks_from(
+    reader: &MvccReader,
+    request: &ResolveLockRequest,
+    start: &[u8],
+) -> Result<FoundLocks> {
+    if !request.keys.is_empty() {
+        return Ok(FoundLocks {
+            keys: request.keys.iter().map(|key| key.to_vec()).collect(),
+            next: None,
+        });
+    }
+    let fates = fates(request);
+    let (mut found, mut seen) = (FoundLocks::default(), 0);
+    locks_in(reader, start, &[], |key, lock| {
+        if seen == SEARCH {
+            found.next = Some(key);
+            return false;
+        }
+        seen += 1;
+        if fates.contains_key(&lock.start_ts) {
+            found.keys.push(key);
+        }
+        true
+    })?;
+    Ok(found)
+}
+
+/// Commits or rolls back the locks that the request's transactions hold on `keys`.
+///
+/// You will need [`MvccReader::load_lock`], `fates`, `commit_key` and `rollback_key`. `keys` were
+/// collected before they were latched. Since then, a lock may have disappeared, or another
+/// transaction may have locked the key: skip such keys. A `commit_ts` of 0 means a rollback. The
+/// pessimistic lock of a committed transaction has nothing to commit; remove it.
+///
+/// # Errors
+/// The errors of `commit_key` and `rollback_key`.
 pub fn resolve_lock(
     reader: &MvccReader,
     request: &ResolveLockRequest,
@@ -71,23 +114,30 @@ pub fn resolve_lock(
     // END SOLUTION
 }
 
-/// The locks of a range whose owners started at or before `max_version`, in key order.
+/// Returns the locks of a range whose transactions started at or before `max_version`, in key
+/// order. A `limit` of 0 means no limit.
+///
+/// The response has fewer than `limit` locks only if the range has no more. Some clients rely on
+/// that, so a response is never cut short.
 ///
 /// # Errors
-/// Those of the storage.
+/// Errors of the storage, and `AnswerTooLarge` above 64 MiB.
 pub fn scan_lock(reader: &MvccReader, request: &ScanLockRequest) -> Result<ScanLockResponse> {
     let limit = if request.limit == 0 { usize::MAX } else { request.limit as usize };
-    let mut locks = Vec::new();
+    let (mut locks, mut len, mut fits) = (Vec::new(), AnswerLen::default(), Ok(()));
     locks_in(reader, &request.start_key, &request.end_key, |key, lock| {
         if lock.start_ts.get() <= request.max_version {
-            locks.push(lock.to_info(&key));
+            let info = lock.to_info(&key);
+            fits = len.add(&info);
+            locks.push(info);
         }
-        locks.len() < limit
+        fits.is_ok() && locks.len() < limit
     })?;
+    fits?;
     Ok(ScanLockResponse { locks, ..Default::default() })
 }
 
-/// Shows each lock of a range, for as long as `more` wants one.
+/// Passes each lock of a range to `more`, until `more` returns false.
 fn locks_in(
     reader: &MvccReader,
     start: &[u8],

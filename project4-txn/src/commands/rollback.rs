@@ -1,8 +1,8 @@
-//! Giving up, for oneself or for others.
+//! Rollbacks, by the transaction's own client or by others.
 //!
-//! To remove a lock is not enough. A prewrite of the same transaction may still be on its way, and a
-//! transaction that some have taken for dead must not come half to life. So a rollback leaves a record, also
-//! where it found nothing.
+//! It is not enough to remove a lock. A prewrite of the same transaction may still arrive, and it
+//! must not lock one key of a transaction that others have rolled back. So a rollback always leaves
+//! a record, even if it found no lock.
 
 use proto::kvrpcpb::{
     BatchRollbackRequest, BatchRollbackResponse, CleanupRequest, CleanupResponse,
@@ -16,7 +16,7 @@ use crate::{Result, TimeStamp};
 /// Rolls back all keys of the request, or none.
 ///
 /// # Errors
-/// As [`rollback_key`], for the first key that says no.
+/// The errors of [`rollback_key`], for the first key that fails.
 pub fn batch_rollback(
     reader: &MvccReader,
     request: &BatchRollbackRequest,
@@ -28,13 +28,15 @@ pub fn batch_rollback(
     Ok(Decided::new(txn.into_modifies(), BatchRollbackResponse::default()))
 }
 
-/// Rolls back one key of the transaction, whatever state it is in but committed.
+/// Rolls back the transaction on one key, unless it has committed the key.
 ///
-/// You will need [`MvccReader::load_lock`], `remove_lock`, [`MvccReader::find_record`], `put_rollback` and
-/// `errors::already_committed`. The key may have this transaction's lock, somebody else's, or none.
+/// You will need [`MvccReader::load_lock`], `remove_lock`, [`MvccReader::find_record`],
+/// `put_rollback` and `errors::already_committed`. The key may have this transaction's lock,
+/// another transaction's lock, or none. Another transaction's lock stays, and this transaction
+/// still gets its rollback record. A repeated rollback succeeds and changes nothing.
 ///
 /// # Errors
-/// `abort`: it is committed, and that stays so.
+/// `abort`, if the transaction has committed the key.
 pub(super) fn rollback_key(reader: &MvccReader, txn: &mut MvccTxn, key: &[u8]) -> Result<()> {
     // BEGIN SOLUTION 4C.rollback
     let lock = reader.load_lock(key)?;
@@ -49,15 +51,15 @@ pub(super) fn rollback_key(reader: &MvccReader, txn: &mut MvccTxn, key: &[u8]) -
             Err(errors::already_committed(key, txn.start_ts, commit_ts).into())
         }
         Record::RolledBack => Ok(()),
-        // It has not come yet, and must not come any more.
+        // The prewrite has not arrived yet, and must fail when it does.
         Record::None => put_rollback(reader, txn, key, true, lock),
     }
     // END SOLUTION
 }
 
-/// Removes a lock of the transaction, and the value that was waiting beside it.
+/// Removes a lock of the transaction, and its long value, if it has one.
 ///
-/// You will need [`Lock::has_long_value`].
+/// You will need [`Lock::has_long_value`], `unlock` and `delete_value`.
 pub(super) fn remove_lock(txn: &mut MvccTxn, key: &[u8], lock: &Lock) {
     // BEGIN SOLUTION 4C.rollback
     txn.unlock(key);
@@ -67,13 +69,16 @@ pub(super) fn remove_lock(txn: &mut MvccTxn, key: &[u8], lock: &Lock) {
     // END SOLUTION
 }
 
-/// Records that the transaction is rolled back on `key`. `other` is the lock of another transaction that is
-/// there.
+/// Records the rollback of the transaction on `key`. `protected` is for [`Write::rollback`].
+/// `other` is another transaction's lock on the key, if there is one.
 ///
-/// You will need [`Write::rollback`], `put_write` at the transaction's own `start_ts`, and [`MvccReader::seek_write`]:
-/// if somebody else's commit lies at exactly that timestamp, then it must not be overwritten, but flagged
-/// ([`Write::has_overlapped_rollback`]). And if another transaction holds the key, it may commit at that
-/// timestamp later: it has to know (`rollback_ts` of its lock).
+/// You will need [`Write::rollback`], [`MvccReader::seek_write`], and `put_write` at the
+/// transaction's own `start_ts`. Two cases need care:
+///
+/// - Another transaction's commit may be at exactly this timestamp. Do not overwrite it. Set
+///   [`Write::has_overlapped_rollback`] in its record instead.
+/// - `other` may later commit at exactly this timestamp, if it uses async commit. Add the timestamp
+///   to the `rollback_ts` of that lock, once, so that the commit does not overwrite the rollback.
 pub(super) fn put_rollback(
     reader: &MvccReader,
     txn: &mut MvccTxn,
@@ -90,7 +95,8 @@ pub(super) fn put_rollback(
         }
         _ => txn.put_write(key, start_ts, &Write::rollback(start_ts, protected)),
     }
-    // Only one that chooses its commit_ts by itself can meet ours: the oracle hands out each but once.
+    // Only an async-commit lock can become a record at our `start_ts`. Other locks commit at a
+    // timestamp of the oracle, which issues each timestamp once.
     if let Some(mut lock) = other.filter(|lock| lock.use_async_commit)
         && !lock.rollback_ts.contains(&start_ts)
     {
@@ -101,11 +107,13 @@ pub(super) fn put_rollback(
     // END SOLUTION
 }
 
-/// Rolls back the primary of a transaction whose time is over: an older form of CheckTxnStatus.
+/// Rolls back a transaction at its primary, if its time to live is over. This is an older form of
+/// CheckTxnStatus. A `current_ts` of 0 skips the time check. If the transaction has committed, the
+/// response has its `commit_version`.
 ///
 /// # Errors
-/// `locked`: the owner is alive, or its transaction is of the kind that may have happened without a commit
-/// record (async commit).
+/// `locked`, if the transaction is alive, or uses async commit. An async-commit transaction can be
+/// committed without a commit record.
 pub fn cleanup(reader: &MvccReader, request: &CleanupRequest) -> Result<Decided<CleanupResponse>> {
     let (key, start_ts) = (&request.key[..], TimeStamp::new(request.start_version));
     let now = TimeStamp::new(request.current_ts);
@@ -126,11 +134,11 @@ pub fn cleanup(reader: &MvccReader, request: &CleanupRequest) -> Result<Decided<
     Ok(Decided::new(txn.into_modifies(), CleanupResponse::default()))
 }
 
-/// Releases pessimistic locks. They have written nothing, and the transaction may lock the key again: no record
-/// is left.
+/// Releases pessimistic locks without leaving a record. The locks hold no values, and the
+/// transaction may lock the keys again.
 ///
 /// # Errors
-/// Those of the storage.
+/// Errors of the storage.
 pub fn pessimistic_rollback(
     reader: &MvccReader,
     request: &PessimisticRollbackRequest,
@@ -140,7 +148,7 @@ pub fn pessimistic_rollback(
         if let Some(lock) = reader.load_lock(key)?
             && lock.start_ts == txn.start_ts
             && lock.kind == LockKind::Pessimistic
-            // One that was taken later belongs to a newer attempt.
+            // A lock that was taken later belongs to a newer attempt.
             && lock.for_update_ts.get() <= request.for_update_ts
         {
             txn.unlock(key);

@@ -1,31 +1,45 @@
-//! What became of a transaction? Asked at its primary, by whoever met one of its locks.
+//! The status of a transaction. Clients that find one of its locks ask for it at the primary.
 
 use proto::kvrpcpb::{
     Action, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse, CheckTxnStatusRequest,
     CheckTxnStatusResponse, TxnHeartBeatRequest, TxnHeartBeatResponse,
 };
+use standalone::Modify;
 
 use super::rollback::{put_rollback, remove_lock};
 use super::{Decided, errors};
 use crate::mvcc::{Lock, LockKind, MvccReader, MvccTxn, Record};
 use crate::{Result, TimeStamp};
 
-/// How long a transaction whose primary is not here yet is taken to be on its way, in milliseconds after its
-/// start.
+/// The time for which a transaction counts as alive although its primary is not locked yet, in
+/// milliseconds after its start.
 ///
-/// Keys are prewritten in parallel, so that a reader may meet a secondary before the primary has arrived. TiKV
-/// answers `txn_not_found` then; the official Rust client takes that for a failure of its user's call (trap T7).
+/// Clients prewrite keys in parallel, so a reader may find a secondary before the primary's lock is
+/// written. TiKV returns `txn_not_found` in this case. The official Rust client then reports a
+/// failure to its user.
 pub const GRACE_MS: u64 = 3_000;
 
-/// What became of the transaction `lock_ts`, whose primary is `primary_key`? If its time is over, it is rolled
-/// back first, so that the answer stays true.
+/// Returns the status of the transaction `lock_ts` at its primary, `primary_key`. If the
+/// transaction is dead, this rolls it back first, so the answer stays true.
 ///
-/// You will need [`MvccReader::load_lock`], `live_lock` for a lock of this transaction, [`MvccReader::find_record`],
-/// `put_rollback` and `not_there_yet`. There are three forms of an answer: committed (`commit_version`), rolled back (all
-/// empty), alive (`lock_ttl` and `lock_info`). `action` says what was done about it.
+/// You will need [`MvccReader::load_lock`], `live_lock` if the lock is this transaction's,
+/// [`MvccReader::find_record`], `put_rollback`, `is_young` and `not_there_yet`. There are three
+/// possible answers:
+///
+/// - committed: `commit_version` is the commit timestamp;
+/// - rolled back: `commit_version` and `lock_ttl` are 0, and there is no `lock_info`;
+/// - alive: `lock_ttl` and `lock_info` are set.
+///
+/// `action` shows what this call changed. It is `NoAction` if a record decides the transaction. If
+/// there is neither a lock nor a record, there are three cases:
+///
+/// - `rollback_if_not_exist` is false and the transaction is young: the primary may still arrive,
+///   so the transaction counts as alive.
+/// - `resolving_pessimistic_lock` is true: write nothing. The action is `LockNotExistDoNothing`.
+/// - Otherwise, the transaction is rolled back for good. The action is `LockNotExistRollback`.
 ///
 /// # Errors
-/// `primary_mismatch`: its lock names another primary.
+/// `primary_mismatch`, from `live_lock`.
 pub fn check_txn_status(
     reader: &MvccReader,
     request: &CheckTxnStatusRequest,
@@ -53,7 +67,8 @@ pub fn check_txn_status(
             Ok(Decided::only(response))
         }
         Record::None => {
-            // Without the record, the primary could still arrive, after others were told that it is dead.
+            // Without this record, the primary could still be prewritten, although the answer was
+            // "rolled back".
             let mut txn = MvccTxn::new(start_ts);
             put_rollback(reader, &mut txn, key, true, found)?;
             response.set_action(Action::LockNotExistRollback);
@@ -63,13 +78,23 @@ pub fn check_txn_status(
     // END SOLUTION
 }
 
-/// The answer about a transaction that still holds its primary.
+/// Returns the status of a transaction that still has its lock on the primary.
 ///
-/// You will need [`Lock::is_expired`], `remove_lock` and `put_rollback` for one whose time is over, `alive` for
-/// the rest. Three kinds are special. An async-commit transaction may have happened, lock or no lock: it is
-/// never rolled back here (unless `force_sync_commit`). A pessimistic lock, when that is all the asker is after
-/// (`resolving_pessimistic_lock`), goes without a record. And a lock with a `min_commit_ts` can be pushed out of
-/// the asker's way: `push`.
+/// You will need [`Lock::is_expired`], `remove_lock` and `put_rollback` for a transaction whose
+/// time to live is over. The action is then `TtlExpireRollback`. For the others, use `alive` with
+/// `NoAction`. There are four special cases:
+///
+/// - With `verify_is_primary`, the lock must name `primary_key` as its primary. Otherwise, nothing
+///   is decided here.
+/// - An async-commit transaction may be committed although it still has its locks. Never roll it
+///   back here, unless the request has `force_sync_commit`.
+/// - With `resolving_pessimistic_lock`, an expired pessimistic lock is removed without a rollback
+///   record. The action is `TtlExpirePessimisticRollback`.
+/// - A reader may `push` the `min_commit_ts` of a live lock above its own `caller_start_ts`. Write
+///   the changed lock. The action is `MinCommitTsPushed`.
+///
+/// # Errors
+/// `primary_mismatch`, if `verify_is_primary` is set and the lock names another primary.
 fn live_lock(
     reader: &MvccReader,
     request: &CheckTxnStatusRequest,
@@ -105,7 +130,7 @@ fn live_lock(
     // END SOLUTION
 }
 
-/// The form of an answer that says: it is alive.
+/// Creates the answer for a live transaction.
 fn alive(key: &[u8], lock: &Lock, action: Action) -> CheckTxnStatusResponse {
     CheckTxnStatusResponse {
         lock_ttl: lock.ttl,
@@ -115,8 +140,9 @@ fn alive(key: &[u8], lock: &Lock, action: Action) -> CheckTxnStatusResponse {
     }
 }
 
-/// Makes the owner commit above `caller`, who may then read past the lock. Only a lock that has a `min_commit_ts`
-/// belongs to a client that can deal with this.
+/// Raises the lock's `min_commit_ts` above `caller`, so that this reader can ignore the lock.
+/// Returns true if it changed. A lock without a `min_commit_ts` may belong to a client that cannot
+/// handle a later one, so it stays as it is.
 fn push(lock: &mut Lock, caller: TimeStamp) -> bool {
     let pushable = !lock.min_commit_ts.is_zero() && caller != TimeStamp::MAX;
     let pushed = pushable && caller >= lock.min_commit_ts;
@@ -126,23 +152,73 @@ fn push(lock: &mut Lock, caller: TimeStamp) -> bool {
     pushed
 }
 
-/// Whether the transaction may still be on its way.
+/// Returns the changes that remove an outdated pessimistic lock from `primary_key`, or `None` if
+/// there is no such lock. Call this before [`check_txn_status`].
+///
+/// A pessimistic transaction can change its primary until it prewrites. If the caller has found a
+/// *prewritten* lock that names `primary_key`, this key is the final primary. A pessimistic lock
+/// with another primary is then a leftover, and says nothing about the transaction.
+///
+/// # Errors
+/// Errors of the storage.
+pub fn remove_outdated_lock(
+    reader: &MvccReader,
+    request: &CheckTxnStatusRequest,
+) -> Result<Option<Vec<Modify>>> {
+    if !request.verify_is_primary || request.resolving_pessimistic_lock {
+        return Ok(None);
+    }
+    let key = &request.primary_key[..];
+    let outdated = reader.load_lock(key)?.filter(|lock| {
+        lock.start_ts.get() == request.lock_ts
+            && lock.kind == LockKind::Pessimistic
+            && lock.primary != key
+    });
+    Ok(outdated.map(|lock| {
+        let mut txn = MvccTxn::new(lock.start_ts);
+        txn.unlock(key);
+        txn.into_modifies()
+    }))
+}
+
+/// Sets the action to `MinCommitTsPushed` if the caller may ignore the locks of this live
+/// transaction, whichever call has pushed them.
+///
+/// The caller may ignore them if the transaction can only commit after the caller's timestamp. A
+/// caller at [`TimeStamp::MAX`] reads the newest committed version of one key, and this transaction
+/// is not committed. Neither rule applies to an async-commit transaction, which may be committed
+/// although it still has its locks. With `force_sync_commit`, it counts as an ordinary one.
+pub fn let_reader_pass(request: &CheckTxnStatusRequest, status: &mut CheckTxnStatusResponse) {
+    let Some(lock) = &status.lock_info else { return };
+    let &CheckTxnStatusRequest { caller_start_ts, force_sync_commit, .. } = request;
+    let caller = TimeStamp::new(caller_start_ts);
+    let is_later = !caller.is_zero() && lock.min_commit_ts > caller.get();
+    let is_decided_here = !lock.use_async_commit || force_sync_commit;
+    if is_decided_here && (is_later || caller == TimeStamp::MAX) {
+        status.set_action(Action::MinCommitTsPushed);
+    }
+}
+
+/// Returns true if the primary may still arrive, because the transaction started at most
+/// [`GRACE_MS`] ago.
 fn is_young(request: &CheckTxnStatusRequest) -> bool {
     let started = TimeStamp::new(request.lock_ts).physical();
     TimeStamp::new(request.current_ts).physical() <= started.saturating_add(GRACE_MS)
 }
 
-/// The answer about a transaction whose primary has not arrived: as if it had.
+/// Creates the answer for a transaction whose primary has not arrived. The answer has the same form
+/// as for a live transaction.
 fn not_there_yet(request: &CheckTxnStatusRequest) -> CheckTxnStatusResponse {
     let key = &request.primary_key[..];
     let lock = Lock::new(LockKind::Lock, key, request.lock_ts.into(), GRACE_MS);
     alive(key, &lock, Action::NoAction)
 }
 
-/// The owner is alive: its primary's lock gets at least the life that it asks for.
+/// Keeps a transaction alive: raises the time to live of its primary's lock to `advise_lock_ttl`. A
+/// heartbeat never shortens it.
 ///
 /// # Errors
-/// `txn_not_found`: there is no lock of it.
+/// `txn_not_found`, if the transaction has no lock on its primary.
 pub fn txn_heart_beat(
     reader: &MvccReader,
     request: &TxnHeartBeatRequest,
@@ -160,11 +236,11 @@ pub fn txn_heart_beat(
     Ok(Decided::new(txn.into_modifies(), response))
 }
 
-/// Is the async-commit transaction complete on these keys? A key that it has not locked is rolled back first, so
-/// that the answer stays true.
+/// Checks whether an async-commit transaction has locked all of these keys. If a key is neither
+/// locked nor committed, this call rolls it back first, so the answer stays true.
 ///
 /// # Errors
-/// Those of the storage.
+/// Errors of the storage.
 pub fn check_secondary_locks(
     reader: &MvccReader,
     request: &CheckSecondaryLocksRequest,
@@ -189,7 +265,7 @@ pub fn check_secondary_locks(
                 Record::None => put_rollback(reader, &mut txn, key, true, other)?,
             },
         }
-        // One key that is not locked settles it for all.
+        // A single key without a lock decides the whole transaction.
         response.locks.clear();
         break;
     }

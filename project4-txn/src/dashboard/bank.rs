@@ -1,11 +1,11 @@
-//! The bank of `tinykv bench`, run by a button.
+//! The bank workload of `tinykv bench`, started from the dashboard.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::cli::bench::{Load, run};
 use crate::cli::client::Client;
 
-/// A bank that runs, or has run.
+/// The current or last run of the bank.
 #[derive(Default)]
 pub(super) struct Bank(Arc<Mutex<Ledger>>);
 
@@ -16,30 +16,30 @@ struct Ledger {
 }
 
 impl Bank {
-    /// How it goes; none before the first time.
+    /// Returns the bank's progress, or `None` before the first run.
     pub(super) fn says(&self) -> Option<String> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).says.clone()
     }
 
-    /// Begins. Returns at once.
+    /// Starts a bank and returns at once.
     ///
     /// # Errors
-    /// One runs.
+    /// A bank is already running.
     pub(super) fn run(&self, client: Arc<Client>, clients: u32) -> Result<String, String> {
         let mut ledger = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if ledger.load.is_some() {
-            return Err("a bank runs already: end it first".into());
+            return Err("a bank is already running: end it first".into());
         }
         let load = Arc::new(Load::bank(client, clients));
         ledger.load = Some(load.clone());
-        ledger.says = Some("opens its accounts".into());
+        ledger.says = Some("opening accounts".into());
         let shared = self.0.clone();
         tokio::spawn(async move {
             let say = |text: String| {
                 shared.lock().unwrap_or_else(PoisonError::into_inner).says = Some(text);
             };
             let done = async {
-                load.fill(|progress| say(format!("opens its accounts: {} so far", progress.done)))
+                load.fill(|progress| say(format!("opening accounts: {} so far", progress.done)))
                     .await?;
                 run(&load, |progress| {
                     let (done, failed) = (progress.done, progress.failed);
@@ -60,17 +60,17 @@ impl Bank {
             }
             shared.lock().unwrap_or_else(PoisonError::into_inner).load = None;
         });
-        Ok(format!("a bank with {clients} clients"))
+        Ok(format!("started a bank with {clients} clients"))
     }
 
-    /// Ends it, soon.
+    /// Stops the bank after its current operations.
     ///
     /// # Errors
-    /// None runs.
+    /// No bank is running.
     pub(super) fn end(&self) -> Result<String, String> {
         let ledger = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let load = ledger.load.as_ref().ok_or("no bank runs")?;
+        let load = ledger.load.as_ref().ok_or("no bank is running")?;
         load.end();
-        Ok("the bank ends".into())
+        Ok("the bank is ending".into())
     }
 }

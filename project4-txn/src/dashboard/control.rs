@@ -1,7 +1,7 @@
-//! What a reader of the page may do in the playground, and `tinykv ctl` with the same words.
+//! The routes that change a playground, for the dashboard's buttons and `tinykv ctl`.
 //!
-//! The playground has one owner, its loop: whatever starts or ends a store goes there as an [`Order`], and is answered when
-//! it is done. The rest does not need it.
+//! Only the playground's main loop starts and stops stores. Such commands are sent to it as an
+//! [`Order`], and it answers when the command is done. The other routes do not need the loop.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,6 +17,7 @@ use multiraft::scheduler::Change;
 use multiraft::scheduler::server::Driver;
 use proto::kvrpcpb::SplitRegionRequest;
 use serde_json::{Value, json};
+use standalone::server::Security;
 use tokio::sync::{OnceCell, mpsc, oneshot};
 use txn::mvcc::key;
 use txn::server::{Slot, State as StoreState};
@@ -27,46 +28,46 @@ use crate::AnyError;
 use crate::cli::client::Client;
 use crate::cli::show::bytes;
 
-/// Orders that may wait for the playground's loop: who has another waits.
+/// The maximum number of orders in the queue. When it is full, further requests wait.
 const ORDERS: usize = 16;
 
-/// What the playground's loop is asked for.
+/// A command to the playground's main loop.
 #[derive(Debug, Clone, Copy)]
 pub enum Order {
-    /// End a store in order.
+    /// Shut down a store.
     Stop(u64),
-    /// End it at once.
+    /// Kill a store.
     Kill(u64),
-    /// Start it again.
+    /// Start a stopped store.
     Start(u64),
-    /// Add an empty one.
+    /// Add an empty store.
     Add,
 }
 
-/// An order, and where the answer goes.
-pub type Asked = (Order, oneshot::Sender<Result<String, String>>);
+/// An order, and the channel for its result.
+pub type PendingOrder = (Order, oneshot::Sender<Result<String, String>>);
 
-/// What the routes work with.
+/// The state that the routes share.
 pub struct Control {
     token: String,
-    orders: mpsc::Sender<Asked>,
+    orders: mpsc::Sender<PendingOrder>,
     links: Links,
-    /// A lock because the loop writes and views read; held for a copy.
+    /// A mutex, because the loop writes and views read. It is held for a copy.
     slots: Mutex<Vec<Slot>>,
-    /// Where PD is: known when the scheduler runs.
+    /// PD's address, which is known once the scheduler runs.
     pd: OnceCell<String>,
     client: OnceCell<Arc<Client>>,
     bank: Bank,
 }
 
 impl Control {
-    /// A new one, with a token of its own, and where its orders come out.
+    /// Creates the state with a random token, and returns it with the queue of orders.
     ///
     /// # Errors
-    /// The system has no randomness.
-    pub fn new(links: Links) -> Result<(Arc<Control>, mpsc::Receiver<Asked>), AnyError> {
+    /// The system has no source of randomness.
+    pub fn new(links: Links) -> Result<(Arc<Control>, mpsc::Receiver<PendingOrder>), AnyError> {
         let mut secret = [0; 16];
-        getrandom::fill(&mut secret).map_err(|e| format!("there is no randomness: {e}"))?;
+        getrandom::fill(&mut secret).map_err(|e| format!("cannot create a random token: {e}"))?;
         let token = format!("{:032x}", u128::from_le_bytes(secret));
         let (orders, asked) = mpsc::channel(ORDERS);
         let control = Control {
@@ -81,19 +82,19 @@ impl Control {
         Ok((Arc::new(control), asked))
     }
 
-    /// What only a page that we served knows.
+    /// Returns the token, which is only in the pages that this playground serves.
     pub(super) fn token(&self) -> &str {
         &self.token
     }
 
-    /// The playground runs: PD is here, and these are its stores.
+    /// Updates PD's address and the list of stores.
     pub fn told(&self, pd: &str, slots: Vec<Slot>) {
-        // The second time it is known already.
+        // PD's address never changes, so ignore the error of a later call.
         let _ = self.pd.set(pd.to_owned());
         *self.slots.lock().unwrap_or_else(PoisonError::into_inner) = slots;
     }
 
-    /// Completes a view.
+    /// Adds the playground's state to a view.
     pub(super) fn add_to(&self, view: &mut Value) {
         view["from"] = "playground".into();
         view["links"] = json!(self.links.all());
@@ -118,14 +119,18 @@ impl Control {
     }
 
     async fn client(&self) -> Result<&Arc<Client>, String> {
-        let pd = self.pd.get().ok_or("the playground is just starting")?;
-        let connect = async || Client::connect(pd).await.map(Arc::new).map_err(|e| e.to_string());
+        let pd = self.pd.get().ok_or("the playground is still starting: retry in a moment")?;
+        let connect = async || {
+            // A playground does not encrypt its connections.
+            let connected = Client::connect(pd, &Security::default()).await;
+            connected.map(Arc::new).map_err(|e| e.to_string())
+        };
         self.client.get_or_try_init(connect).await
     }
 
     async fn split(&self, at: &str) -> Result<String, String> {
         if at.is_empty() {
-            return Err("where? Give a key".into());
+            return Err("cannot split without a key: enter one".into());
         }
         let at = bytes(at)?;
         let position = key::encode(&at);
@@ -137,13 +142,13 @@ impl Control {
 }
 
 type Shared = (Arc<Control>, Arc<Driver>);
-type Said = Result<String, (StatusCode, String)>;
+type HttpResult = Result<String, (StatusCode, String)>;
 
-fn said(done: Result<String, String>) -> Said {
+fn http_result(done: Result<String, String>) -> HttpResult {
     done.map(|text| text + "\n").map_err(|why| (StatusCode::BAD_REQUEST, why + "\n"))
 }
 
-/// The routes. Each wants the token.
+/// Creates the routes. All of them require the token.
 pub(super) fn routes(control: Arc<Control>, driver: Arc<Driver>) -> Router {
     Router::new()
         .route("/control/stores/add", post(add))
@@ -163,41 +168,47 @@ async fn with_token(State(control): State<Arc<Control>>, request: Request, next:
     }
 }
 
-async fn add(State((control, _)): State<Shared>) -> Said {
-    said(control.order(Order::Add).await)
+async fn add(State((control, _)): State<Shared>) -> HttpResult {
+    http_result(control.order(Order::Add).await)
 }
 
-async fn store(State((control, _)): State<Shared>, Path((id, what)): Path<(u64, String)>) -> Said {
+async fn store(
+    State((control, _)): State<Shared>,
+    Path((id, what)): Path<(u64, String)>,
+) -> HttpResult {
     let order = match what.as_str() {
         "stop" => Order::Stop(id),
         "kill" => Order::Kill(id),
         "start" => Order::Start(id),
         _ => return Err((StatusCode::NOT_FOUND, format!("a store cannot `{what}`\n"))),
     };
-    said(control.order(order).await)
+    http_result(control.order(order).await)
 }
 
 async fn link(
     State((control, _)): State<Shared>,
     Path((one, other, what)): Path<(u64, u64, String)>,
-) -> Said {
+) -> HttpResult {
     let slots = control.slots.lock().unwrap_or_else(PoisonError::into_inner).clone();
     if one == other || [one, other].iter().any(|id| !slots.iter().any(|slot| slot.id == *id)) {
-        return said(Err(format!("there is no link from store {one} to store {other}")));
+        return http_result(Err(format!("there is no link from store {one} to store {other}")));
     }
     match what.as_str() {
         "cut" => control.links.cut(one, other),
         "mend" => control.links.mend(one, other),
         _ => return Err((StatusCode::NOT_FOUND, format!("a link cannot `{what}`\n"))),
     }
-    said(Ok(format!("stores {one} and {other}: {what}")))
+    http_result(Ok(format!("stores {one} and {other}: {what}")))
 }
 
-async fn transfer(State((_, driver)): State<Shared>, Path((region, to)): Path<(u64, u64)>) -> Said {
+async fn transfer(
+    State((_, driver)): State<Shared>,
+    Path((region, to)): Path<(u64, u64)>,
+) -> HttpResult {
     let change = vec![Change::Transfer { to }];
     let taken = driver.tell(|cluster, times| cluster.admin(region, change, times.uptime));
-    said(match taken {
-        Ok(Ok(())) => Ok("taken up".into()),
+    http_result(match taken {
+        Ok(Ok(())) => Ok("accepted".into()),
         Ok(Err(why)) => Err(why.to_string()),
         Err(status) => Err(status.message().into()),
     })
@@ -206,28 +217,28 @@ async fn transfer(State((_, driver)): State<Shared>, Path((region, to)): Path<(u
 async fn split(
     State((control, _)): State<Shared>,
     Query(asked): Query<BTreeMap<String, String>>,
-) -> Said {
-    said(control.split(asked.get("key").map_or("", String::as_str)).await)
+) -> HttpResult {
+    http_result(control.split(asked.get("key").map_or("", String::as_str)).await)
 }
 
 async fn bank(
     State((control, _)): State<Shared>,
     Path(what): Path<String>,
     Query(asked): Query<BTreeMap<String, String>>,
-) -> Said {
+) -> HttpResult {
     match what.as_str() {
         "run" => {
             let clients = asked.get("clients").map_or("8", String::as_str);
             let clients = clients.parse().ok().filter(|n| (1..=64).contains(n));
             let Some(clients) = clients else {
-                return said(Err("`clients` may be 1 to 64".into()));
+                return http_result(Err("`clients` may be 1 to 64".into()));
             };
             match control.client().await {
-                Ok(client) => said(control.bank.run(client.clone(), clients)),
-                Err(why) => said(Err(why)),
+                Ok(client) => http_result(control.bank.run(client.clone(), clients)),
+                Err(why) => http_result(Err(why)),
             }
         }
-        "end" => said(control.bank.end()),
+        "end" => http_result(control.bank.end()),
         _ => Err((StatusCode::NOT_FOUND, format!("a bank cannot `{what}`\n"))),
     }
 }

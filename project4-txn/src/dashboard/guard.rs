@@ -1,13 +1,14 @@
-//! Who may ask.
+//! Access checks for the dashboard.
 //!
-//! The pages listen on loopback. So whoever asks runs on this machine; but a browser on this machine also runs what other
-//! people wrote. Three things keep a page from elsewhere out:
+//! The pages listen on loopback, so every request comes from this machine. But a browser on this
+//! machine also runs pages from other sites. Three checks keep them out:
 //!
-//! - It may *send* a request here, and not read the answer. So what changes something wants a token that only the answer of
-//!   `/` has.
-//! - It may bend its own name to our address (DNS rebinding), and then it may read. But its requests name that name: we
-//!   answer only to an address, or to `localhost`.
-//! - It says where it is from (`Origin`). That must be us.
+//! - Another site can *send* a request to this server, but cannot read the response. So every
+//!   request that changes something needs a token, which is only in the response to `/`.
+//! - Another site can make its own host name point to this address (DNS rebinding) and then read
+//!   responses. But its requests contain that name as the host. So the server only accepts an IP
+//!   address or `localhost` as the host.
+//! - A browser sends the page's origin (`Origin`). It must be this server.
 
 use axum::extract::Request;
 use axum::http::StatusCode;
@@ -16,45 +17,46 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use subtle::ConstantTimeEq as _;
 
-/// The header that carries the token.
+/// The header with the token.
 pub(super) const TOKEN: HeaderName = HeaderName::from_static("x-tinykv-token");
 
 fn refused(text: &'static str) -> Response {
     (StatusCode::FORBIDDEN, text).into_response()
 }
 
-/// Lets only those in who ask for an address, or for `localhost`.
+/// Refuses requests whose host is neither an IP address nor `localhost`.
 pub(super) async fn no_foreign_name(request: Request, next: Next) -> Response {
     match host(request.headers()) {
         Some(host) if is_ours(host) => next.run(request).await,
-        _ => refused("ask for this page by its address, such as http://127.0.0.1:2381/\n"),
+        _ => refused("open this page by its IP address, such as http://127.0.0.1:2381/\n"),
     }
 }
 
-/// Whether a request may change something.
+/// Checks whether a request may change something.
 ///
 /// # Errors
-/// What to say instead.
+/// The request may not change anything. The error is the text of the response.
 pub(super) fn may_change(headers: &HeaderMap, token: &str) -> Result<(), &'static str> {
-    let host = host(headers).filter(|host| is_ours(host)).ok_or("ask by an address\n")?;
+    let host =
+        host(headers).filter(|host| is_ours(host)).ok_or("use an IP address as the host\n")?;
     if let Some(origin) = headers.get(ORIGIN)
         && origin.as_bytes() != format!("http://{host}").as_bytes()
     {
-        return Err("a page from elsewhere may not ask for this\n");
+        return Err("a page from another site may not change this\n");
     }
     let given = headers.get(TOKEN).map_or(&[][..], |value| value.as_bytes());
-    // In constant time: how long it takes must not say how much of it was right.
+    // Compare in constant time, so that the duration does not show how much of the token was right.
     if bool::from(given.ct_eq(token.as_bytes())) {
         return Ok(());
     }
-    Err("the token is not that of this playground: load the page again\n")
+    Err("the token is not valid for this playground: reload the page\n")
 }
 
 fn host(headers: &HeaderMap) -> Option<&str> {
     headers.get(HOST)?.to_str().ok()
 }
 
-/// A literal address or `localhost`, with or without a port.
+/// Returns true if a host is an IP address or `localhost`, with or without a port.
 fn is_ours(host: &str) -> bool {
     let name = match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|digit| digit.is_ascii_digit()) => name,
@@ -97,8 +99,8 @@ mod tests {
         assert!(asked(ours, Some("http://127.0.0.1:2381"), "secret"), "our page");
         assert!(!asked(ours, Some("http://evil.example"), "secret"), "a page from elsewhere");
         assert!(!asked(ours, Some("http://127.0.0.1:9999"), "secret"), "a page of another port");
-        assert!(!asked(ours, Some("null"), "secret"), "a page without a place");
-        assert!(!asked("evil.example", Some("http://evil.example"), "secret"), "a bent name");
+        assert!(!asked(ours, Some("null"), "secret"), "a page without an origin");
+        assert!(!asked("evil.example", Some("http://evil.example"), "secret"), "a foreign name");
         for token in ["", "secre", "secret2", "SECRET"] {
             assert!(!asked(ours, None, token), "`{token}`");
         }

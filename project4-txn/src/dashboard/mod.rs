@@ -1,20 +1,23 @@
-//! The dashboard: a cluster, live, in a browser.
+//! The dashboard, which shows a running cluster in a browser.
 //!
-//! A scheduler, a store and the playground serve the same page at their status address. Once a second, while somebody
-//! looks, a *view* is made: one JSON value with all that the page draws. The page compares it with the last one, and says what
-//! has happened. So there is no log of events to keep, and nothing to catch up with: who comes late sees what is.
+//! A scheduler, a store and the playground serve the same page at their status address. While a
+//! browser is connected, the server creates a *view* every second. A view is one JSON value with
+//! everything that the page draws. The page compares it with the previous view and lists the
+//! changes. So the server keeps no event log, and a browser that connects late simply sees the
+//! current state.
 //!
 //! ```text
-//!   browser <── /dashboard/events (server-sent) ── views, one a second ──┬─ view: the scheduler's map, stores, operators
-//!                                                                       └─ numbers: each store's, at its status address
-//!   browser ── POST /control/... (playground only, with the page's token) ──> control ──> orders to the playground
+//! browser <── /dashboard/events (server-sent) ── views ──┬─ view: the scheduler's state
+//!                                                        └─ numbers: the metrics of each store
+//! browser ── POST /control/... (playground only, with a token) ──> control ──> the playground
 //! ```
 //!
-//! - [`view`]: what the scheduler knows, or what one store knows, as JSON.
-//! - [`numbers`]: what a store measures. The scheduler asks each store for them, at the address where its status pages are.
-//! - [`control`]: what a reader may do in the playground.
-//! - [`guard`]: who may ask.
-//! - `page/`: HTML, CSS and modules as they are served. No build step; nothing comes from elsewhere.
+//! - [`view`]: the state of the cluster or of a single store, as JSON.
+//! - [`numbers`]: the metrics of a store. The scheduler gets them from each store's status address.
+//! - [`control`]: the routes that change a playground.
+//! - [`guard`]: the access checks.
+//! - `page/`: HTML, CSS and JavaScript modules, served as they are. There is no build step, and the
+//!   page loads nothing from other servers.
 
 mod bank;
 pub mod control;
@@ -43,16 +46,16 @@ use txn::server::Watch;
 
 use control::Control;
 
-/// Between two views.
+/// The time between two views.
 const EVERY: Duration = Duration::from_secs(1);
 
-/// Nothing from elsewhere, and nothing inline.
+/// No content from other servers, and no inline scripts or styles.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 const HTML: &str = include_str!("page/index.html");
 
-/// What the page loads.
+/// The files that the page loads.
 const FILES: [(&str, &str, &str); 10] = [
     ("/dashboard/style.css", "text/css", include_str!("page/style.css")),
     ("/dashboard/main.js", "text/javascript", include_str!("page/main.js")),
@@ -66,14 +69,14 @@ const FILES: [(&str, &str, &str); 10] = [
     ("/dashboard/operators.js", "text/javascript", include_str!("page/operators.js")),
 ];
 
-/// The pages of a scheduler.
+/// Returns the pages of a scheduler.
 pub fn of_scheduler(driver: Arc<Driver>) -> Router {
     let stop = driver.stop();
     let views = publish(stop.clone(), move || view::of_cluster(driver.clone()));
     pages(views, "", stop)
 }
 
-/// The pages of a playground: the scheduler's, with the buttons.
+/// Returns the pages of a playground: those of its scheduler, with buttons.
 pub fn of_playground(driver: Arc<Driver>, control: Arc<Control>) -> Router {
     let stop = driver.stop();
     let (asked, seen) = (driver.clone(), control.clone());
@@ -88,7 +91,7 @@ pub fn of_playground(driver: Arc<Driver>, control: Arc<Control>) -> Router {
     pages(views, control.token(), stop).merge(control::routes(control, driver))
 }
 
-/// The pages of a store.
+/// Returns the pages of a store.
 pub fn of_store(watch: Watch) -> Router {
     let asked = watch.clone();
     let views = publish(watch.stop(), move || view::of_store(asked.clone()));
@@ -101,7 +104,7 @@ pub fn of_store(watch: Watch) -> Router {
     pages(views, "", watch.stop()).merge(numbers)
 }
 
-/// Makes a view each second while somebody looks, until `stop`.
+/// Creates a view every second while a browser is connected, until `stop`.
 fn publish<F>(stop: Stop, make: impl Fn() -> F + Send + 'static) -> watch::Sender<String>
 where
     F: Future<Output = Value> + Send,
@@ -143,7 +146,7 @@ async fn page(State(pages): State<Pages>) -> Response {
 async fn events(
     State(pages): State<Pages>,
 ) -> Sse<impl Stream<Item = Result<Event, Infallible>> + Send> {
-    // The last view may be old, if nobody has looked for a while: wait for the next.
+    // Wait for the next view. The last one may be old if no browser was connected.
     let views = WatchStream::from_changes(pages.views.subscribe());
     let events = views.map(|view| Ok(Event::default().data(view)));
     Sse::new(events.take_until(pages.stop.thrown())).keep_alive(KeepAlive::default())

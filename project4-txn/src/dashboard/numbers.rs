@@ -1,4 +1,5 @@
-//! What a store measures, as the page wants it: counters that only grow. The page makes rates of them.
+//! The metrics of a store for the page. Most are counters that only grow; the page computes rates
+//! from them.
 
 use std::time::Duration;
 
@@ -10,16 +11,16 @@ use txn::server::measured::{CALLS, reads};
 
 use crate::cli::http;
 
-/// Where a store's numbers are.
+/// The path of a store's metrics.
 pub(super) const PATH: &str = "/dashboard/numbers";
 
-/// What a commit of the log took.
+/// The metric for the duration of a commit to the Raft log.
 const APPEND: &str = "tikv_raftstore_append_log_duration_seconds";
 
-/// How long a store may take to answer. Who is silent is drawn without numbers.
-const PATIENCE: Duration = Duration::from_millis(700);
+/// The time limit for a store's answer. Without an answer, the store is drawn without metrics.
+const TIMEOUT: Duration = Duration::from_millis(700);
 
-/// A store's numbers.
+/// Returns the metrics of a store.
 pub(super) async fn of(watch: &Watch) -> Value {
     let peers = watch.peers().await;
     let lags = peers.iter().flat_map(|peer| {
@@ -32,7 +33,7 @@ pub(super) async fn of(watch: &Watch) -> Value {
     let family = |name: &str| metrics.iter().find(|family| family.name() == name);
     json!({
         "lag": lags.iter().map(|(_, lag)| lag).sum::<u64>(),
-        // By peer, so that a region's followers can be told apart.
+        // By peer, so that the page can show each follower of a region.
         "lags": lags,
         "old_locks": watch.old_locks().await,
         "asleep": peers.iter().filter(|peer| peer.asleep).count(),
@@ -42,7 +43,7 @@ pub(super) async fn of(watch: &Watch) -> Value {
     })
 }
 
-/// The sum of a family's histograms, of those whose label is wanted.
+/// Returns the sum of a metric's histograms, for the labels that `wanted` accepts.
 fn histogram(family: Option<&MetricFamily>, wanted: impl Fn(&str) -> bool) -> Value {
     let (mut count, mut sum, mut buckets) = (0, 0., Vec::<(f64, u64)>::new());
     for metric in family.map_or(&[][..], MetricFamily::get_metric) {
@@ -63,9 +64,9 @@ fn histogram(family: Option<&MetricFamily>, wanted: impl Fn(&str) -> bool) -> Va
     json!({ "count": count, "sum": sum, "buckets": buckets })
 }
 
-/// Asks the store whose status pages are there.
+/// Requests the metrics of the store with this status address.
 pub(super) async fn ask(status_address: &str) -> Option<Value> {
     let asking = http::ask("GET", status_address, PATH, None);
-    let told = timeout(PATIENCE, asking).await.ok()?.ok()?;
+    let told = timeout(TIMEOUT, asking).await.ok()?.ok()?;
     serde_json::from_str(&told).ok()
 }

@@ -1,4 +1,4 @@
-//! What the page draws, as one JSON value.
+//! The content of the page, as one JSON value.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,12 +17,12 @@ use txn::server::Watch;
 use super::numbers;
 use crate::cli::show::show;
 
-// Leaders report the sizes of regions in bytes, and the scheduler adds them up as they are.
+// The sizes of regions are in bytes here. The leaders report them, and the scheduler adds them up.
 
-/// The most regions that are drawn: a page of more helps nobody.
+/// The maximum number of regions in a view. More would be unreadable.
 const REGIONS: usize = 2_000;
 
-/// What the scheduler knows, and what each store says of itself.
+/// Returns the scheduler's state with the metrics of each store.
 pub(super) async fn of_cluster(driver: Arc<Driver>) -> Value {
     let pages = driver.call(|cluster, _| {
         let known = cluster.stores().filter(|info| !info.is_tombstone());
@@ -83,29 +83,29 @@ fn cluster_view(
 }
 
 fn store_view(cluster: &Cluster, info: &StoreInfo, times: Times, told: Option<&Value>) -> Value {
-    let shelf = cluster.regions().shelf(info.id()).cloned().unwrap_or_default();
+    let regions = cluster.regions().on_store(info.id()).cloned().unwrap_or_default();
     json!({
         "id": info.id(),
         "address": info.store.address,
         "state": info.store.state().as_str_name(),
         "health": format!("{:?}", info.health(times.uptime, cluster.config())),
         "silent_ms": times.uptime.saturating_sub(info.heard),
-        "regions": shelf.peers(),
-        "leaders": shelf.leaders.len(),
-        "size_mib": shelf.size >> 20,
+        "regions": regions.peers(),
+        "leaders": regions.leaders.len(),
+        "size_mib": regions.size >> 20,
         "used_mib": info.stats.as_ref().map(|stats| stats.used_size >> 20),
         "free_mib": info.stats.as_ref().map(|stats| stats.available >> 20),
         "numbers": told,
     })
 }
 
-/// How far each follower is behind, by peer, as the leaders' stores tell it.
+/// Returns the log lag of each follower, by peer, as reported by the leaders' stores.
 fn lags(told: &BTreeMap<u64, Value>) -> BTreeMap<u64, u64> {
     let pairs = told.values().filter_map(|numbers| numbers["lags"].as_array()).flatten();
     pairs.filter_map(|pair| Some((pair[0].as_u64()?, pair[1].as_u64()?))).collect()
 }
 
-/// What one store knows: its own peers.
+/// Returns the state of one store, with its own peers.
 pub(super) async fn of_store(watch: Watch) -> Value {
     let mut peers = watch.peers().await;
     peers.retain(|peer| !peer.region.peers.is_empty());
@@ -141,7 +141,7 @@ pub(super) async fn of_store(watch: Watch) -> Value {
 fn own_region(report: &PeerReport) -> Value {
     let peers = report.region.peers.iter().map(|peer| peer_view(peer, "ok", report.lag(peer.id)));
     let leader = report.leader.map_or(0, |peer| peer.store_id);
-    // Who does not lead may not have measured it.
+    // A follower may not know the size.
     region_view(&report.region, leader, report.leads.then_some(report.size >> 20), peers.collect())
 }
 
@@ -169,7 +169,7 @@ fn peer_view(peer: &Peer, state: &str, lag: Option<u64>) -> Value {
     })
 }
 
-/// A region's bound as the key that it encodes; empty: there is none.
+/// Returns the key that a region's bound encodes, or an empty text if there is no bound.
 fn bound(position: &[u8]) -> String {
     match position {
         [] => String::new(),

@@ -1,8 +1,9 @@
-//! Numbers and byte strings as TiKV writes them into records.
+//! Numbers and byte strings in TiKV's record encoding.
 
 use crate::{Error, Result};
 
-/// Appends a number in groups of seven bits, the low ones first; the high bit says that more follow.
+/// Appends a number in groups of seven bits, the lowest group first. The high bit of a byte means
+/// that more bytes follow.
 pub fn put_var(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         out.push(number.to_le_bytes()[0] | 0x80);
@@ -11,13 +12,14 @@ pub fn put_var(out: &mut Vec<u8>, mut number: u64) {
     out.push(number.to_le_bytes()[0]);
 }
 
-/// Appends a length, then the bytes. The length is signed in TiKV, and so twice as large on disk.
+/// Appends a length, then the bytes. TiKV encodes the length as a signed number (zigzag), which
+/// doubles it.
 pub fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_var(out, (bytes.len() as u64) << 1);
     out.extend_from_slice(bytes);
 }
 
-/// Takes things off the front of a record.
+/// Reads fields from the front of a record.
 pub struct Parser<'b>(pub &'b [u8]);
 
 impl<'b> Parser<'b> {

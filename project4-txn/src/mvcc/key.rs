@@ -1,4 +1,4 @@
-//! How a user's key and a timestamp become an engine key.
+//! The encoding of user keys and timestamps as engine keys.
 //!
 //! ```text
 //! "abc"                     61 62 63 00 00 00 00 00 fa
@@ -6,21 +6,22 @@
 //! version 7 of "abc"     x  61 62 63 00 00 00 00 00 fa   ff ff ff ff ff ff ff f8
 //! ```
 //!
-//! Why not simply the key and then the timestamp? Because keys have different lengths. The versions of `a`
-//! would lie between those of longer keys that begin with `a`, and a walk over them would meet strangers. The
-//! *memcomparable* encoding makes every key a sequence of groups: eight bytes and a marker. The last group is
-//! padded with zeros, and its marker says how many bytes of it are real: `f7` for none to `fe` for seven; `ff`
-//! means that another group follows. Then
+//! Why not simply the key, followed by the timestamp? Because keys have different lengths. The
+//! versions of `a` would be mixed with those of longer keys that begin with `a`, and a reader of
+//! `a` would meet them. The *memcomparable* encoding splits a key into groups of eight bytes, each
+//! followed by a marker. The marker `ff` means that another group follows. The last group is padded
+//! with zeros. Its marker is `f7` plus the number of real bytes, from `f7` for none to `fe` for
+//! seven. This gives two properties:
 //!
-//! - two encodings compare as the two keys do;
-//! - no encoding is the beginning of another, so that what stands behind it never mixes two keys.
+//! - Encodings sort in the same order as their keys.
+//! - No encoding is a prefix of another, so a suffix cannot mix the versions of two keys.
 //!
-//! The timestamp follows with every bit inverted, so that a larger one comes *first*: from a key and a
-//! timestamp, one step forward is the newest version that a reader at that timestamp may see.
+//! The timestamp follows with all bits inverted, so larger timestamps sort *first*. One step
+//! forward from `(key, ts)` is therefore the newest version that a reader at `ts` may see.
 //!
-//! `x` is the letter of transactional data (`standalone::keys` says why there is a letter). The encoding is
-//! also the key's *position* in the map of regions: boundaries are encodings, and all versions of a key lie in
-//! the region of the key.
+//! `x` is the prefix of transactional data; `standalone::keys` explains these prefixes. The
+//! encoding without `x` is also the key's *position* in the region map. Region boundaries are such
+//! encodings, so all versions of a key are in the same region.
 
 use standalone::keys::KeyRange;
 
@@ -29,18 +30,18 @@ use crate::{Error, Result, TimeStamp};
 /// The engine prefix of transactional data.
 pub const TXN_PREFIX: u8 = b'x';
 
-/// Bytes of a group, without its marker.
+/// The length of a group without its marker, in bytes.
 const GROUP: usize = 8;
-/// The marker of a full group: another follows.
+/// The marker of a full group. Another group follows.
 const FULL: u8 = 0xff;
-/// Bytes of a timestamp behind a key.
+/// The length of the timestamp after a key, in bytes.
 const TS_LEN: usize = 8;
 
-/// The memcomparable encoding of a key.
+/// Returns the memcomparable encoding of a key: groups of eight bytes, each with its marker.
 ///
-/// You will need `chunks`, or an index that goes up by eight. A key whose length is a multiple of eight (the
-/// empty one, too) gets a last group that is all padding: without it, there would be no marker that says
-/// where it ends.
+/// You will need `chunks`, or an index that grows by eight. There is always a last group with fewer
+/// than eight real bytes. If the key's length is a multiple of eight (or the key is empty), this
+/// group is all padding. Without it, no marker would show where the key ends.
 pub fn encode(key: &[u8]) -> Vec<u8> {
     // BEGIN SOLUTION 4A.key
     let mut encoded = Vec::with_capacity((key.len() / GROUP + 1) * (GROUP + 1) + 1 + TS_LEN);
@@ -58,10 +59,11 @@ pub fn encode(key: &[u8]) -> Vec<u8> {
     // END SOLUTION
 }
 
-/// The key of an encoding, and what follows the encoding.
+/// Decodes a key and returns it with the bytes that follow the encoding.
 ///
 /// # Errors
-/// Bytes that [`encode`] does not make: a marker below `f7`, padding that is not zero, a group cut short.
+/// `Corrupt`, for bytes that [`encode`] cannot produce: a marker below `f7`, padding that is not
+/// zero, an incomplete group.
 pub fn decode(mut bytes: &[u8]) -> Result<(Vec<u8>, &[u8])> {
     let mut key = Vec::new();
     loop {
@@ -83,29 +85,30 @@ pub fn decode(mut bytes: &[u8]) -> Result<(Vec<u8>, &[u8])> {
     }
 }
 
-/// The engine key of a key's lock: no timestamp, so that there can be one lock only.
+/// Returns the engine key of a key's lock. It has no timestamp, so a key can have only one lock.
 pub fn lock_key(key: &[u8]) -> Vec<u8> {
     let mut engine_key = encode(key);
     engine_key.insert(0, TXN_PREFIX);
     engine_key
 }
 
-/// The engine key of a key's version: a `Write` at its `commit_ts`, a value at its `start_ts`.
+/// Returns the engine key of one version of a key. Use it with the `commit_ts` for a
+/// [`Write`](super::Write) record and with the `start_ts` for a value.
 ///
-/// You will need [`lock_key`] and `to_be_bytes`. Which of two timestamps must come first?
+/// You will need [`lock_key`] and `to_be_bytes`. The newest version must sort first.
 pub fn version_key(key: &[u8], ts: TimeStamp) -> Vec<u8> {
     // BEGIN SOLUTION 4A.key
     let mut engine_key = lock_key(key);
-    // Inverted: the newest comes first.
+    // Inverted, so that the newest version sorts first.
     engine_key.extend_from_slice(&(!ts.get()).to_be_bytes());
     engine_key
     // END SOLUTION
 }
 
-/// The user's key of a lock's engine key.
+/// Returns the user's key from the engine key of a lock.
 ///
 /// # Errors
-/// Bytes that [`lock_key`] does not make.
+/// `Corrupt`, for bytes that [`lock_key`] cannot produce.
 pub fn key_of_lock(engine_key: &[u8]) -> Result<Vec<u8>> {
     match decode(engine_key.get(1..).unwrap_or_default())? {
         (key, []) => Ok(key),
@@ -113,10 +116,10 @@ pub fn key_of_lock(engine_key: &[u8]) -> Result<Vec<u8>> {
     }
 }
 
-/// The user's key and the timestamp of a version's engine key.
+/// Returns the user's key and the timestamp from the engine key of a version.
 ///
 /// # Errors
-/// Bytes that [`version_key`] does not make.
+/// `Corrupt`, for bytes that [`version_key`] cannot produce.
 pub fn key_of_version(engine_key: &[u8]) -> Result<(Vec<u8>, TimeStamp)> {
     let (key, rest) = decode(engine_key.get(1..).unwrap_or_default())?;
     let inverted: [u8; TS_LEN] =
@@ -124,19 +127,19 @@ pub fn key_of_version(engine_key: &[u8]) -> Result<(Vec<u8>, TimeStamp)> {
     Ok((key, TimeStamp::new(!u64::from_be_bytes(inverted))))
 }
 
-/// The engine range of the user's range `[start, end)`, the same for locks and for versions; an empty `end`
-/// means no bound.
+/// Returns the engine range of the user's range `[start, end)`, for locks and for versions. An
+/// empty `end` means no upper bound.
 pub fn range(start: &[u8], end: &[u8]) -> KeyRange {
     let end = if end.is_empty() { vec![TXN_PREFIX + 1] } else { lock_key(end) };
     KeyRange { start: lock_key(start), end }
 }
 
-/// The engine range of a key's versions from `ts` on, downwards in time.
+/// Returns the engine range of the versions of `key` at `ts` and older.
 pub fn versions(key: &[u8], ts: TimeStamp) -> KeyRange {
     KeyRange { start: version_key(key, ts), end: after_versions(key) }
 }
 
-/// Behind the oldest version that a key can have, and before everything of the next key.
+/// Returns an engine key after the oldest possible version of `key` and before the next key.
 pub fn after_versions(key: &[u8]) -> Vec<u8> {
     let mut end = version_key(key, TimeStamp::ZERO);
     end.push(0);

@@ -1,23 +1,23 @@
-//! The record of the column family `lock`: somebody is about to write this key.
+//! Locks: the records of the column family `lock`. A lock announces a write.
 
 use std::fmt;
 
 use proto::kvrpcpb::{LockInfo, Op};
 
 use super::codec::{Parser, put_bytes, put_var};
-use super::{Reading, SHORT_VALUE_MAX};
+use super::{Reading, SHORT_VALUE_MAX, Write, WriteKind};
 use crate::{Error, Result, TimeStamp};
 
-/// What the lock becomes when its transaction commits.
+/// The kind of record that a lock becomes when its transaction commits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LockKind {
-    /// A value.
+    /// A record with a value.
     Put,
-    /// A deletion.
+    /// The record of a deletion.
     Delete,
-    /// A record that changes nothing, but conflicts with others' writes as if it did.
+    /// A record that changes nothing. For other writers, it conflicts like a write.
     Lock,
-    /// Nothing yet: a pessimistic transaction holds the key and has not said what it will write.
+    /// No record yet. A pessimistic transaction holds the key and has not prewritten it.
     Pessimistic,
 }
 
@@ -49,38 +49,42 @@ impl LockKind {
 
 /// A lock on one key.
 ///
-/// - All locks of a transaction name the same `primary`; its fate is theirs.
-/// - `short_value` is there for a `Put` of a short value, and only then.
-/// - `secondaries` is filled in the primary's lock of an async-commit transaction, and only there.
+/// - All locks of a transaction name the same `primary`. The state of the primary decides for all
+///   of them.
+/// - `short_value` is set if and only if the lock is a `Put` with a short value.
+/// - `secondaries` is set only in the primary's lock of an async-commit transaction.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Lock {
-    /// What it becomes.
+    /// The kind of record that the lock becomes.
     pub kind: LockKind,
-    /// The key that decides about the transaction.
+    /// The key whose state decides the transaction.
     pub primary: Vec<u8>,
-    /// The owner's start: its name.
+    /// The start timestamp of the owner, which identifies it.
     pub start_ts: TimeStamp,
-    /// Milliseconds after `start_ts` for which the owner is taken to be alive.
+    /// The time to live in milliseconds, counted from `start_ts`. During this time, others must
+    /// assume that the owner is alive.
     pub ttl: u64,
     /// The value, if it is short.
     pub short_value: Option<Vec<u8>>,
-    /// Pessimistic transactions: the timestamp at which the key was locked. 0: optimistic.
+    /// The timestamp at which a pessimistic transaction locked the key. 0 means an optimistic
+    /// transaction.
     pub for_update_ts: TimeStamp,
-    /// How many keys the transaction has, as it says. 0: unknown.
+    /// The number of keys in the transaction, according to its client. 0 means unknown.
     pub txn_size: u64,
-    /// The owner will not commit below this. 0: no promise.
+    /// The lowest timestamp at which the owner may commit. 0 means no bound.
     pub min_commit_ts: TimeStamp,
-    /// Whether the transaction is committed as soon as all its locks are there.
+    /// True if the transaction counts as committed as soon as all its locks exist.
     pub use_async_commit: bool,
-    /// All keys but the primary.
+    /// All keys of the transaction except the primary.
     pub secondaries: Vec<Vec<u8>>,
-    /// Other transactions that were rolled back on this key while it was locked, by their `start_ts`. If the
-    /// owner commits at one of them, the two records overlap.
+    /// The `start_ts` of other transactions that were rolled back on this key while it was locked.
+    /// If the owner commits at one of these timestamps, the commit record must carry the rollback,
+    /// too.
     pub rollback_ts: Vec<TimeStamp>,
 }
 
 impl Lock {
-    /// A lock of an ordinary transaction.
+    /// Creates a lock of an ordinary transaction.
     pub fn new(kind: LockKind, primary: &[u8], start_ts: TimeStamp, ttl: u64) -> Self {
         Lock {
             kind,
@@ -97,11 +101,11 @@ impl Lock {
         }
     }
 
-    /// Whether a reader has to find out about this lock before it may go on.
+    /// Returns true if a reader must check the owner's status before it can read the key.
     ///
-    /// It may not if the owner may have committed at or below the reader's timestamp: then its value belongs
-    /// into the reader's snapshot. It may if the owner started later, changes nothing, or has promised to
-    /// commit above.
+    /// The lock blocks if the owner may have committed at or below the reader's timestamp. The new
+    /// value would then belong to the reader's snapshot. It does not block if the owner started
+    /// later, changes nothing, or can only commit above that timestamp.
     pub fn blocks(&self, reading: &Reading) -> bool {
         let writes = matches!(self.kind, LockKind::Put | LockKind::Delete);
         writes
@@ -110,17 +114,28 @@ impl Lock {
             && !reading.bypass.contains(&self.start_ts)
     }
 
-    /// Whether the owner's time is over at `now`. A `now` of [`TimeStamp::MAX`] is always late enough.
+    /// Returns the record that the lock becomes, if the client has found out that the lock's owner
+    /// is committed in the reader's snapshot. The reader then needs no status check.
+    ///
+    /// Call this only for a lock that [blocks](Lock::blocks) the reader.
+    pub fn committed_version(&self, committed: &[TimeStamp]) -> Option<Write> {
+        let kind = WriteKind::of_lock(self.kind)?;
+        let is_committed = committed.contains(&self.start_ts);
+        is_committed.then(|| Write::new(kind, self.start_ts, self.short_value.clone()))
+    }
+
+    /// Returns true if the lock's time to live is over at `now`. At [`TimeStamp::MAX`], every lock
+    /// has expired.
     pub fn is_expired(&self, now: TimeStamp) -> bool {
         self.start_ts.physical().saturating_add(self.ttl) < now.physical()
     }
 
-    /// Whether there is a value in `default`.
+    /// Returns true if the lock has a value in `default`.
     pub fn has_long_value(&self) -> bool {
         self.kind == LockKind::Put && self.short_value.is_none()
     }
 
-    /// The lock as clients see it.
+    /// Converts the lock to the message that clients receive.
     pub fn to_info(&self, key: &[u8]) -> LockInfo {
         LockInfo {
             primary_lock: self.primary.clone().into(),
@@ -136,8 +151,8 @@ impl Lock {
         }
     }
 
-    /// The record's bytes, as TiKV writes them: what every lock has, then what this one has, each behind a
-    /// letter.
+    /// Encodes the record as TiKV does: the fields that every lock has, then the optional fields,
+    /// each after a letter.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut out = vec![self.kind.letter()];
         put_bytes(&mut out, &self.primary);
@@ -175,10 +190,10 @@ impl Lock {
         out
     }
 
-    /// The lock of these bytes.
+    /// Decodes a lock.
     ///
     /// # Errors
-    /// Bytes that [`Lock::to_bytes`] does not make.
+    /// `Corrupt`, for bytes that [`Lock::to_bytes`] cannot produce.
     pub fn parse(bytes: &[u8]) -> Result<Self> {
         let mut parser = Parser(bytes);
         let kind = LockKind::of_letter(parser.byte()?)

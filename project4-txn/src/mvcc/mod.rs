@@ -1,38 +1,43 @@
 //! Many versions of each key, in three column families (stage 4A).
 //!
-//! A plain store keeps one value for a key, and who overwrites it takes it away from everybody who was still
-//! reading. Here nothing is overwritten: each write adds a *version*, with the timestamp at which it was
-//! committed, and a reader at a timestamp takes the newest version that is not newer than itself. So readers
-//! never wait for writers, and one who reads twice reads the same.
+//! A plain store keeps one value per key, so a write destroys the old value, which a reader may
+//! still need. Here, nothing is overwritten. Each write adds a *version* with the timestamp of its
+//! commit. A reader at a timestamp takes the newest version at or below that timestamp. So later
+//! writes do not affect the reader, and repeated reads return the same values.
 //!
 //! ```text
 //! column family   key                        value
-//! lock            x enc(key)                 Lock    at most one: somebody is about to write this key
-//! write           x enc(key) !commit_ts      Write   one for each commit, and for each rollback
+//! lock            x enc(key)                 Lock    at most one: a write is in progress
+//! write           x enc(key) !commit_ts      Write   one for each commit and each rollback
 //! default         x enc(key) !start_ts       bytes   the value, unless it is short
 //! ```
 //!
-//! - [`key`]: how a user's key and a timestamp become an engine key, such that the order of bytes is the
-//!   order of keys, and within a key *the newest version comes first*.
-//! - [`Lock`] and [`Write`]: the records of the two other families, in TiKV's bytes. A value of up to 255 bytes
-//!   stands in the record itself, which saves every reader a second look-up.
-//! - [`MvccTxn`]: collects what a command wants to change.
-//! - [`MvccReader`]: asks about one key. [`Scanner`]: walks over many.
+//! - [`key`]: turns a user's key and a timestamp into an engine key. Engine keys sort by user key,
+//!   and the versions of one key sort from the newest to the oldest.
+//! - [`Lock`] and [`Write`]: the records in `lock` and `write`, encoded like TiKV's. Values of up
+//!   to 255 bytes are stored in the record itself, which saves readers a second lookup.
+//! - [`MvccTxn`]: collects the changes of a command.
+//! - [`MvccReader`]: answers questions about one key. [`Scanner`]: iterates over many keys.
 //!
 //! # Invariants
 //!
-//! - A key has at most one lock. Whoever holds it is the only one who may commit or roll back that key.
-//! - A value in `default` belongs to a lock or to a `Put` record with its `start_ts`, or it is garbage.
-//! - At one `(key, commit_ts)` there is one record. A rollback is recorded at its own `start_ts`; if somebody
-//!   else's commit lies there, it is *overlapped*: a flag on that record.
-//! - A transaction has at most one record on a key, a commit or a rollback, and it stays what it is.
+//! - A key has at most one lock. Only the transaction that holds it can commit the key.
+//! - Each value in `default` belongs to a lock or a `Put` record with the same `start_ts`. Any
+//!   other value is garbage.
+//! - Each `(key, commit_ts)` has at most one record. A rollback is recorded at its own `start_ts`.
+//!   If another transaction's commit is already there, the rollback *overlaps* it and becomes a
+//!   flag on that record.
+//! - A transaction has at most one record on a key, a commit or a rollback. The record never
+//!   changes from one to the other.
 //!
 //! # Left out
 //!
-//! TiKV collapses the rollback records of a key into the last one; ours stay until garbage collection takes
-//! them. It keeps hints of where the last real change lies, to jump over long runs of `Lock` and `Rollback`
-//! records; our readers step over them one by one. It has fences that protect overlapped records from a
-//! collection inside RocksDB's compaction; ours runs as a command, under latches.
+//! - TiKV collapses the rollback records of a key into the last one. Ours stay until garbage
+//!   collection.
+//! - TiKV stores hints to the last `Put` or `Delete`, to skip long runs of `Lock` and `Rollback`
+//!   records. Our readers step over each record.
+//! - TiKV collects garbage inside RocksDB's compaction and needs *GC fences* to protect overlapped
+//!   records. Our collection runs as a command, under latches.
 
 mod codec;
 pub mod key;
@@ -48,5 +53,5 @@ pub use scanner::{Found, Scanner};
 pub use txn::MvccTxn;
 pub use write::{Write, WriteKind};
 
-/// The longest value that stands in a record itself, in bytes.
+/// The longest value that is stored in the record itself, in bytes.
 pub const SHORT_VALUE_MAX: usize = 255;

@@ -1,4 +1,4 @@
-//! Questions about one key.
+//! Reads the lock, the records and the value of a single key.
 
 use standalone::StorageReader;
 use standalone::engine::{CF_DEFAULT, CF_LOCK, CF_WRITE, Direction};
@@ -6,59 +6,63 @@ use standalone::engine::{CF_DEFAULT, CF_LOCK, CF_WRITE, Direction};
 use super::{Lock, Write, WriteKind, key};
 use crate::{Error, Result, TimeStamp};
 
-/// A read: at what time, and past whom.
+/// The timestamp of a read, and the locks that it ignores.
 #[derive(Debug, Clone, Default)]
 pub struct Reading {
-    /// See what was committed at or before this.
+    /// The read sees the versions that were committed at or before this timestamp.
     pub ts: TimeStamp,
-    /// Transactions whose locks are no obstacle: the client has found out that they are rolled back, or will
-    /// commit later than `ts`.
+    /// The `start_ts` of transactions whose locks the read ignores. The client has found out that
+    /// they were rolled back or will commit after `ts`.
     pub bypass: Vec<TimeStamp>,
+    /// The `start_ts` of transactions whose locks count as versions. The client has found out that
+    /// they committed at or before `ts`.
+    pub committed: Vec<TimeStamp>,
 }
 
 impl Reading {
-    /// A read at `ts` that knows of no other transaction.
+    /// Creates a read at `ts` that ignores no locks.
     pub fn at(ts: TimeStamp) -> Self {
-        Reading { ts, bypass: Vec::new() }
+        Reading { ts, ..Reading::default() }
     }
 }
 
-/// What is on record about a transaction, on one key.
+/// The outcome of a transaction on one key, as recorded in `write`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Record {
-    /// It has committed here.
+    /// The transaction committed this key.
     Committed {
-        /// When.
+        /// The timestamp of the commit.
         commit_ts: TimeStamp,
-        /// The record.
+        /// The commit record.
         write: Write,
     },
-    /// It was rolled back here.
+    /// The transaction was rolled back on this key.
     RolledBack,
-    /// Nothing: it has not come yet, or holds a lock, or never will come.
+    /// No record: the transaction has not reached this key, or still holds its lock, or never wrote
+    /// it.
     None,
 }
 
-/// Reads versions through one reader of the storage, that is, at one moment.
+/// Reads versions through one storage reader, so all reads see the same moment.
 pub struct MvccReader<'r> {
     reader: &'r dyn StorageReader,
 }
 
 impl<'r> MvccReader<'r> {
-    /// Reads through `reader`.
+    /// Creates an MVCC reader over a storage reader.
     pub fn new(reader: &'r dyn StorageReader) -> Self {
         MvccReader { reader }
     }
 
-    /// The storage's reader behind.
+    /// Returns the underlying storage reader.
     pub fn inner(&self) -> &'r dyn StorageReader {
         self.reader
     }
 
-    /// The lock of `key`, whosever it is.
+    /// Returns the lock of `key`, whichever transaction holds it.
     ///
     /// # Errors
-    /// The storage's, and damaged records; the same holds for all methods here.
+    /// All methods here return the errors of the storage, and `Corrupt` for damaged records.
     pub fn load_lock(&self, key: &[u8]) -> Result<Option<Lock>> {
         // BEGIN SOLUTION 4A.seek_write
         let bytes = self.reader.get_cf(CF_LOCK, &key::lock_key(key))?;
@@ -66,10 +70,11 @@ impl<'r> MvccReader<'r> {
         // END SOLUTION
     }
 
-    /// The newest record of `key` with a commit timestamp at or below `ts`, of any kind, and that timestamp.
+    /// Returns the newest record of `key` with a commit timestamp at or below `ts`, and that
+    /// timestamp. The record can be of any kind.
     ///
-    /// You will need [`key::versions`], `iter_cf` and one `advance`. Whose record could you stand on if you
-    /// did not bound the range?
+    /// You will need [`key::versions`], `iter_cf` and one `advance`. Without an upper bound, you
+    /// could get the record of another key.
     pub fn seek_write(&self, key: &[u8], ts: TimeStamp) -> Result<Option<(TimeStamp, Write)>> {
         // BEGIN SOLUTION 4A.seek_write
         let versions = key::versions(key, ts);
@@ -82,10 +87,11 @@ impl<'r> MvccReader<'r> {
         // END SOLUTION
     }
 
-    /// The newest record of `key` at or below `ts` that says what the key holds: a `Put` or a `Delete`, and its
-    /// commit timestamp. Records of kind `Lock` and `Rollback` say nothing about that.
+    /// Returns the newest `Put` or `Delete` record of `key` at or below `ts`, and its commit
+    /// timestamp. Records of the kinds `Lock` and `Rollback` do not change the key, so the search
+    /// continues below them.
     ///
-    /// You will need [`MvccReader::seek_write`], again and again.
+    /// You will need [`MvccReader::seek_write`] in a loop.
     pub fn seek_change(&self, key: &[u8], ts: TimeStamp) -> Result<Option<(TimeStamp, Write)>> {
         // BEGIN SOLUTION 4A.get_value
         let mut below = Some(ts);
@@ -100,7 +106,8 @@ impl<'r> MvccReader<'r> {
         // END SOLUTION
     }
 
-    /// What `key` holds for a reader at `ts`. Locks are not looked at: that is the caller's business.
+    /// Returns the value of `key` for a reader at `ts`, or `None` if the key is absent or deleted.
+    /// This method ignores locks; the caller must check them.
     ///
     /// You will need [`MvccReader::seek_change`] and [`MvccReader::load_value`].
     pub fn get_value(&self, key: &[u8], ts: TimeStamp) -> Result<Option<Vec<u8>>> {
@@ -114,26 +121,27 @@ impl<'r> MvccReader<'r> {
         // END SOLUTION
     }
 
-    /// The value of a `Put` record: from the record itself, or from `default`.
+    /// Returns the value of a `Put` record. A short value is in the record itself, and it may be
+    /// empty. A long value is in `default`, under the `start_ts` of the transaction that wrote it.
     ///
     /// # Errors
-    /// Also a record whose value is not there.
+    /// `Corrupt`. This includes a missing value.
     pub fn load_value(&self, key: &[u8], write: Write) -> Result<Vec<u8>> {
         // BEGIN SOLUTION 4A.get_value
         if let Some(value) = write.short_value {
             return Ok(value);
         }
-        // Under the timestamp at which it was written, which is not the one at which it was committed.
         let value = self.reader.get_cf(CF_DEFAULT, &key::version_key(key, write.start_ts))?;
         value.ok_or_else(|| Error::corrupt(format!("{write:?} points to a value that is missing")))
         // END SOLUTION
     }
 
-    /// What is on record about the transaction that started at `start_ts`, on `key`.
+    /// Returns the outcome of the transaction `start_ts` on `key`.
     ///
-    /// You will need [`MvccReader::seek_write`] from [`TimeStamp::MAX`] downwards: a transaction commits after
-    /// its start, and is rolled back *at* its start, so that below `start_ts` there is nothing of it. At exactly
-    /// `start_ts` may lie somebody else's commit, with an overlapped rollback.
+    /// You will need [`MvccReader::seek_write`], from [`TimeStamp::MAX`] downwards. A transaction
+    /// commits after its start and is rolled back *at* its start, so it has no records below
+    /// `start_ts`. Exactly at `start_ts`, there may be another transaction's commit that carries
+    /// this transaction's rollback ([`Write::has_overlapped_rollback`]).
     pub fn find_record(&self, key: &[u8], start_ts: TimeStamp) -> Result<Record> {
         // BEGIN SOLUTION 4A.find_record
         let mut below = Some(TimeStamp::MAX);
@@ -157,9 +165,10 @@ impl<'r> MvccReader<'r> {
         // END SOLUTION
     }
 
-    /// The newest commit of `key`, whenever it was, of any kind but a rollback: whom a writer may conflict with.
+    /// Returns the newest commit of `key`, of any kind except a rollback, and its commit timestamp.
+    /// This is the commit that a writer may conflict with, so no timestamp limits the search.
     ///
-    /// You will need [`MvccReader::seek_write`] from [`TimeStamp::MAX`] downwards.
+    /// You will need [`MvccReader::seek_write`], from [`TimeStamp::MAX`] downwards.
     pub fn newest_commit(&self, key: &[u8]) -> Result<Option<(TimeStamp, Write)>> {
         // BEGIN SOLUTION 4A.find_record
         let mut below = Some(TimeStamp::MAX);

@@ -1,4 +1,4 @@
-//! Walking over many keys at one timestamp.
+//! Scans many keys at one timestamp.
 
 use standalone::engine::{CF_LOCK, CF_WRITE, Direction};
 use standalone::keys::KeyRange;
@@ -7,39 +7,39 @@ use standalone::storage::DynCursor;
 use super::{Lock, MvccReader, Reading, Write, WriteKind, key};
 use crate::Result;
 
-/// What stands at a key.
+/// The result of a scan at one key.
 #[derive(Debug)]
 pub enum Found {
-    /// A version that the reader may see.
+    /// The version that the reader sees.
     Value(Write),
-    /// Another transaction's lock, which the reader must not pass.
+    /// Another transaction's lock, which blocks the reader.
     Locked(Lock),
 }
 
-/// Walks over the keys of a range in order, or in reverse order, as a reader at a timestamp sees them.
+/// Iterates over the keys of a range, forward or in reverse, as a reader at a timestamp sees them.
 ///
-/// Two cursors go side by side: one over the records, one over the locks, since a key that is being written
-/// for the first time has a lock and no record yet.
+/// Two cursors move side by side: one over the records and one over the locks. A key that is being
+/// written for the first time has a lock but no record.
 ///
-/// A key may have thousands of versions, and only one is wanted. So a key costs two steps, however many
-/// versions it has: one to the visible version, one past all the others.
+/// A key may have thousands of versions, and only one is needed. So a key usually costs two seeks,
+/// however many versions it has: one to the visible version, and one past all the others.
 pub struct Scanner<'r> {
     reader: MvccReader<'r>,
     reading: Reading,
     direction: Direction,
     writes: DynCursor,
-    /// The key that `writes` stands on.
+    /// The user's key at the cursor `writes`, or `None` at the end.
     write_key: Option<Vec<u8>>,
     locks: DynCursor,
-    /// The key that `locks` stands on.
+    /// The user's key at the cursor `locks`, or `None` at the end.
     lock_key: Option<Vec<u8>>,
 }
 
 impl<'r> Scanner<'r> {
-    /// A walk over `range` ([`key::range`]) in this direction.
+    /// Starts a scan of an engine range (see [`key::range`]).
     ///
     /// # Errors
-    /// The storage's, and damaged records.
+    /// Errors of the storage, and `Corrupt` for damaged records.
     pub fn new(
         reader: MvccReader<'r>,
         reading: Reading,
@@ -55,13 +55,16 @@ impl<'r> Scanner<'r> {
         Ok(Scanner { reader, reading, direction, writes, write_key, locks, lock_key })
     }
 
-    /// The next key at which there is something, and what; `None` at the end.
+    /// Returns the next key with a visible value or a blocking lock, or `None` at the end of the
+    /// range.
     ///
-    /// You will need `nearest`, `take_lock`, `pass_writes`, [`Lock::blocks`] and [`MvccReader::seek_change`].
-    /// A key may have a lock, a record, or both. Which keys are passed over in silence?
+    /// You will need `nearest`, `take_lock`, `pass_writes`, [`Lock::blocks`] and
+    /// [`MvccReader::seek_change`]. A key may have a lock, records, or both. Skip a key that has
+    /// neither a blocking lock nor a visible value, because it is deleted or not yet written. Both
+    /// cursors must leave a key before you return it.
     ///
     /// # Errors
-    /// As [`Scanner::new`].
+    /// The errors of [`Scanner::new`].
     pub fn step(&mut self) -> Result<Option<(Vec<u8>, Found)>> {
         // BEGIN SOLUTION 4C.scan
         while let Some(key) = self.nearest() {
@@ -89,17 +92,17 @@ impl<'r> Scanner<'r> {
         // END SOLUTION
     }
 
-    /// The value of a found version.
+    /// Returns the value of a version that [`Scanner::step`] found.
     ///
     /// # Errors
-    /// As [`MvccReader::load_value`].
+    /// The errors of [`MvccReader::load_value`].
     pub fn load_value(&self, key: &[u8], write: Write) -> Result<Vec<u8>> {
         self.reader.load_value(key, write)
     }
 
-    /// The key that comes next in the direction of travel, of the two that the cursors stand on.
+    /// Returns the next key in the direction of the scan, out of the keys at the two cursors.
     ///
-    /// You will need `direction`. What if one of the cursors is at its end?
+    /// You will need `direction`. Either cursor may be at its end.
     fn nearest(&self) -> Option<Vec<u8>> {
         // BEGIN SOLUTION 4C.scan
         match (&self.write_key, &self.lock_key) {
@@ -112,7 +115,7 @@ impl<'r> Scanner<'r> {
         // END SOLUTION
     }
 
-    /// The lock of `key`, if the cursor over locks stands on it; then the cursor goes on.
+    /// Returns the lock of `key` and advances the cursor over locks, if that cursor is at `key`.
     fn take_lock(&mut self, key: &[u8]) -> Result<Option<Lock>> {
         if self.lock_key.as_deref() != Some(key) {
             return Ok(None);
@@ -123,10 +126,10 @@ impl<'r> Scanner<'r> {
         Ok(Some(lock))
     }
 
-    /// Takes the cursor over records past all versions of `key`, without a look at them.
+    /// Moves the cursor over records past all versions of `key`, without reading them.
     ///
-    /// You will need `seek` and [`key::after_versions`]; in reverse, [`key::lock_key`], which is just before
-    /// all versions of the key.
+    /// You will need `seek` and [`key::after_versions`]. In reverse, you will need
+    /// [`key::lock_key`], which sorts just before all versions of the key.
     fn pass_writes(&mut self, key: &[u8]) -> Result<()> {
         // BEGIN SOLUTION 4C.scan
         let there = match self.direction {

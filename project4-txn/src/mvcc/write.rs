@@ -1,4 +1,4 @@
-//! The record of the column family `write`: what became of a transaction on this key.
+//! Commit and rollback records: the column family `write`.
 
 use std::fmt;
 
@@ -7,17 +7,18 @@ use super::codec::{Parser, put_var};
 use super::lock::LockKind;
 use crate::{Error, Result, TimeStamp};
 
-/// What happened.
+/// The kind of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WriteKind {
-    /// A value was committed.
+    /// The commit of a value.
     Put,
-    /// A deletion was committed.
+    /// The commit of a deletion.
     Delete,
-    /// A transaction that changed nothing here was committed. Readers look past it.
+    /// The commit of a transaction that locked the key and did not change it. Readers skip this
+    /// record.
     Lock,
-    /// A transaction was rolled back, at its own `start_ts`. Readers look past it; a prewrite that comes late
-    /// finds it, and fails.
+    /// The rollback of a transaction, at its own `start_ts`. Readers skip this record. A late
+    /// prewrite of the transaction finds it and fails.
     Rollback,
 }
 
@@ -37,7 +38,8 @@ impl WriteKind {
             .find(|kind| kind.letter() == letter)
     }
 
-    /// What a lock becomes at commit; `None` for a pessimistic one, which has nothing to commit.
+    /// Returns the kind of record that a lock becomes at commit. `None` for a pessimistic lock,
+    /// which has nothing to commit.
     pub fn of_lock(kind: LockKind) -> Option<Self> {
         match kind {
             LockKind::Put => Some(WriteKind::Put),
@@ -48,40 +50,43 @@ impl WriteKind {
     }
 }
 
-/// What TiKV marks a rollback with that it must not collapse.
+/// TiKV's mark for a rollback that must not be collapsed.
 const PROTECTED: &[u8] = b"p";
 
-/// A record in `write`. Its key holds the `commit_ts`; for a rollback that is the `start_ts`.
+/// A record in `write`. Its engine key contains the `commit_ts`, which for a rollback equals the
+/// `start_ts`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Write {
-    /// What happened.
+    /// The kind of the record.
     pub kind: WriteKind,
-    /// The transaction. A long value lies in `default` under this.
+    /// The start timestamp of the transaction. A long value is in `default` under this timestamp.
     pub start_ts: TimeStamp,
     /// The value, if it is short.
     pub short_value: Option<Vec<u8>>,
-    /// Another transaction, whose `start_ts` is this record's `commit_ts`, was rolled back here.
+    /// Another transaction was rolled back on this key, and its `start_ts` equals the `commit_ts`
+    /// of this record.
     pub has_overlapped_rollback: bool,
 }
 
 impl Write {
-    /// A record.
+    /// Creates a record without an overlapped rollback.
     pub fn new(kind: WriteKind, start_ts: TimeStamp, short_value: Option<Vec<u8>>) -> Self {
         Write { kind, start_ts, short_value, has_overlapped_rollback: false }
     }
 
-    /// The record of a rollback. A *protected* one is that of a primary: the whole transaction hangs on it. (TiKV
-    /// removes those that are not when a later one is written. We keep all, and the mark says who could go.)
+    /// Creates the record of a rollback. The rollback of a primary is *protected*, because it
+    /// decides the whole transaction. TiKV removes unprotected records when it writes a later
+    /// rollback. We keep all records and write the mark only for compatibility.
     pub fn rollback(start_ts: TimeStamp, protected: bool) -> Self {
         Write::new(WriteKind::Rollback, start_ts, protected.then(|| PROTECTED.to_vec()))
     }
 
-    /// Whether this is a protected rollback.
+    /// Returns true if this is a protected rollback.
     pub fn is_protected(&self) -> bool {
         self.kind == WriteKind::Rollback && self.short_value.as_deref() == Some(PROTECTED)
     }
 
-    /// The record's bytes, as TiKV writes them.
+    /// Encodes the record as TiKV does.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut out = vec![self.kind.letter()];
         put_var(&mut out, self.start_ts.get());
@@ -96,10 +101,10 @@ impl Write {
         out
     }
 
-    /// The record of these bytes.
+    /// Decodes a record.
     ///
     /// # Errors
-    /// Bytes that [`Write::to_bytes`] does not make.
+    /// `Corrupt`, for bytes that [`Write::to_bytes`] cannot produce.
     pub fn parse(bytes: &[u8]) -> Result<Self> {
         let mut parser = Parser(bytes);
         let kind = WriteKind::of_letter(parser.byte()?)

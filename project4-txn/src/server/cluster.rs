@@ -1,5 +1,6 @@
-//! A store of a cluster, with the transactional calls.
+//! A store of a cluster that also serves the transactional calls.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use axum::Router;
@@ -12,15 +13,17 @@ use super::elsewhere::AllRegions;
 use super::leaderships::Leaderships;
 use super::measured::Measured;
 use super::regions::Regions;
+use super::seen::Seen;
 use super::{TokioTimer, TxnService, Watch, gc, horizon};
-use crate::{Concurrency, TxnApi};
+use crate::{Concurrency, TimeStamp, TxnApi};
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
-/// Starts a store of a cluster: project 3's, which serves raw and transactional calls, and `pages` beside its status.
+/// Starts a store of a cluster. It is project 3's store, with raw and transactional calls. `pages`
+/// are served beside its status pages.
 ///
 /// # Errors
-/// Those of [`StoreServer::start`].
+/// The errors of [`StoreServer::start`].
 pub async fn start_store(
     settings: &Settings,
     pages: impl FnOnce(Watch) -> Router,
@@ -28,24 +31,29 @@ pub async fn start_store(
     let concurrency = Concurrency::new();
     let leaderships = Leaderships::new(concurrency.clone());
     let observer = Box::new(leaderships.clone());
-    let serve = |handles| serve(handles, concurrency, leaderships, pages);
+    let data = settings.data.clone();
+    let serve = |handles| serve(handles, data, concurrency, leaderships, pages);
     StoreServer::start(settings, vec![observer], serve).await
 }
 
-/// All calls, over the replicated storage.
+/// Creates the services for all calls, over the replicated storage. `data` is the store's data
+/// directory.
 fn serve(
     handles: Handles,
+    data: PathBuf,
     concurrency: Concurrency,
     leaderships: Leaderships,
     pages: impl FnOnce(Watch) -> Router,
 ) -> Served<impl Clients> {
     let Handles { storage, inputs, pd, stop, store, registry } = handles;
+    // With a scheduler, only its safe point counts, even before the store knows it.
+    concurrency.learn_safe_point(TimeStamp::ZERO).expect("zero has passed");
     let latches = Latches::new();
     let raw = RawApi::new(storage.clone(), latches.clone(), Arc::new(SystemClock));
     let txn = TxnApi::new(storage, latches, concurrency.clone(), Arc::new(TokioTimer))
         .with_elsewhere(Arc::new(AllRegions::new(pd.clone())));
     tokio::spawn(leaderships.clone().synchronise(pd.clone(), stop.clone()));
-    let oracle = horizon::Oracle::Scheduler(pd.clone());
+    let oracle = horizon::Oracle::Scheduler(Box::new(pd.clone()), Seen::load(data, store));
     tokio::spawn(horizon::follow(concurrency.clone(), oracle, stop.clone()));
     let (led, collected) = (leaderships.clone(), txn.clone());
     tokio::spawn(gc::collect(collected, concurrency, led, pd.clone(), stop.clone()));

@@ -1,5 +1,6 @@
-//! Asking the leaders of any region about keys: what the scheduler knows, and a call. It happens for transactions whose
-//! owners are gone, so nothing is remembered, neither the map nor a connection.
+//! Calls to the leaders of other regions. The scheduler knows which store leads the region of a
+//! key. These calls are only needed for transactions whose clients are gone, so neither the region
+//! map nor the connections are cached.
 
 use std::future::Future;
 use std::time::Duration;
@@ -13,28 +14,33 @@ use proto::kvrpcpb::{
 use proto::metapb::Region;
 use proto::pdpb::{GetRegionRequest, GetStoreRequest};
 use proto::tikvpb::tikv_client::TikvClient;
+use standalone::raw::MAX_KEY_LEN;
 use standalone::server::MAX_REQUEST_LEN;
 use tokio::time::sleep;
 use tonic::Status;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 
 use crate::api::{Asking, Elsewhere};
 use crate::mvcc::key::encode;
 
-/// Between two attempts.
+/// The time between two attempts.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// How long a connection may take, and a call.
+/// The time limits for connecting and for one call.
 const CONNECT: Duration = Duration::from_millis(500);
 const CALL: Duration = Duration::from_secs(1);
 
-/// All regions, those of this store included.
+/// The maximum number of keys in one call. The response repeats each key and its primary. With this
+/// limit, it never exceeds this client's maximum message size, however long the keys are.
+const KEYS: usize = MAX_REQUEST_LEN / (2 * MAX_KEY_LEN + 256);
+
+/// Access to all regions, including those of this store.
 #[derive(Clone)]
 pub(super) struct AllRegions {
     pd: Pd,
 }
 
-/// A region's leader, and what to say to it.
+/// A connection to the leader of a region, and the context for requests to it.
 struct Leader {
     store: TikvClient<Channel>,
     context: Option<Context>,
@@ -42,7 +48,7 @@ struct Leader {
 }
 
 impl AllRegions {
-    /// Those that this scheduler knows.
+    /// Creates access to the regions that this scheduler knows.
     pub(super) fn new(pd: Pd) -> Self {
         AllRegions { pd }
     }
@@ -52,13 +58,13 @@ impl AllRegions {
         let ask = GetRegionRequest { header, region_key, ..Default::default() };
         let found = self.pd.client().get_region(ask).await?.into_inner();
         let (Some(region), Some(peer)) = (found.region, found.leader) else {
-            return Err(Status::unavailable("the scheduler knows no leader"));
+            return Err(Status::unavailable("the scheduler knows no leader for the region: retry"));
         };
         let ask = GetStoreRequest { header, store_id: peer.store_id };
         let store = self.pd.client().get_store(ask).await?.into_inner().store;
-        let url = format!("http://{}", store.unwrap_or_default().address);
+        let address = store.unwrap_or_default().address;
         let away = |error: tonic::transport::Error| Status::unavailable(error.to_string());
-        let endpoint = Endpoint::from_shared(url).map_err(away)?.connect_timeout(CONNECT);
+        let endpoint = self.pd.endpoint(&address).map_err(away)?.connect_timeout(CONNECT);
         let channel = endpoint.timeout(CALL).connect().await.map_err(away)?;
         let store = TikvClient::new(channel).max_decoding_message_size(MAX_REQUEST_LEN);
         let context = Some(Context {
@@ -70,7 +76,8 @@ impl AllRegions {
         Ok(Leader { store, context, region })
     }
 
-    /// Asks the region of the first key, about all of these keys that it has: how many they were, and its answer.
+    /// Sends CheckSecondaryLocks to the region of the first key, for the keys that belong to this
+    /// region, up to [`KEYS`]. Returns the number of these keys and the response.
     async fn check_first(
         &self,
         start_version: u64,
@@ -79,6 +86,7 @@ impl AllRegions {
         let first = keys.first().map(Vec::as_slice).unwrap_or_default();
         let Leader { mut store, context, region } = self.leader(first).await?;
         let end = &region.end_key[..];
+        let keys = &keys[..keys.len().min(KEYS)];
         let count = keys.partition_point(|key| end.is_empty() || &encode(key)[..] < end);
         let keys = keys[..count].iter().map(|key| key.clone().into()).collect();
         let request = CheckSecondaryLocksRequest { context, keys, start_version };
@@ -101,17 +109,17 @@ impl AllRegions {
     }
 }
 
-/// The region was the right one.
+/// Converts a region error to a status, so that the call is retried.
 fn accept(error: Option<&errorpb::Error>) -> Result<(), Status> {
     error.map_or(Ok(()), |error| Err(Status::unavailable(error.message.clone())))
 }
 
-/// Asks until there is an answer. Whoever waits for it gives up.
+/// Repeats a call until it succeeds. To stop, drop the future.
 async fn insist<T, F: Future<Output = Result<T, Status>>>(mut ask: impl FnMut() -> F) -> T {
     loop {
         match ask().await {
             Ok(answer) => return answer,
-            Err(status) => tracing::debug!(error = status.message(), "asked in vain"),
+            Err(status) => tracing::debug!(error = status.message(), "call to a region failed"),
         }
         sleep(PAUSE).await;
     }

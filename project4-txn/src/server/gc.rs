@@ -1,22 +1,22 @@
-//! Garbage collection. A client decides up to where (it resolves all older locks and then tells the scheduler a *safe
-//! point*); each store looks there now and then, and clears the regions that it leads.
+//! Garbage collection. A client decides how far it goes: it resolves all older locks and then sends
+//! the scheduler a *safe point*. Each store regularly reads this safe point and collects the
+//! regions that it leads.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multiraft::raftstore::server::Pd;
 use proto::kvrpcpb::GcRequest;
-use proto::pdpb::GetGcSafePointRequest;
 use standalone::Storage;
 use standalone::server::Stop;
 
-use super::leaderships::{Leaderships, context};
+use super::leaderships::{Leaderships, context, safe_point};
 use crate::{Concurrency, TxnApi};
 
-/// How often a store asks for the safe point.
+/// The interval between two reads of the scheduler's safe point.
 const EVERY: Duration = Duration::from_secs(5);
 
-/// Collects, until the store ends.
+/// Collects garbage until the store stops.
 pub(super) async fn collect<S: Storage>(
     txn: TxnApi<S>,
     concurrency: Concurrency,
@@ -25,23 +25,22 @@ pub(super) async fn collect<S: Storage>(
     stop: Stop,
 ) {
     let mut beats = stop.beats(EVERY);
-    // Regions, and up to where they are clear.
+    // The safe point up to which each region is collected.
     let mut clear = BTreeMap::new();
     while beats.wait().await {
-        let ask = GetGcSafePointRequest { header: Some(pd.header()) };
-        let safe_point = match pd.client().get_gc_safe_point(ask).await {
-            Ok(answer) => answer.into_inner().safe_point,
+        let safe_point = match safe_point(&pd).await {
+            Ok(safe_point) => safe_point,
             Err(status) => {
-                tracing::debug!(error = status.message(), "no safe point");
+                tracing::debug!(error = status.message(), "cannot read the safe point");
                 continue;
             }
         };
-        if safe_point == 0 {
+        if safe_point.is_zero() {
             continue;
         }
-        // Also where there is nothing to collect: who is older must not begin to lock.
-        if let Err(error) = concurrency.raise_safe_point(safe_point.into()) {
-            tracing::warn!(%error, "the scheduler's safe point is not believed");
+        // Even without garbage, older transactions must not create new locks.
+        if let Err(error) = concurrency.learn_safe_point(safe_point) {
+            tracing::warn!(%error, "ignored the scheduler's safe point");
             continue;
         }
         let led = leaderships.all();
@@ -51,10 +50,10 @@ pub(super) async fn collect<S: Storage>(
             if clear.get(&region).is_some_and(|done| *done >= safe_point) {
                 continue;
             }
-            let request = GcRequest { context: Some(context(&view)), safe_point };
+            let request = GcRequest { context: Some(context(&view)), safe_point: safe_point.get() };
             match txn.kv_gc(request).await {
                 Ok(_) => drop(clear.insert(region, safe_point)),
-                Err(error) => tracing::debug!(region, %error, "not collected; next time"),
+                Err(error) => tracing::debug!(region, %error, "collection failed: will retry"),
             }
         }
     }

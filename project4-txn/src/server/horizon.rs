@@ -1,12 +1,19 @@
-//! How far the oracle can be. Every timestamp that an honest client shows was handed out before; what lies beyond was made up, and must
-//! not move `max_ts` ([`Concurrency::raise_horizon`]).
+//! The *horizon*: a limit that no timestamp of the oracle has exceeded yet. Correct clients only
+//! send timestamps of the oracle. A timestamp above the horizon is invalid and must not raise
+//! `max_ts` ([`Concurrency::raise_horizon`]).
 //!
-//! The scheduler is asked now and then, and time goes on in between, also when it cannot be reached.
+//! The store asks the scheduler for the time regularly. In between, it adds the time that has
+//! passed, even if it cannot reach the scheduler.
 //!
-//! A little beyond is believed, since clocks differ, and a scheduler that was started again is up to three seconds ahead of its own. Whoever
-//! makes up a time within that can lift `max_ts` by as much; what this store commits by itself then is seen when that time has
-//! come. TiKV believes a minute, and its Go client allows a store to choose two seconds (`max_commit_ts`); the Rust client allows
-//! anything.
+//! Before each question, the store reports the largest timestamp that it has seen (`seen`). A
+//! scheduler that was restored from an older copy then continues above it.
+//!
+//! The horizon is ten seconds above the oracle's time. Clocks differ, and a restarted scheduler is
+//! up to five seconds ahead of its own clock. Within this margin, a client with an invalid
+//! timestamp can raise `max_ts`. For some commits, this store chooses the timestamp, above
+//! `max_ts`. Readers then see these commits only when the oracle has reached that timestamp. TiKV's
+//! margin is a minute. Its Go client accepts only timestamps up to two seconds ahead
+//! (`max_commit_ts`), and the Rust client accepts any.
 
 use std::time::{Duration, Instant};
 
@@ -14,29 +21,30 @@ use multiraft::raftstore::server::Pd;
 use standalone::server::Stop;
 
 use super::leaderships::timestamp;
+use super::seen::Seen;
 use crate::{Concurrency, TimeStamp};
 
-/// How often it is asked.
+/// The interval between two requests for the oracle's time.
 const EVERY: Duration = Duration::from_secs(1);
 
-/// How far clocks may differ until then, in milliseconds.
+/// The margin for differences between clocks, in milliseconds.
 const SLACK_MS: u64 = 10_000;
 
-/// Where the oracle was, and when.
+/// The oracle's time, and the moment at which it was known.
 #[derive(Clone, Copy)]
 pub(super) struct Horizon {
     millis: u64,
-    // The edge: time that passes here stands for time that passes there.
+    // A real clock, which runs at the same speed as the oracle's.
     since: Instant,
 }
 
 impl Horizon {
-    /// The oracle is at this millisecond now.
+    /// Creates the horizon for an oracle that is at this millisecond now.
     pub(super) fn at(millis: u64) -> Self {
         Horizon { millis, since: Instant::now() }
     }
 
-    /// Nothing above this was handed out.
+    /// Returns a timestamp that the oracle cannot have exceeded yet.
     pub(super) fn now(&self) -> TimeStamp {
         let passed = u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX);
         let millis = self.millis.saturating_add(passed).saturating_add(SLACK_MS);
@@ -44,23 +52,25 @@ impl Horizon {
     }
 }
 
-/// Who knows where the oracle is.
+/// The source of the oracle's time.
 pub(super) enum Oracle {
-    /// The scheduler.
-    Scheduler(Pd),
-    /// This machine's clock; it was there already.
+    /// The scheduler, and the largest timestamp that it has given to this store.
+    Scheduler(Box<Pd>, Seen),
+    /// This machine's clock, when the oracle is part of this process.
     Here(Horizon),
 }
 
-/// Moves the horizon, until the store ends.
-pub(super) async fn follow(concurrency: Concurrency, oracle: Oracle, stop: Stop) {
+/// Raises the horizon regularly until the store stops.
+pub(super) async fn follow(concurrency: Concurrency, mut oracle: Oracle, stop: Stop) {
     let mut beats = stop.beats(EVERY);
     let mut last = None;
     while beats.wait().await {
-        match &oracle {
-            Oracle::Scheduler(pd) => {
+        match &mut oracle {
+            Oracle::Scheduler(pd, seen) => {
+                seen.report(pd).await;
                 if let Ok(ts) = timestamp(pd).await {
                     last = Some(Horizon::at(ts.physical()));
+                    seen.note(ts).await;
                 }
             }
             Oracle::Here(horizon) => last = Some(*horizon),

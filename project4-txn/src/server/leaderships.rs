@@ -1,9 +1,12 @@
-//! Which regions this store leads, and whether `max_ts` covers what was read there before.
+//! The regions that this store leads, and whether `max_ts` covers their earlier reads.
 //!
-//! A store that begins to lead a region has not served the reads of the last leader. So the observer, which runs in the
-//! store's loop before anything of the round leaves it, declares the region *unsynced*; and a task asks the scheduler
-//! for a timestamp **afterwards**. That one is larger than every timestamp that anybody could have read with
-//! before, and with it the region is in sync.
+//! A store that becomes the leader of a region has not served the reads of the previous leader. The
+//! observer runs in the store's loop, before any message of the round is sent, and marks the region
+//! as *unsynced*. A task then asks the scheduler for a timestamp, which is larger than that of
+//! every earlier read. With this timestamp, the region is in sync.
+//!
+//! The task also asks for the GC safe point, for the same reason. The previous leader may have
+//! collected garbage up to a safe point that this store does not know.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,7 +14,7 @@ use std::time::Duration;
 
 use multiraft::raftstore::server::Pd;
 use proto::kvrpcpb::Context;
-use proto::pdpb::TsoRequest;
+use proto::pdpb::{GetGcSafePointRequest, TsoRequest};
 use raftkv::observer::{PeerObserver, PeerView};
 use standalone::server::Stop;
 use tokio::sync::Notify;
@@ -20,17 +23,17 @@ use tonic::Status;
 
 use crate::{Concurrency, TimeStamp};
 
-/// Between two attempts to get a timestamp.
+/// The time between two attempts to get a timestamp.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// How long an attempt may take.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// The time limit for one attempt.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What a store leads. Clones share it.
+/// The regions that a store leads. Clones share the state.
 #[derive(Clone)]
 pub(super) struct Leaderships {
     concurrency: Concurrency,
-    // A lock because the loop writes and tasks read; held for a few map operations.
+    // A mutex, because the loop writes and tasks read. It is held for a few map operations.
     state: Arc<Mutex<State>>,
     begun: Arc<Notify>,
 }
@@ -38,42 +41,52 @@ pub(super) struct Leaderships {
 #[derive(Default)]
 struct State {
     led: BTreeMap<u64, PeerView>,
-    /// Regions that wait for a timestamp, and since which term. At most one entry a region.
+    /// The regions that wait for a timestamp, with the term of the new leadership. At most one
+    /// entry per region.
     fresh: BTreeMap<u64, u64>,
 }
 
 impl Leaderships {
-    /// None. They are told to `concurrency`.
+    /// Creates an empty list. Changes of leadership are reported to `concurrency`.
     pub(super) fn new(concurrency: Concurrency) -> Self {
         Leaderships { concurrency, state: Arc::default(), begun: Arc::default() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // Nothing below panics while it holds the lock.
+        // No code panics while it holds the mutex.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The regions that this store leads, as far as it knows.
+    /// Returns the regions that this store leads, as far as it knows.
     pub(super) fn all(&self) -> Vec<PeerView> {
         self.state().led.values().cloned().collect()
     }
 
-    /// A region that this store leads.
+    /// Returns a region if this store leads it.
     pub(super) fn get(&self, region: u64) -> Option<PeerView> {
         self.state().led.get(&region).cloned()
     }
 
-    /// Brings regions into sync, until the store ends.
+    /// Learns the scheduler's safe point and returns a new timestamp.
+    async fn catch_up(&self, pd: &Pd) -> Result<TimeStamp, Status> {
+        let known = safe_point(pd).await?;
+        if let Err(error) = self.concurrency.learn_safe_point(known) {
+            return Err(Status::unavailable(error.to_string()));
+        }
+        timestamp(pd).await
+    }
+
+    /// Brings new regions into sync, until the store stops.
     pub(super) async fn synchronise(self, pd: Pd, stop: Stop) {
         let forever = async {
             loop {
                 self.begun.notified().await;
                 let fresh = std::mem::take(&mut self.state().fresh);
-                // Asked for now: after all of these leaderships have begun.
+                // The timestamp is requested now, after all these leaderships have begun.
                 let ts = loop {
-                    match timestamp(&pd).await {
+                    match self.catch_up(&pd).await {
                         Ok(ts) => break ts,
-                        Err(status) => tracing::debug!(error = status.message(), "no timestamp"),
+                        Err(status) => tracing::debug!(error = status.message(), "cannot sync yet"),
                     }
                     sleep(PAUSE).await;
                 };
@@ -109,7 +122,7 @@ impl PeerObserver for Leaderships {
     }
 }
 
-/// What a request to a region says when this store makes it for itself.
+/// Returns the context for a request that this store sends to its own region.
 pub(super) fn context(view: &PeerView) -> Context {
     Context {
         region_id: view.region.id,
@@ -119,10 +132,22 @@ pub(super) fn context(view: &PeerView) -> Context {
     }
 }
 
-/// A timestamp that is larger than all that were handed out before this was called.
+/// Returns the scheduler's GC safe point, or 0 if there is none.
 ///
 /// # Errors
-/// The scheduler cannot be reached, or refuses.
+/// The scheduler cannot be reached, or refuses the call.
+pub(super) async fn safe_point(pd: &Pd) -> Result<TimeStamp, Status> {
+    let mut client = pd.client();
+    let asking = client.get_gc_safe_point(GetGcSafePointRequest { header: Some(pd.header()) });
+    let late = |_| Status::deadline_exceeded("the scheduler does not answer");
+    let answer = timeout(TIMEOUT, asking).await.map_err(late)??.into_inner();
+    Ok(answer.safe_point.into())
+}
+
+/// Returns a timestamp that is larger than all that were issued before this call.
+///
+/// # Errors
+/// The scheduler cannot be reached, or refuses the call.
 pub async fn timestamp(pd: &Pd) -> Result<TimeStamp, Status> {
     let asking = async {
         let ask = TsoRequest { header: Some(pd.header()), count: 1, ..Default::default() };
@@ -132,6 +157,6 @@ pub async fn timestamp(pd: &Pd) -> Result<TimeStamp, Status> {
         })
     };
     let late = |_| Status::deadline_exceeded("the scheduler does not answer");
-    let ts = timeout(PATIENCE, asking).await.map_err(late)??;
+    let ts = timeout(TIMEOUT, asking).await.map_err(late)??;
     Ok(TimeStamp::new((ts.physical.cast_unsigned() << 18) + ts.logical.cast_unsigned()))
 }

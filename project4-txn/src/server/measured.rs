@@ -1,6 +1,8 @@
-//! How long clients' calls take, by call, under TiKV's name: `tikv_grpc_msg_duration_seconds`.
+//! The duration of client calls, per call, under TiKV's metric name
+//! `tikv_grpc_msg_duration_seconds`.
 //!
-//! From the request's headers to the answer's. What a stream carries (`BatchCommands`) is not seen from here.
+//! The duration is measured from the request's headers to the response's headers. The commands
+//! inside a stream (`BatchCommands`) are not measured.
 
 use std::convert::Infallible;
 use std::task::{Context, Poll};
@@ -11,15 +13,16 @@ use prometheus::{HistogramOpts, HistogramVec, Registry, exponential_buckets};
 use tonic::body::Body;
 use tonic::codegen::{BoxFuture, Service, http};
 
-/// The metric.
+/// The name of the metric.
 pub const CALLS: &str = "tikv_grpc_msg_duration_seconds";
 
-/// Paths and labels: first what reads, then what writes.
-const READS: [(&str, &str); 8] = [
+/// The paths of the calls and their labels. Calls that read come first, then calls that write.
+const READS: [(&str, &str); 9] = [
     ("/tikvpb.Tikv/RawGet", "raw_get"),
     ("/tikvpb.Tikv/RawBatchGet", "raw_batch_get"),
     ("/tikvpb.Tikv/RawScan", "raw_scan"),
     ("/tikvpb.Tikv/RawBatchScan", "raw_batch_scan"),
+    ("/tikvpb.Tikv/RawChecksum", "raw_checksum"),
     ("/tikvpb.Tikv/KvGet", "kv_get"),
     ("/tikvpb.Tikv/KvBatchGet", "kv_batch_get"),
     ("/tikvpb.Tikv/KvScan", "kv_scan"),
@@ -44,12 +47,12 @@ const WRITES: [(&str, &str); 16] = [
     ("/tikvpb.Tikv/KvDeleteRange", "kv_delete_range"),
 ];
 
-/// Whether calls with this label read.
+/// Returns true if calls with this label only read.
 pub fn reads(label: &str) -> bool {
     READS.iter().any(|(_, name)| *name == label)
 }
 
-/// A service whose calls are timed.
+/// A service that measures the duration of its calls.
 #[derive(Clone)]
 pub(super) struct Measured<S> {
     service: S,
@@ -57,12 +60,12 @@ pub(super) struct Measured<S> {
 }
 
 impl<S> Measured<S> {
-    /// The numbers go to `registry`.
+    /// Wraps `service` and registers the metric with `registry`.
     ///
     /// # Errors
-    /// There are such numbers already.
+    /// The registry already has a metric with this name.
     pub(super) fn new(service: S, registry: &Registry) -> prometheus::Result<Self> {
-        let options = HistogramOpts::new(CALLS, "Clients' calls, by call.");
+        let options = HistogramOpts::new(CALLS, "Duration of client calls in seconds, by call.");
         let options = options.buckets(exponential_buckets(0.000_1, 2., 18)?);
         let times = HistogramVec::new(options, &["type"])?;
         registry.register(Box::new(times.clone()))?;
@@ -86,7 +89,7 @@ impl<S: Clients> Service<http::Request<Body>> for Measured<S> {
         let answer = self.service.call(request);
         let Some(times) = times else { return Box::pin(answer) };
         Box::pin(async move {
-            // The edge: a clock that only measures.
+            // The real clock is allowed here, because it is only used to measure.
             let began = Instant::now();
             let answer = answer.await;
             times.observe(began.elapsed().as_secs_f64());

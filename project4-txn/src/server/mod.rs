@@ -1,24 +1,28 @@
-//! The edge: gRPC, threads and the machine's clock round the handlers.
+//! The server program: gRPC, threads and the machine's clock, around the handlers.
 //!
-//! - [`TxnService`]: `tikvpb.Tikv` with its transactional calls. The raw ones are project 1's service, wrapped.
-//! - `batch`: many calls over one stream, BatchCommands.
-//! - [`start_store`]: a store of a cluster, that is project 3's store with this service.
-//! - `leaderships`: which regions it leads, and since when `max_ts` can be relied on there.
-//! - `gc`: clears the regions that it leads, up to the scheduler's safe point.
-//! - `elsewhere`: what a store asks the leaders of other regions.
-//! - `horizon`: how far the oracle can be.
-//! - `regions`: what a client asks about regions.
-//! - `measured`: how long calls take.
-//! - [`Watch`]: what people may ask a running store.
-//! - [`Playground`]: a scheduler and some stores in one process: what `tinykv playground` is.
-//! - [`Solo`]: one store on one disk without a log, with project 1's solo PD: `tinykv playground --stores 1`. It is all
-//!   that projects 1 and 4 need, so it runs before projects 2 and 3 are written.
-//! - [`TokioTimer`] waits.
+//! - [`TxnService`]: `tikvpb.Tikv` with the transactional calls. It wraps project 1's service for
+//!   the raw calls.
+//! - [`start_store`]: starts a store of a cluster, which is project 3's store with this service.
+//! - `leaderships`: the regions that the store leads, and whether `max_ts` covers their earlier
+//!   reads.
+//! - `gc`: collects garbage in these regions, up to the scheduler's safe point.
+//! - `elsewhere`: calls to the leaders of other regions.
+//! - `horizon`: the highest timestamp that the oracle can have issued.
+//! - `seen`: the largest timestamp that the scheduler gave to this store. It protects against a
+//!   scheduler that was restored from an older copy.
+//! - `regions`: calls about regions, such as a split.
+//! - `measured`: the duration of client calls.
+//! - [`Watch`]: the state of a running store, for the dashboard and for debugging.
+//! - [`Playground`]: a scheduler and some stores in one process, for `tinykv playground`.
+//! - [`Solo`]: one store on one disk without a Raft log, with project 1's PD, for `tinykv
+//!   playground --stores 1`. It needs only projects 1 and 4, so it runs before projects 2 and 3 are
+//!   written.
+//! - [`TokioTimer`]: timers for the handlers.
 //!
-//! Whoever has another storage makes a [`TxnApi`](crate::TxnApi) over it and hands that to the service; whoever
-//! watches leadership keeps a clone of its [`Concurrency`](crate::Concurrency).
+//! To use another storage, create a [`TxnApi`](crate::TxnApi) over it and pass that to the service.
+//! If its leadership can change, keep a clone of the [`Concurrency`](crate::Concurrency) and report
+//! the changes to it.
 
-mod batch;
 mod cluster;
 mod elsewhere;
 mod gc;
@@ -27,6 +31,7 @@ mod leaderships;
 pub mod measured;
 mod playground;
 mod regions;
+mod seen;
 mod service;
 mod solo;
 mod timer;

@@ -1,4 +1,5 @@
-//! A whole cluster in one process: to try things out, also those that one does not do to a cluster that is needed.
+//! A whole cluster in one process, to try things out. You can also kill its stores and cut its
+//! links.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -9,60 +10,62 @@ use futures_util::future::{join_all, select_all};
 use multiraft::raftstore::server::{Links, Settings, StoreServer};
 use multiraft::scheduler::Config as Schedule;
 use multiraft::scheduler::server::{Driver, Scheduler, Settings as SchedulerSettings};
+use standalone::server::Security;
 use tokio::time::{Instant, sleep};
 
 use super::{Watch, start_store};
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
-/// How long the files of a store that has just ended may be in use.
+/// The maximum time for which the files of a stopped store stay in use.
 const CLOSING: Duration = Duration::from_secs(3);
 
-/// The most stores a playground can have.
+/// The maximum number of stores in a playground.
 const MOST: usize = 9;
 
-/// How to start a [`Playground`].
+/// The configuration of a [`Playground`].
 #[derive(Debug, Clone)]
 pub struct PlaygroundConfig {
-    /// Where clients reach the scheduler, PD in their words.
+    /// The address of the scheduler (PD in TiKV's words) for clients.
     pub pd_addr: String,
-    /// Where its status pages are.
+    /// The address of the scheduler's status pages.
     pub status_addr: String,
-    /// Where the stores are, one each.
+    /// The address of each store.
     pub addrs: Vec<String>,
-    /// The data directory. Stores that were added in an earlier life have theirs there, too, and come back.
+    /// The data directory. It also contains the stores that were added in an earlier run, which
+    /// start again.
     pub data: PathBuf,
-    /// Memory for cached pages, in bytes, of each store.
+    /// Memory for cached pages, in bytes per store.
     pub cache_bytes: usize,
-    /// Links that somebody may cut.
+    /// The network links, which the dashboard can cut.
     pub links: Links,
 }
 
-/// What is served beside the status pages.
+/// Additional pages, served beside the status pages.
 pub struct Pages {
-    /// By the scheduler.
+    /// The pages of the scheduler.
     pub scheduler: Box<dyn FnOnce(Arc<Driver>) -> Router + Send>,
-    /// By each store.
+    /// The pages of each store.
     pub store: fn(Watch) -> Router,
 }
 
-/// How a store is.
+/// The state of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// It runs.
+    /// The store runs.
     Runs,
-    /// It was stopped in order.
+    /// The store was shut down cleanly.
     Stopped,
-    /// It was killed.
+    /// The store was killed.
     Killed,
 }
 
-/// A store of the playground, whether it runs or not.
+/// A store of the playground, running or not.
 #[derive(Debug, Clone, Copy)]
 pub struct Slot {
-    /// Which store it is.
+    /// The id of the store.
     pub id: u64,
-    /// How it is.
+    /// The state of the store.
     pub state: State,
 }
 
@@ -72,7 +75,7 @@ struct Place {
     server: Option<StoreServer>,
 }
 
-/// A scheduler and some stores in one process, over loopback.
+/// A scheduler and some stores in one process, connected over loopback.
 pub struct Playground {
     config: PlaygroundConfig,
     scheduler: Scheduler,
@@ -81,13 +84,14 @@ pub struct Playground {
 }
 
 impl Playground {
-    /// Starts everything. Clients may come as soon as it returns; a new cluster then begins with one copy of its data,
-    /// and has the others a few seconds later.
+    /// Starts the scheduler and all stores. Clients can connect as soon as this returns. A new
+    /// cluster begins with one copy of its data and adds the others within a few seconds.
     ///
     /// # Errors
-    /// Those of [`Scheduler::start`] and [`StoreServer::start`]. What was started before is ended.
+    /// The errors of [`Scheduler::start`] and [`StoreServer::start`]. Everything that was already
+    /// started is shut down.
     pub async fn start(config: PlaygroundConfig, pages: Pages) -> Result<Playground, AnyError> {
-        // Copies are odd in number.
+        // The number of replicas is odd.
         let max_replicas = config.addrs.len().min(3).saturating_sub(1) / 2 * 2 + 1;
         let settings = SchedulerSettings {
             addr: config.pd_addr.clone(),
@@ -95,6 +99,7 @@ impl Playground {
             data: config.data.join("scheduler"),
             log: String::new(),
             schedule: Schedule { max_replicas, ..Schedule::default() },
+            security: Security::default(),
         };
         let scheduler = Scheduler::start_with(&settings, pages.scheduler).await?;
         let store_pages = pages.store;
@@ -107,7 +112,7 @@ impl Playground {
                 return Err(format!("store {n}: {error}").into());
             }
         }
-        // Those that were added in an earlier life.
+        // The stores that were added in an earlier run.
         while playground.places.len() < MOST && playground.data(playground.places.len()).exists() {
             if let Err(error) = playground.open("127.0.0.1:0").await {
                 let n = playground.places.len() + 1;
@@ -122,7 +127,7 @@ impl Playground {
         self.config.data.join(format!("store-{}", n + 1))
     }
 
-    /// Starts the next store.
+    /// Starts the next store and returns its id.
     async fn open(&mut self, addr: &str) -> Result<u64, AnyError> {
         let settings = Settings {
             scheduler: self.scheduler.addr().to_string(),
@@ -132,7 +137,7 @@ impl Playground {
             ..Settings::new(self.data(self.places.len()))
         };
         let server = start_store(&settings, self.store_pages).await?;
-        // Where it is now it will be again when it is started again.
+        // Keep the addresses for a restart of this store.
         let (addr, status_addr) = (server.addr().to_string(), server.status_addr().to_string());
         let settings = Settings { addr, status_addr, ..settings };
         let slot = Slot { id: server.id(), state: State::Runs };
@@ -140,17 +145,17 @@ impl Playground {
         Ok(slot.id)
     }
 
-    /// The scheduler.
+    /// Returns the scheduler.
     pub fn scheduler(&self) -> &Scheduler {
         &self.scheduler
     }
 
-    /// The stores that run.
+    /// Returns the running stores.
     pub fn stores(&self) -> impl Iterator<Item = &StoreServer> {
         self.places.iter().filter_map(|place| place.server.as_ref())
     }
 
-    /// All stores.
+    /// Returns all stores, running or not.
     pub fn slots(&self) -> Vec<Slot> {
         self.places.iter().map(|place| place.slot).collect()
     }
@@ -160,10 +165,10 @@ impl Playground {
         place.ok_or_else(|| format!("there is no store {id}: `tinykv ctl store` shows all"))
     }
 
-    /// Ends a store in order.
+    /// Shuts down a store cleanly.
     ///
     /// # Errors
-    /// There is none, or it does not run.
+    /// The store does not exist or does not run.
     pub async fn stop_store(&mut self, id: u64) -> Result<(), String> {
         let place = self.place(id)?;
         let server = place.server.take().ok_or_else(|| format!("store {id} does not run"))?;
@@ -172,10 +177,10 @@ impl Playground {
         Ok(())
     }
 
-    /// Ends a store at once; see [`StoreServer::kill`].
+    /// Kills a store: see [`StoreServer::kill`].
     ///
     /// # Errors
-    /// There is none, or it does not run.
+    /// The store does not exist or does not run.
     pub async fn kill_store(&mut self, id: u64) -> Result<(), String> {
         let place = self.place(id)?;
         let server = place.server.take().ok_or_else(|| format!("store {id} does not run"))?;
@@ -184,17 +189,17 @@ impl Playground {
         Ok(())
     }
 
-    /// Starts a store again, on its data and at its address.
+    /// Starts a stopped store again, with its data and its address.
     ///
     /// # Errors
-    /// There is none, or it runs, or it cannot be started.
+    /// The store does not exist, already runs, or cannot be started.
     pub async fn start_store(&mut self, id: u64) -> Result<(), String> {
         let pages = self.store_pages;
         let place = self.place(id)?;
         if place.server.is_some() {
-            return Err(format!("store {id} runs"));
+            return Err(format!("store {id} already runs"));
         }
-        // Threads of its last life may still be closing its files.
+        // Threads of the previous run may still be closing their files.
         let deadline = Instant::now() + CLOSING;
         let server = loop {
             match start_store(&place.settings, pages).await {
@@ -208,21 +213,22 @@ impl Playground {
         Ok(())
     }
 
-    /// Adds an empty store, and says which.
+    /// Adds an empty store and returns its id.
     ///
     /// # Errors
-    /// There are nine, or it cannot be started.
+    /// The playground already has nine stores, or the store cannot be started.
     pub async fn add_store(&mut self) -> Result<u64, String> {
         if self.places.len() >= MOST {
-            return Err(format!("a playground has {MOST} stores at most"));
+            return Err(format!("cannot add a store: a playground has at most {MOST}"));
         }
         self.open("127.0.0.1:0").await.map_err(|error| error.to_string())
     }
 
-    /// Completes when something has stopped by itself: a disk failed.
+    /// Waits until the scheduler or a store stops by itself, for example because its disk has
+    /// failed.
     ///
     /// # Errors
-    /// Always; it says what.
+    /// Always returns an error, which says what has stopped and why.
     pub async fn ended(&mut self) -> Result<(), AnyError> {
         let running = self.places.iter_mut().filter_map(|place| {
             let id = place.slot.id;
@@ -245,7 +251,7 @@ impl Playground {
         }
     }
 
-    /// Ends in order, stores first.
+    /// Shuts down the stores, and then the scheduler.
     pub async fn shutdown(self) {
         join_all(
             self.places.into_iter().filter_map(|place| place.server).map(StoreServer::shutdown),

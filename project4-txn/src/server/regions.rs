@@ -1,5 +1,5 @@
-//! What a client asks of a store about its regions, and what is no transaction: to cut one, and to destroy a range
-//! in all that it leads.
+//! Calls about regions that are not transactions: splitting a region, and destroying a range in all
+//! regions that the store leads.
 
 use multiraft::raftstore::server::{Inputs, Pd};
 use proto::kvrpcpb::{
@@ -21,7 +21,7 @@ use super::leaderships::{Leaderships, context};
 use crate::TxnApi;
 use crate::mvcc::key;
 
-/// The regions of a store.
+/// The store's access to its regions.
 pub(super) struct Regions {
     pub(super) inputs: Inputs,
     pub(super) pd: Pd,
@@ -29,11 +29,13 @@ pub(super) struct Regions {
 }
 
 impl Regions {
-    /// Cuts a region at these keys; the left parts are the new regions. Keys are encoded, so that official clients can
-    /// go on from the new boundaries; raw ones must be encodings already.
+    /// Splits a region at these keys. The left parts become the new regions. The keys are encoded,
+    /// so that official clients can continue from the new boundaries. Raw keys (`is_raw_kv`) must
+    /// already be encoded.
     ///
     /// # Errors
-    /// The scheduler has no ids, or the split is refused. A wrong region is part of the response.
+    /// The scheduler returns no ids, or the store refuses the split. A wrong region is reported in
+    /// the response.
     pub(super) async fn split(
         &self,
         request: SplitRegionRequest,
@@ -88,11 +90,12 @@ impl Regions {
         }
     }
 
-    /// Destroys a range in all regions that this store leads. Each store is asked the same, so that nothing of the range
-    /// is left, except in a region whose leadership moves meanwhile: then the client is told to ask again.
+    /// Destroys a range in all regions that this store leads. The client sends the same request to
+    /// every store, so the whole range is destroyed. If the leader of a region changes meanwhile,
+    /// the client gets an error and must retry.
     ///
     /// # Errors
-    /// The storage's.
+    /// Errors of the storage.
     pub(super) async fn destroy<S: Storage>(
         &self,
         txn: &TxnApi<S>,
@@ -119,7 +122,7 @@ impl Regions {
     }
 }
 
-/// The user's keys of a region.
+/// Returns the user keys at which a region starts and ends.
 pub(super) fn bounds(region: &Region) -> crate::Result<(Vec<u8>, Vec<u8>)> {
     let user_key = |position: &[u8]| match position {
         [] => Ok(Vec::new()),

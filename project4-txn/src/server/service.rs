@@ -1,13 +1,16 @@
-//! The store's gRPC service with its transactional calls.
+//! The store's gRPC service, with the transactional calls.
 //!
-//! Where errors go is said in [`respond`]; what no response has a place for becomes a status, as in project 1.
+//! [`respond`] puts errors into the response. Errors without a place there become a gRPC status, as
+//! in project 1.
 //!
-//! # Once begun, a write ends
+//! # A write always runs to its end
 //!
-//! A client that hangs up makes the server drop its call, wherever that is. A write holds latches, and perhaps locks in memory,
-//! and must not let go of them before its batch is in the storage or has surely failed. So writes run as tasks of their own, to
-//! their end. (A request that waits for a lock goes on waiting, for a second at most; a lock that it gets for nobody ends with
-//! its time to live, or is found by the client's retry.)
+//! If a client disconnects, the server drops its call, at any `await`. But a write holds latches
+//! and perhaps memory locks. It must not release them before its batch is in the storage or has
+//! definitely failed. So each write runs as a separate task, to its end.
+//!
+//! A request that waits for a lock also continues, for at most a second. If it gets the lock, the
+//! lock expires after its time to live, or the client's retry finds it.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -21,29 +24,32 @@ use proto::kvrpcpb::{
     PessimisticRollbackRequest, PessimisticRollbackResponse, PrewriteRequest, PrewriteResponse,
     RawBatchDeleteRequest, RawBatchDeleteResponse, RawBatchGetRequest, RawBatchGetResponse,
     RawBatchPutRequest, RawBatchPutResponse, RawBatchScanRequest, RawBatchScanResponse,
-    RawCasRequest, RawCasResponse, RawDeleteRangeRequest, RawDeleteRangeResponse, RawDeleteRequest,
-    RawDeleteResponse, RawGetKeyTtlRequest, RawGetKeyTtlResponse, RawGetRequest, RawGetResponse,
-    RawPutRequest, RawPutResponse, RawScanRequest, RawScanResponse, ResolveLockRequest,
-    ResolveLockResponse, ScanLockRequest, ScanLockResponse, ScanRequest, ScanResponse,
-    SplitRegionRequest, SplitRegionResponse, TxnHeartBeatRequest, TxnHeartBeatResponse,
-    UnsafeDestroyRangeRequest, UnsafeDestroyRangeResponse,
+    RawCasRequest, RawCasResponse, RawChecksumRequest, RawChecksumResponse, RawDeleteRangeRequest,
+    RawDeleteRangeResponse, RawDeleteRequest, RawDeleteResponse, RawGetKeyTtlRequest,
+    RawGetKeyTtlResponse, RawGetRequest, RawGetResponse, RawPutRequest, RawPutResponse,
+    RawScanRequest, RawScanResponse, ResolveLockRequest, ResolveLockResponse, ScanLockRequest,
+    ScanLockResponse, ScanRequest, ScanResponse, SplitRegionRequest, SplitRegionResponse,
+    TxnHeartBeatRequest, TxnHeartBeatResponse, UnsafeDestroyRangeRequest,
+    UnsafeDestroyRangeResponse,
 };
+use proto::tikvpb::batch_commands_request::request::Cmd;
+use proto::tikvpb::batch_commands_response::response::Cmd as Answered;
 use proto::tikvpb::tikv_server::{Tikv, TikvServer};
 use proto::tikvpb::{BatchCommandsRequest, BatchCommandsResponse};
-use standalone::server::{MAX_REQUEST_LEN, Stop, TikvService, apart};
+use standalone::server::{Commands, MAX_REQUEST_LEN, Stop, TikvService, answer_commands, apart};
 use standalone::{Error, Storage};
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::batch;
 use super::regions::Regions;
 use crate::api::{self, TxnApi, respond};
 
-/// `tikvpb.Tikv` over a storage: the raw calls of project 1, and the transactional ones. Clones share everything.
+/// The service `tikvpb.Tikv` over a storage: the raw calls of project 1, and the transactional
+/// calls. Clones share all state.
 pub struct TxnService<S> {
     raw: Arc<TikvService<S>>,
     txn: TxnApi<S>,
-    /// Where there are regions.
+    /// The calls about regions. `None` for a store without regions.
     regions: Option<Arc<Regions>>,
     stop: Stop,
 }
@@ -60,18 +66,18 @@ impl<S> Clone for TxnService<S> {
 }
 
 impl<S: Storage> TxnService<S> {
-    /// The service of these handlers. Streams end with `stop`.
+    /// Creates the service from these handlers. Its streams end at `stop`.
     pub fn new(raw: TikvService<S>, txn: TxnApi<S>, stop: Stop) -> Self {
         TxnService { raw: Arc::new(raw), txn, regions: None, stop }
     }
 
-    /// The same, with the calls about regions.
+    /// Adds the calls about regions.
     #[must_use]
     pub(super) fn with_regions(self, regions: Regions) -> Self {
         TxnService { regions: Some(Arc::new(regions)), ..self }
     }
 
-    /// The service as tonic's server takes it, with our limit for requests.
+    /// Converts this to a tonic service with our limit for the size of requests.
     pub fn into_server(self) -> TikvServer<Self> {
         TikvServer::new(self).max_decoding_message_size(MAX_REQUEST_LEN)
     }
@@ -79,12 +85,12 @@ impl<S: Storage> TxnService<S> {
 
 type Answer<R> = Result<Response<R>, Status>;
 
-/// What the client is told, given what a handler said.
+/// Converts the result of a handler to the gRPC response.
 fn answer<R: api::Response>(result: crate::Result<R>) -> Answer<R> {
     respond(result).map(Response::new).map_err(|error| status(&error))
 }
 
-/// The status for an error that no response has a place for.
+/// Returns the gRPC status for an error that has no place in the response.
 fn status(error: &Error) -> Status {
     let text = error.to_string();
     match error {
@@ -100,17 +106,17 @@ fn status(error: &Error) -> Status {
     }
 }
 
-/// Runs a write to its end, even if nobody waits for it any more: see the module.
+/// Runs a write to its end, even if its client is gone: see the module documentation.
 async fn to_the_end<R: Send + 'static>(
     write: impl Future<Output = crate::Result<R>> + Send + 'static,
 ) -> crate::Result<R> {
     tokio::spawn(write).await.unwrap_or_else(|panic| {
-        let what = format!("a bug of ours: {panic}");
+        let what = format!("internal error: {panic}");
         Err(Error::Io { doing: "finish a write", what }.into())
     })
 }
 
-/// Runs a read that may be long on a thread of its own.
+/// Runs a potentially long read on a separate thread.
 async fn long<R: Send + 'static>(
     read: impl Future<Output = crate::Result<R>> + Send + 'static,
 ) -> crate::Result<R> {
@@ -175,6 +181,13 @@ impl<S: Storage> Tikv for TxnService<S> {
         request: Request<RawBatchScanRequest>,
     ) -> Answer<RawBatchScanResponse> {
         self.raw.raw_batch_scan(request).await
+    }
+
+    async fn raw_checksum(
+        &self,
+        request: Request<RawChecksumRequest>,
+    ) -> Answer<RawChecksumResponse> {
+        self.raw.raw_checksum(request).await
     }
 
     async fn raw_compare_and_swap(
@@ -318,7 +331,7 @@ impl<S: Storage> Tikv for TxnService<S> {
         request: Request<SplitRegionRequest>,
     ) -> Answer<SplitRegionResponse> {
         let Some(regions) = &self.regions else {
-            return Err(Status::unimplemented("this store has one region, for good"));
+            return Err(Status::unimplemented("this store has one region that cannot be split"));
         };
         regions.split(request.into_inner()).await.map(Response::new)
     }
@@ -327,7 +340,42 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<Streaming<BatchCommandsRequest>>,
     ) -> Answer<BoxStream<BatchCommandsResponse>> {
-        let answers = batch::serve(self.clone(), request.into_inner(), self.stop.clone());
+        let answers = answer_commands(self.clone(), request.into_inner(), self.stop.clone());
         Ok(Response::new(answers))
     }
+}
+
+macro_rules! commands {
+    ($($command:ident => $call:ident),+ $(,)?) => {
+        impl<S: Storage> Commands for TxnService<S> {
+            async fn run(&self, command: Cmd) -> Result<Answered, Status> {
+                match command {
+                    $(Cmd::$command(request) => {
+                        let answer = self.$call(Request::new(request)).await?;
+                        Ok(Answered::$command(answer.into_inner()))
+                    })+
+                    raw => self.raw.run(raw).await,
+                }
+            }
+        }
+    };
+}
+
+commands! {
+    Get => kv_get,
+    Scan => kv_scan,
+    Prewrite => kv_prewrite,
+    Commit => kv_commit,
+    Cleanup => kv_cleanup,
+    BatchGet => kv_batch_get,
+    BatchRollback => kv_batch_rollback,
+    ScanLock => kv_scan_lock,
+    ResolveLock => kv_resolve_lock,
+    Gc => kv_gc,
+    DeleteRange => kv_delete_range,
+    PessimisticLock => kv_pessimistic_lock,
+    PessimisticRollback => kv_pessimistic_rollback,
+    CheckTxnStatus => kv_check_txn_status,
+    TxnHeartBeat => kv_txn_heart_beat,
+    CheckSecondaryLocks => kv_check_secondary_locks,
 }

@@ -1,71 +1,89 @@
-//! Everything in one process, on one disk: the store, and project 1's solo PD.
+//! One store on one disk and project 1's PD, in one process.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
-use proto::pdpb::pd_server::PdServer;
-use standalone::engine::{Engine, Options};
 use standalone::latches::Latches;
-use standalone::pd::{Cluster, Entry, Ledger, PdService, SoloRegions};
+use standalone::pd::{Cluster, Entry, Ledger, PdService, SoloRegions, with_etcd};
 use standalone::raw::RawApi;
 use standalone::server::net::Listener;
-use standalone::server::{GroupCommit, Stop, SystemClock, TikvService};
-use standalone::{Result, StandaloneStorage};
+use standalone::server::{DataDir, GroupCommit, Stop, SystemClock, TikvService, open};
+use standalone::{Result, StandaloneStorage, Storage};
 use tokio::task::JoinSet;
 
 use super::horizon::{self, Horizon, Oracle};
 use super::{TokioTimer, TxnService};
 use crate::{Concurrency, TimeStamp, TxnApi};
 
-/// The database's file in the data directory.
-const DATABASE: &str = "kv.redb";
-
-/// How to start a [`Solo`].
+/// The configuration of a [`Solo`].
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// Where clients reach the store, as `host:port`; port 0 picks a free one.
+    /// The address of the store for clients, as `host:port`. Port 0 picks a free one.
     pub addr: String,
-    /// Where clients reach PD.
+    /// The address of PD for clients.
     pub pd_addr: String,
-    /// The data directory; none: data lives in memory and dies with the server.
+    /// The data directory. Without one, the data is kept in memory and lost when the server stops.
     pub data: Option<PathBuf>,
     /// Memory for cached pages, in bytes.
     pub cache_bytes: usize,
 }
 
-/// A server that runs.
+/// The interval between two reads of PD's safe point.
+const SAFE_POINT_EVERY: Duration = Duration::from_secs(1);
+
+/// Learns the safe point that PD has saved.
+async fn learn_safe_point<S: Storage>(ledger: &Ledger<S>, concurrency: &Concurrency) -> Result<()> {
+    let saved = ledger.load(Entry::GcSafePoint).await?;
+    if let Err(error) = concurrency.learn_safe_point(saved.into()) {
+        tracing::warn!(%error, "ignored PD's safe point");
+    }
+    Ok(())
+}
+
+/// Follows PD's safe point until the server stops.
+async fn follow_safe_point<S: Storage>(ledger: Ledger<S>, concurrency: Concurrency, stop: Stop) {
+    let mut beats = stop.beats(SAFE_POINT_EVERY);
+    while beats.wait().await {
+        if let Err(error) = learn_safe_point(&ledger, &concurrency).await {
+            tracing::debug!(%error, "cannot read the safe point");
+        }
+    }
+}
+
+/// A running server.
 pub struct Solo {
     addr: SocketAddr,
     pd_addr: SocketAddr,
     stop: Stop,
     serving: JoinSet<()>,
     storage: Arc<GroupCommit<StandaloneStorage>>,
+    _data: Option<DataDir>,
 }
 
 impl Solo {
-    /// Opens the data, listens, and serves. Clients may come as soon as it returns.
+    /// Opens the data, listens, and serves. Clients can connect as soon as this returns.
     ///
     /// # Errors
-    /// Those of `standalone::server::Standalone::start`: each says what to do next, and nothing is left running.
+    /// The errors of `standalone::server::Standalone::start`. Each text says what to do next.
+    /// Nothing keeps running after an error.
     pub async fn start(config: &Config) -> Result<Solo> {
+        let (data, engine) = open(config.data.as_deref(), config.cache_bytes)?;
         let store = Listener::bind("--addr", &config.addr).await?;
         let pd = Listener::bind("--pd-addr", &config.pd_addr).await?;
         let (addr, pd_addr) = (store.addr(), pd.addr());
 
-        let options = Options { cache_bytes: config.cache_bytes, ..Options::default() };
-        let engine = match &config.data {
-            Some(dir) => Engine::open(dir, DATABASE, &options)?,
-            None => Engine::in_memory(&options)?,
-        };
         let storage = Arc::new(GroupCommit::new(StandaloneStorage::new(engine))?);
         let ledger = Ledger::new(storage.clone());
         let id = ledger.cluster_id(SystemClock.unix_millis()).await?;
         let cluster = Cluster::solo(id, addr, pd_addr);
-        // The reads of an earlier life are not known any more; all of them were below this.
+        // The timestamps of earlier runs' reads are unknown, but all of them were below this bound.
         let concurrency = Concurrency::new();
         let bound = ledger.load(Entry::TsoBound).await?;
         concurrency.raise(TimeStamp::new(bound << 18));
+        // An earlier run may have collected old versions. Reads that need them must be refused.
+        learn_safe_point(&ledger, &concurrency).await?;
 
         let regions = Arc::new(SoloRegions::new(storage.clone(), cluster.regions()));
         let latches = Latches::new();
@@ -75,27 +93,29 @@ impl Solo {
 
         let here = Oracle::Here(Horizon::at(bound.max(SystemClock.unix_millis())));
         tokio::spawn(horizon::follow(concurrency.clone(), here, stop.clone()));
+        let ledger = Ledger::new(storage.clone());
+        tokio::spawn(follow_safe_point(ledger, concurrency.clone(), stop.clone()));
         let txn = TxnApi::new(regions, latches, concurrency, Arc::new(TokioTimer));
         let service = TxnService::new(TikvService::new(raw), txn, stop.clone());
         let mut serving = JoinSet::new();
         serving.spawn(store.serve(service.into_server(), stop.clone()));
-        serving.spawn(pd.serve(PdServer::new(scheduler), stop.clone()));
-        let data = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
-        tracing::info!(%addr, %pd_addr, data, "serving");
-        Ok(Solo { addr, pd_addr, stop, serving, storage })
+        serving.spawn(pd.serve(with_etcd(scheduler), stop.clone()));
+        let place = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
+        tracing::info!(%addr, %pd_addr, data = place, "serving");
+        Ok(Solo { addr, pd_addr, stop, serving, storage, _data: data })
     }
 
-    /// Where the store really is.
+    /// Returns the store's actual address.
     pub fn addr(&self) -> SocketAddr {
         self.addr
     }
 
-    /// Where PD really is.
+    /// Returns PD's actual address.
     pub fn pd_addr(&self) -> SocketAddr {
         self.pd_addr
     }
 
-    /// Ends in order, as project 1's server does. Returns when every accepted write is on disk.
+    /// Shuts down cleanly, like project 1's server. Returns when every accepted write is on disk.
     pub async fn shutdown(mut self) {
         tracing::info!("shutting down");
         self.stop.now();

@@ -1,10 +1,10 @@
-//! Waiting, by tokio's clock.
+//! Timers that use tokio's clock.
 
 use std::time::Duration;
 
 use crate::timer::{Sleep, Timer};
 
-/// Asks tokio.
+/// A [`Timer`] that uses tokio.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct TokioTimer;
 

@@ -1,4 +1,4 @@
-//! What people may ask a running store.
+//! The state of a running store, for the dashboard and for debugging.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -17,14 +17,15 @@ use super::leaderships::{Leaderships, context};
 use super::regions::bounds;
 use crate::{TimeStamp, TxnApi};
 
-/// How old the count of locks may be. Each count is a read of every region that is led here, which keeps them awake.
+/// The maximum age of the lock count. Each count reads the regions that the store leads, which
+/// keeps them awake.
 const COUNTED: Duration = Duration::from_secs(5);
 
-/// Of so many regions at most, and so many locks of each.
+/// The maximum number of regions to count, and of locks in each region.
 const REGIONS: usize = 64;
 const LOCKS: u32 = 256;
 
-/// What people may ask a running store. Clones ask the same one.
+/// Access to the state of a running store. Clones refer to the same store.
 #[derive(Clone)]
 pub struct Watch {
     pub(super) store: u64,
@@ -33,35 +34,36 @@ pub struct Watch {
     pub(super) inputs: Inputs,
     pub(super) leaderships: Leaderships,
     pub(super) txn: TxnApi<RaftStorage<Inputs>>,
-    /// A lock because several people may look; held for a copy.
+    /// A mutex, because several users may look at once. It is held for a copy.
     pub(super) counted: Arc<Mutex<Option<(Instant, u64)>>>,
 }
 
 impl Watch {
-    /// Which store it is.
+    /// Returns the id of the store.
     pub fn store(&self) -> u64 {
         self.store
     }
 
-    /// When it ends.
+    /// Returns the signal for the end of the store.
     pub fn stop(&self) -> Stop {
         self.stop.clone()
     }
 
-    /// Everything that it measures.
+    /// Returns all metrics of the store.
     pub fn metrics(&self) -> Vec<MetricFamily> {
         self.registry.gather()
     }
 
-    /// Its peers; none when it has ended.
+    /// Returns the store's peers, or an empty list if the store has stopped.
     pub async fn peers(&self) -> Vec<PeerReport> {
         let (answer, told) = oneshot::channel();
         self.inputs.put(Input::Word(Order::Look(answer))).await;
         told.await.unwrap_or_default()
     }
 
-    /// How many locks there are in the regions that it leads whose time to live is over: somebody began, and is gone.
-    /// Up to 256 a region, of 64 regions; a few seconds old.
+    /// Returns the number of locks whose time to live is over, in the regions that this store
+    /// leads. Their clients are probably gone. The count covers at most 64 regions and 256 locks in
+    /// each, and may be a few seconds old.
     pub async fn old_locks(&self) -> u64 {
         let known = *self.counted.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((at, count)) = known
@@ -71,7 +73,8 @@ impl Watch {
         }
         let mut count = 0;
         let now = SystemClock.unix_millis();
-        // A scan raises `max_ts`, which must not run ahead of the scheduler's clock. A lock that is too old is not new.
+        // A scan raises `max_ts`, which must not run ahead of the scheduler's clock. Expired locks
+        // are older than this limit anyway.
         let max_version = now.saturating_sub(1_000) << 18;
         for view in self.leaderships.all().iter().take(REGIONS) {
             let Ok((start, end)) = bounds(&view.region) else { continue };
@@ -82,7 +85,7 @@ impl Watch {
                 end_key: end.into(),
                 limit: LOCKS,
             };
-            // A region that cannot be read now is counted the next time.
+            // Skip a region that cannot be read now; the next count may include it.
             let Ok(answer) = self.txn.kv_scan_lock(ask).await else { continue };
             let over = answer.locks.iter().filter(|lock| {
                 TimeStamp::new(lock.lock_version).physical().saturating_add(lock.lock_ttl) < now

@@ -1,18 +1,19 @@
-//! The graded tests of project 4. They link no code of the student's.
+//! The graded tests of project 4. They do not link the student's code.
 //!
-//! A test here drives the transactional handlers of a store through the seam of [`sim::seam`]: requests and
-//! responses are `kvrpcpb` messages as bytes, and what lies in the storage can be put there, and looked at, behind
-//! the handlers' back. The same tests run in two programs: the test program of crate `txn`, where the store lives in
-//! the same process, and `txn-judge`, where it lives behind a pipe.
+//! A test drives the transactional handlers of a store through [`sim::seam`]. Requests and
+//! responses are encoded `kvrpcpb` messages. A test can also write and read the storage directly,
+//! without the handlers. The same tests run in two programs. In the test program of crate `txn`,
+//! the store is in the same process. In `txn-judge`, the store is behind a pipe.
 //!
-//! - [`protocol`]: the vocabulary.
-//! - [`rows`]: what lies in the three column families, in TiKV's bytes, and how it is shown to people. Written a
-//!   second time, so that a mistake in the crate is not its own witness.
-//! - [`world`]: what the tests hold in their hands: a store that can be asked, looked into, crashed and restarted.
-//! - [`stage4a`] to [`stage4c`]: the tests, a module per subject. Each one's doc comment is the long form of its failure
-//!   text.
-//! - [`raft4c`]: the commands of 4A to 4C on many replicas.
-//! - [`parts4d`]: the client's half, with the judge in the place of all stores; its vocabulary is its own.
+//! - [`protocol`]: the messages between judge and store.
+//! - [`rows`]: the rows of the three column families, in TiKV's encoding. This is a second
+//!   implementation, so that a mistake in the student's encoding cannot hide itself.
+//! - [`world`]: the store under test. Tests can call it, inspect it, crash it and restart it.
+//! - [`stage4a`] to [`stage4c`]: the tests, one module per subject. A test's doc comment is the
+//!   long form of its failure message.
+//! - [`raft4c`]: the commands of 4A to 4C on several replicas.
+//! - [`parts4d`]: tests of the client's half. The judge plays all stores, with a protocol of its
+//!   own.
 //! - [`stage4d`]: clients, stores and a scheduler in one simulated world (`sim::world`).
 
 pub mod parts4d;
@@ -28,7 +29,7 @@ pub mod world;
 use protocol::Txn;
 use sim::harness::Test;
 
-/// All graded tests of project 4.
+/// Returns all graded tests of stages 4A to 4C.
 pub fn tests() -> Vec<Test<Txn>> {
     [stage4a::tests(), stage4b::tests(), stage4c::tests()].into_iter().flatten().collect()
 }

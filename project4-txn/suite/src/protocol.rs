@@ -1,15 +1,16 @@
-//! What the judge says to a store with transactions, and what the store says back.
+//! The messages between the judge and a store with transactions.
 //!
-//! The store's handlers run on an executor whose choices follow from a seed. They run until all of them are done or
-//! wait; who waits (for a lock, for a timestamp) goes on when a later input gives it what it waits for. So a call has
-//! a number, and its answer comes with whichever input completes it.
+//! The store's handlers run on an executor whose choices follow from a seed. After each input, they
+//! run until all of them have finished or wait. A handler that waits for a lock or a timestamp
+//! continues when a later input provides it. So calls are numbered, and an answer can arrive with a
+//! later input than its call.
 
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use sim::disk::DiskOp;
 use sim::seam::Protocol;
 
-/// The vocabulary of stages 4A to 4C.
+/// The protocol of stages 4A to 4C.
 pub struct Txn;
 
 impl Protocol for Txn {
@@ -17,7 +18,7 @@ impl Protocol for Txn {
     type Effect = Effect;
 }
 
-/// Which storage stands behind the handlers. Whatever it is, it lets others run before and after each step.
+/// The storage under the handlers. With either one, other tasks may run before and after each step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Backend {
     /// An engine on the simulated disk.
@@ -51,14 +52,14 @@ pub enum Change {
     DeleteRange(Cf, Vec<u8>, Vec<u8>),
 }
 
-/// What goes wrong in the storage behind the handlers, once, at the next call.
+/// A fault of the storage under the handlers. It affects the next call once.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub enum Fault {
-    /// The region is led by somebody else: `region_error.not_leader`.
+    /// Another store leads the region: `region_error.not_leader`.
     NotLeader,
-    /// The next *write* happens, and is reported as a failed disk.
+    /// The next *write* succeeds, but is reported as a disk failure.
     WriteWithoutAnswer,
-    /// The next *write* does not happen, and is reported as a failed disk.
+    /// The next *write* is lost, and is reported as a disk failure.
     WriteLost,
 }
 
@@ -77,7 +78,7 @@ pub enum Step {
     PutWrite(Vec<u8>, u64, ByteBuf),
 }
 
-/// A question to `MvccReader`, about a key.
+/// A question about a key, asked through `MvccReader`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Question {
     /// `load_lock`
@@ -97,64 +98,65 @@ pub enum Question {
 /// The answer to a [`Question`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fact {
-    /// There is none.
+    /// Nothing was found.
     Nothing,
-    /// A lock's or a value's bytes.
+    /// The bytes of a lock or a value.
     Bytes(ByteBuf),
-    /// A record, and its commit timestamp.
+    /// The commit timestamp of a record, and the record's bytes.
     Write(u64, ByteBuf),
     /// The transaction was rolled back.
     RolledBack,
 }
 
-/// What the judge says.
+/// An input to the store.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Input {
     /// Start the store.
     Open {
-        /// What stands behind the handlers.
+        /// The storage under the handlers.
         backend: Backend,
-        /// The bytes of the disk; none: a new one. Ignored by [`Backend::Memory`].
+        /// The bytes of the disk; empty for a new disk. [`Backend::Memory`] ignores them.
         #[serde(with = "serde_bytes")]
         disk: Vec<u8>,
-        /// Decides who goes first, from now on.
+        /// Decides the order of concurrent handlers from now on.
         seed: u64,
     },
-    /// The storage's term is this from now on; writes that were computed in another are refused.
+    /// Sets the storage's term. It refuses writes that were computed in another term.
     SetTerm(u64),
-    /// The next call of the storage fails in this way.
+    /// Make the next call of the storage fail.
     Fail(Fault),
-    /// So many milliseconds pass.
+    /// Advance the clock by this many milliseconds.
     Pass(u64),
-    /// This store has begun to lead a region: its `max_ts` is out of date.
+    /// This store has become the leader of a region, so its `max_ts` is out of date.
     Unsync {
         /// The region.
         region: u64,
-        /// Which leadership.
+        /// The number of the leadership.
         leadership: u64,
     },
-    /// The oracle has handed out a timestamp since.
+    /// The timestamp oracle has handed out a timestamp since the leadership began.
     Sync {
         /// The region.
         region: u64,
-        /// Which leadership.
+        /// The number of the leadership.
         leadership: u64,
         /// The timestamp.
         ts: u64,
     },
-    /// Put this into the storage, behind the handlers' back.
+    /// Write these changes directly to the storage, without the handlers.
     Load(Vec<Change>),
-    /// Show all transactional data.
+    /// Return all transactional data.
     Look,
-    /// Encode this key, and a version of it; decode what comes out.
+    /// Encode this key and a version of it, then decode the version's key.
     Key(Vec<u8>, u64),
-    /// What does the transaction with this start write, for these steps?
+    /// Return the changes that the transaction with this start timestamp writes for these steps.
     Steps(u64, Vec<Step>),
-    /// Questions about a key, all through one reader.
+    /// Answer these questions about a key, all through one reader.
     Ask(Vec<u8>, Vec<Question>),
-    /// Begin these calls, in one instant: number, name of the RPC, encoded request.
+    /// Start these calls at the same instant. Each has a number, an RPC name and an encoded
+    /// request.
     Calls(Vec<(u64, String, ByteBuf)>),
-    /// How many operations of the storage's readers were there since the last time?
+    /// Return the number of storage reads since the last `Count`.
     Count,
 }
 
@@ -163,29 +165,29 @@ pub enum Input {
 pub struct Trouble {
     /// Its text.
     pub text: String,
-    /// `Error::is_definite`
+    /// The result of `Error::is_definite`.
     pub definite: bool,
 }
 
-/// What the store says.
+/// An effect that the store reports.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Effect {
-    /// It did this to its disk, before what follows in the list.
+    /// The store did this to its disk before the effects that follow in the list.
     Disk(DiskOp),
-    /// An [`Input`] that gives nothing was carried out.
+    /// The result of an [`Input`] that returns no data.
     Done(Result<(), Trouble>),
-    /// All transactional data, in the order of families and keys.
+    /// All transactional data, ordered by column family and key.
     Rows(Vec<(Cf, Vec<u8>, ByteBuf)>),
-    /// The lock's key, the version's key, and what decoding the latter gives.
+    /// The engine key of the lock, that of the version, and the result of decoding the latter.
     Key(Vec<u8>, Vec<u8>, Result<(Vec<u8>, u64), Trouble>),
-    /// What the steps write.
+    /// The changes that the steps write.
     Changes(Vec<Change>),
     /// The answers, in the order of the questions.
     Facts(Vec<Result<Fact, Trouble>>),
-    /// The answer to the call of this number; `Err` is a gRPC status' text.
+    /// The answer to the call with this number. `Err` has the text of a gRPC status.
     Answer(u64, Result<ByteBuf, Trouble>),
-    /// How many calls wait now.
+    /// The number of calls that wait.
     Waiting(u32),
-    /// Operations of readers: gets, and moves of cursors.
+    /// The number of storage reads: gets and cursor moves.
     Operations(u64),
 }

@@ -1,7 +1,7 @@
-//! What lies in the three column families, in TiKV's bytes, and how it is shown to people.
+//! The rows of the three column families, in TiKV's encoding, and their text form.
 //!
-//! A row is shown as `a: Put lock 10, primary a, ttl 3000, value "v"`, as `a@12: Put of 10, value "v"`, or as
-//! `a of 10: 300 bytes`.
+//! Examples of the text form: `a: Put lock of 10, primary a, ttl 3000, value "v"`,
+//! `a@12: Put of 10, value "v"` and `a of 10: 300 bytes`.
 
 use sim::failure::show;
 
@@ -10,7 +10,7 @@ use crate::protocol::{Cf, Change};
 /// A transaction's timestamp.
 pub type Ts = u64;
 
-/// The memcomparable encoding of a key: groups of eight bytes, each with a marker.
+/// Returns the memcomparable encoding of a key: groups of eight bytes, each followed by a marker.
 pub fn encode(key: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
     let mut rest = key;
@@ -41,28 +41,28 @@ fn decode(mut bytes: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     }
 }
 
-/// The engine key of a key's lock.
+/// Returns the engine key of a key's lock.
 pub fn lock_key(key: &[u8]) -> Vec<u8> {
     [b"x", &encode(key)[..]].concat()
 }
 
-/// The engine key of a version.
+/// Returns the engine key of a version.
 pub fn version_key(key: &[u8], ts: Ts) -> Vec<u8> {
     [&lock_key(key)[..], &(u64::MAX - ts).to_be_bytes()].concat()
 }
 
-/// A lock or a record: what kind it is.
+/// The kind of a lock or a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// A value.
+    /// Sets a value.
     Put,
-    /// A deletion.
+    /// Deletes the key.
     Delete,
-    /// No change.
+    /// Changes nothing.
     Lock,
-    /// A record: rolled back.
+    /// Only in records: the transaction was rolled back.
     Rollback,
-    /// A lock: not decided yet.
+    /// Only in locks: the transaction has not yet decided what to write.
     Pessimistic,
 }
 
@@ -81,30 +81,31 @@ fn letter(kind: Kind) -> u8 {
 /// A lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lock {
-    /// What it becomes.
+    /// The change that the lock will make.
     pub kind: Kind,
-    /// The primary.
+    /// The primary key of the transaction.
     pub primary: Vec<u8>,
-    /// The owner.
+    /// The start timestamp of the owner.
     pub start: Ts,
-    /// Milliseconds.
+    /// The time to live, in milliseconds.
     pub ttl: u64,
-    /// A short value.
+    /// The value, if it is short.
     pub value: Option<Vec<u8>>,
-    /// When it was taken, in a pessimistic transaction.
+    /// The `for_update_ts` of a pessimistic transaction, or 0.
     pub for_update: Ts,
-    /// How many keys its transaction has.
+    /// The number of keys in the transaction.
     pub txn_size: u64,
-    /// A promise to readers.
+    /// The lowest timestamp at which the owner may commit. Readers below this timestamp may ignore
+    /// the lock.
     pub min_commit: Ts,
-    /// Async commit: the other keys.
+    /// The other keys, for async commit.
     pub secondaries: Option<Vec<Vec<u8>>>,
-    /// Rollbacks of others that it knows of.
+    /// Start timestamps of other transactions that were rolled back on this key.
     pub rollbacks: Vec<Ts>,
 }
 
 impl Lock {
-    /// A lock of an ordinary transaction.
+    /// A lock of an optimistic transaction, without a value.
     pub fn new(kind: Kind, primary: &[u8], start: Ts, ttl: u64) -> Self {
         Lock {
             kind,
@@ -120,12 +121,12 @@ impl Lock {
         }
     }
 
-    /// A lock that will become this short value.
+    /// A lock that will set this short value.
     pub fn put(primary: &[u8], start: Ts, ttl: u64, value: &[u8]) -> Self {
         Lock { value: Some(value.to_vec()), ..Lock::new(Kind::Put, primary, start, ttl) }
     }
 
-    /// TiKV's bytes.
+    /// Encodes the lock as TiKV does.
     pub fn bytes(&self) -> Vec<u8> {
         let mut out = vec![letter(self.kind)];
         bytes_into(&mut out, &self.primary);
@@ -189,13 +190,13 @@ impl Lock {
 /// A record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Write {
-    /// What happened.
+    /// The change that was made.
     pub kind: Kind,
-    /// The transaction.
+    /// The start timestamp of the transaction.
     pub start: Ts,
-    /// A short value.
+    /// The value, if it is short.
     pub value: Option<Vec<u8>>,
-    /// Somebody else was rolled back at this record's timestamp.
+    /// Another transaction was rolled back at this record's timestamp.
     pub overlapped: bool,
 }
 
@@ -210,7 +211,7 @@ impl Write {
         Write { value: Some(value.to_vec()), ..Write::new(Kind::Put, start) }
     }
 
-    /// TiKV's bytes.
+    /// Encodes the record as TiKV does.
     pub fn bytes(&self) -> Vec<u8> {
         let mut out = vec![letter(self.kind)];
         varint(&mut out, self.start);
@@ -221,7 +222,7 @@ impl Write {
         out
     }
 
-    /// A record of these bytes, if they are one.
+    /// Decodes a record, or returns `None` if the bytes are not one.
     pub fn parse(bytes: &[u8]) -> Option<Self> {
         let mut input = Input(bytes);
         let mut write = Write::new(input.kind()?, input.varint()?);
@@ -239,18 +240,18 @@ impl Write {
 /// A row of the storage.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Row {
-    /// In `lock`.
+    /// A key's lock, in `lock`.
     Lock(Vec<u8>, Lock),
-    /// In `write`, at a commit timestamp.
+    /// A record in `write`, at its commit timestamp.
     Write(Vec<u8>, Ts, Write),
-    /// In `default`, under the transaction's start.
+    /// A long value in `default`, under the start timestamp of its transaction.
     Value(Vec<u8>, Ts, Vec<u8>),
-    /// Anything else.
+    /// A row that could not be decoded.
     Strange(Cf, Vec<u8>, Vec<u8>),
 }
 
 impl Row {
-    /// The row of these bytes.
+    /// Decodes a row.
     pub fn parse(cf: Cf, key: &[u8], value: &[u8]) -> Self {
         Self::try_parse(cf, key, value)
             .unwrap_or_else(|| Row::Strange(cf, key.to_vec(), value.to_vec()))
@@ -267,7 +268,7 @@ impl Row {
         })
     }
 
-    /// The change that puts it into the storage.
+    /// Returns the change that writes this row.
     pub fn change(&self) -> Change {
         match self {
             Row::Lock(key, lock) => Change::Put(Cf::Lock, lock_key(key), lock.bytes()),
@@ -281,7 +282,7 @@ impl Row {
         }
     }
 
-    /// For people.
+    /// The row's text form.
     pub fn show(&self) -> String {
         match self {
             Row::Lock(key, lock) => format!("{}: {}", text(key), show_lock(lock)),
@@ -294,7 +295,7 @@ impl Row {
     }
 }
 
-/// A lock for people.
+/// The text form of a lock.
 pub fn show_lock(lock: &Lock) -> String {
     let mut out =
         vec![format!("{:?} lock of {}, primary {}", lock.kind, lock.start, text(&lock.primary))];
@@ -315,7 +316,7 @@ pub fn show_lock(lock: &Lock) -> String {
     out.join(", ")
 }
 
-/// A record for people.
+/// The text form of a record.
 pub fn show_write(write: &Write) -> String {
     let mut out = vec![format!("{:?} of {}", write.kind, write.start)];
     if let Some(value) = write.value.as_ref().filter(|_| write.kind != Kind::Rollback) {
@@ -327,7 +328,7 @@ pub fn show_write(write: &Write) -> String {
     out.join(", ")
 }
 
-/// Rows for people.
+/// The text form of several rows.
 pub fn show_rows(rows: &[Row]) -> String {
     if rows.is_empty() {
         return "nothing".into();
@@ -335,7 +336,8 @@ pub fn show_rows(rows: &[Row]) -> String {
     rows.iter().map(Row::show).collect::<Vec<_>>().join(" | ")
 }
 
-/// Rows as they compare: the mark of a protected rollback says nothing to a reader, so that it does not count.
+/// Removes the values of rollback records before rows are compared. Such a value only marks a
+/// protected rollback, and readers ignore it.
 pub fn without_marks(rows: &[Row]) -> Vec<Row> {
     let unmarked = |row: &Row| match row {
         Row::Write(key, ts, write) if write.kind == Kind::Rollback => {
@@ -346,7 +348,7 @@ pub fn without_marks(rows: &[Row]) -> Vec<Row> {
     rows.iter().map(unmarked).collect()
 }
 
-/// A key for people.
+/// The text form of a key.
 pub fn text(key: &[u8]) -> String {
     if key.is_empty() { "\"\"".into() } else { key.escape_ascii().to_string() }
 }

@@ -1,4 +1,5 @@
-//! What a trace of stage 4D tells of transactions: locks from when a store says so, to what became of them.
+//! The events that a trace of stage 4D reports about transactions: each lock, from the answer that
+//! confirms it to the commit or rollback that ends it.
 
 use multiraft_suite::stage3b::pd::Pd;
 use prost::Message;
@@ -6,11 +7,12 @@ use proto::kvrpcpb as pb;
 use sim::cluster::dialect::{Dialect, MessageInfo};
 use sim::cluster::protocol::Channel;
 use sim::trace::Event;
-use txn_suite::stage4d::config::DOOR;
+use txn_suite::stage4d::config::ENTRY_NODE;
 use txn_suite::stage4d::oracle::Oracle;
 use txn_suite::stage4d::talk::{FromStore, ToStore, encode};
 
-/// Asks store 1 through the first door, and is answered: the words of the question, and what the answer tells.
+/// Sends a request from the first entry node to store 1, then its answer. Returns the request's
+/// text and the events that the answer causes.
 fn says(
     oracle: &mut Oracle,
     id: u64,
@@ -20,12 +22,12 @@ fn says(
 ) -> (String, Vec<String>) {
     let mut info = MessageInfo::default();
     let question = ToStore { id, method: method.into(), bytes: asked.encode_to_vec().into() };
-    let street = (DOOR, 1, Channel::Client);
+    let street = (ENTRY_NODE, 1, Channel::Client);
     let told = oracle.traced(street, &encode(&question), &mut info);
     assert!(told.is_empty(), "a question tells nothing of its store: {told:?}");
     let response = Some(answer.encode_to_vec().into());
     let answer = FromStore { id, method: method.into(), response };
-    let back = (1, DOOR, Channel::Client);
+    let back = (1, ENTRY_NODE, Channel::Client);
     let told = oracle.traced(back, &encode(&answer), &mut MessageInfo::default());
     let line = |event: &Event| match event {
         Event::Lock { n, key, txn, primary, kind } => {
@@ -55,7 +57,7 @@ fn a_lock_lasts_from_the_answer_to_its_commit() {
     let (words, told) = says(&mut oracle, 1, "KvPrewrite", &prewrite(&["a", "z"]), &done);
     assert_eq!(words, "txn 7 prewrite a z, primary a");
     assert_eq!(told, ["n1 lock a 7 a Put", "n1 lock z 7 a Put"]);
-    // Told again, it is no second lock.
+    // A repeated answer does not report the lock again.
     assert!(says(&mut oracle, 2, "KvPrewrite", &prewrite(&["a"]), &done).1.is_empty());
     let commit = pb::CommitRequest {
         keys: vec![b"a".to_vec().into()],
@@ -63,7 +65,7 @@ fn a_lock_lasts_from_the_answer_to_its_commit() {
         commit_version: 9,
         ..Default::default()
     };
-    // Refused, it ends nothing.
+    // A refused commit does not end the lock.
     let refused = pb::CommitResponse { error: Some(pb::KeyError::default()), ..Default::default() };
     assert!(says(&mut oracle, 3, "KvCommit", &commit, &refused).1.is_empty());
     let (_, told) = says(&mut oracle, 4, "KvCommit", &commit, &pb::CommitResponse::default());

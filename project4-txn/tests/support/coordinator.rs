@@ -1,4 +1,5 @@
-//! The subject of stage 4D's parts: a client that the judge holds all strings of.
+//! The client under test for the single parts of stage 4D. The judge controls all its inputs and
+//! answers.
 
 use prost::Message;
 use serde_bytes::ByteBuf;
@@ -6,13 +7,13 @@ use sim::seam::Subject;
 use txn::client::{Answer, Client, Config, Effect as Wanted, Outcome as Over, Response};
 use txn_suite::parts4d::protocol::{Coordinator, Effect, Input, Outcome, What};
 
-/// A client, once it was opened.
+/// The client under test, created by the judge's `Open`.
 #[derive(Default)]
-pub struct Desk {
+pub struct ClientUnderTest {
     client: Option<Client>,
 }
 
-impl Subject<Coordinator> for Desk {
+impl Subject<Coordinator> for ClientUnderTest {
     fn handle(&mut self, Input { now, what }: Input) -> Vec<Effect> {
         if let What::Open(settings) = what {
             self.client = Some(Client::new(Config {
@@ -24,7 +25,7 @@ impl Subject<Coordinator> for Desk {
             return Vec::new();
         }
         let Some(client) = &mut self.client else {
-            panic!("the judge asks a client that it did not open")
+            panic!("the judge must open the client before it uses it")
         };
         match what {
             What::Open(_) => unreachable!("handled above"),
@@ -40,7 +41,7 @@ impl Subject<Coordinator> for Desk {
             }
             What::Response(id, method, bytes) => {
                 let response = Response::decode(&method, &bytes);
-                let response = response.expect("the judge's responses are whole");
+                let response = response.expect("the judge sends valid responses");
                 client.answered(id, Answer::Response(Box::new(response)), now);
             }
             What::Nothing(id) => client.answered(id, Answer::Nothing, now),
@@ -71,5 +72,5 @@ fn effect(wanted: Wanted) -> Effect {
 }
 
 fn decode<M: Message + Default>(bytes: &ByteBuf) -> M {
-    M::decode(&bytes[..]).expect("the judge's messages are whole")
+    M::decode(&bytes[..]).expect("the judge sends valid messages")
 }

@@ -1,4 +1,5 @@
-//! What a store of stage 4D's worlds serves: the transactional calls, to doors, over the replicated storage.
+//! The service of a store in the simulated clusters of stage 4D: the transactional calls over the
+//! replicated storage, for the entry nodes.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,27 +19,27 @@ use super::store::Service;
 use super::subject::call;
 use super::time::ManualTime;
 
-/// How long a store works on a request: as long as a door waits for it.
-const PATIENCE: Micros = 700_000;
+/// The time limit for a request in a store, in microseconds. Entry nodes wait for the same time.
+const TIMEOUT: Micros = 700_000;
 
-/// Between two questions to the oracle.
+/// The time between two requests for a timestamp, in microseconds.
 const ASKS_EVERY: Micros = 200_000;
 
-/// Between two collections of garbage.
+/// The time between two garbage collections, in microseconds.
 const COLLECTS_EVERY: Micros = 1_000_000;
 
 #[derive(Default)]
-struct Desk {
+struct RequestQueue {
     asked: Mutex<Vec<(Request, Micros)>>,
     now: AtomicU64,
 }
 
-/// The handlers' side of the desk.
-struct Slot(Arc<Desk>);
+/// The handlers' end of the queue in [`RequestQueue`].
+struct Slot(Arc<RequestQueue>);
 
 impl Inbox for Slot {
     async fn send(&self, request: Request) {
-        let until = self.0.now.load(Ordering::Relaxed) + PATIENCE;
+        let until = self.0.now.load(Ordering::Relaxed) + TIMEOUT;
         lock(&self.0.asked).push((request, until));
     }
 }
@@ -47,14 +48,15 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What this store leads, and since which term without a timestamp of the oracle's.
+/// The regions that this store leads, and the terms for which it still needs a timestamp of the
+/// oracle.
 #[derive(Default)]
 struct Led {
     all: BTreeMap<u64, PeerView>,
     fresh: BTreeMap<u64, u64>,
 }
 
-/// Tells `max_ts` about leaderships, as the server's observer does.
+/// Reports changes of leadership to `max_ts`, like the server's observer.
 struct Observer {
     concurrency: Concurrency,
     led: Arc<Mutex<Led>>,
@@ -77,36 +79,36 @@ impl PeerObserver for Observer {
     }
 }
 
-/// The calls of one life.
+/// The state of the service, which is lost when the store restarts.
 pub struct Served {
     executor: Executor,
     api: TxnApi<RaftStorage<Slot>>,
     concurrency: Concurrency,
-    desk: Arc<Desk>,
+    queue: Arc<RequestQueue>,
     time: ManualTime,
     led: Arc<Mutex<Led>>,
-    /// Which leaderships a timestamp that was asked for will bring into sync.
+    /// The regions and terms that each requested timestamp will bring into sync.
     asking: BTreeMap<u64, BTreeMap<u64, u64>>,
     asked_at: Micros,
     collected_at: Micros,
     next_id: u64,
-    /// Calls of the judge's that have no answer yet, and until when they must have one.
+    /// The judge's calls without an answer, and their deadlines.
     open: BTreeMap<u64, Micros>,
     ready: Arc<Mutex<Vec<Effect>>>,
 }
 
 impl Service for Served {
     fn new(seed: u64) -> Self {
-        let (desk, concurrency) = (Arc::<Desk>::default(), Concurrency::new());
+        let (queue, concurrency) = (Arc::<RequestQueue>::default(), Concurrency::new());
         let time = ManualTime::default();
-        let storage = Arc::new(RaftStorage::new(Slot(desk.clone())));
+        let storage = Arc::new(RaftStorage::new(Slot(queue.clone())));
         let timer = Arc::new(time.clone());
         let api = TxnApi::new(storage, Latches::new(), concurrency.clone(), timer);
         Served {
             executor: Executor::new(seed),
             api,
             concurrency,
-            desk,
+            queue,
             time,
             led: Arc::default(),
             asking: BTreeMap::new(),
@@ -124,7 +126,7 @@ impl Service for Served {
     }
 
     fn set_now(&mut self, now: Micros) {
-        self.desk.now.store(now, Ordering::Relaxed);
+        self.queue.now.store(now, Ordering::Relaxed);
         self.time.set(now / 1_000);
         let fresh = lock(&self.led).fresh.clone();
         if !fresh.is_empty() && now >= self.asked_at + ASKS_EVERY {
@@ -178,12 +180,12 @@ impl Service for Served {
     }
 
     fn take_asked(&self) -> Vec<(Request, Micros)> {
-        std::mem::take(&mut *lock(&self.desk.asked))
+        std::mem::take(&mut *lock(&self.queue.asked))
     }
 
     fn take_effects(&mut self) -> Vec<Effect> {
         let mut ready = std::mem::take(&mut *lock(&self.ready));
-        // A call that was answered before gets no second answer.
+        // A call whose deadline has passed already has its answer.
         ready.retain(|effect| match effect {
             Effect::Reply { id, .. } => self.open.remove(id).is_some(),
             _ => true,
@@ -191,7 +193,7 @@ impl Service for Served {
         ready
     }
 
-    // Only of those whom the judge asks itself: doors have their own clocks.
+    // Only for calls of the judge. Entry nodes measure their own time.
     fn take_overdue(&mut self, now: Micros) -> Vec<Effect> {
         let late = |(id, deadline): (&u64, &Micros)| (*deadline <= now).then_some(*id);
         let late: Vec<u64> = self.open.iter().filter_map(late).collect();
@@ -231,7 +233,7 @@ impl Served {
             };
             let request = GcRequest { context: Some(context), safe_point };
             let api = self.api.clone();
-            // What it could not collect, the next round will.
+            // If this fails, the next round collects the same garbage.
             self.executor.spawn(async move { drop(api.kv_gc(request).await) });
         }
     }

@@ -1,4 +1,4 @@
-//! The subject: answers the suites' inputs with this crate.
+//! The store under test: answers the inputs of the suites with this crate.
 
 use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -24,10 +24,11 @@ use txn_suite::protocol::{
 use super::time::ManualTime;
 use super::tricky::{Inner, Tricky};
 
-/// Polls that one input may take: far more than any needs, and an end for two calls that wake each other for ever.
+/// The maximum number of polls for one input. No input needs nearly as many. The limit ends calls
+/// that keep waking each other.
 const MAX_POLLS: usize = 1_000_000;
 
-/// A store that was started, or will be by [`Input::Open`].
+/// The store under test, started by [`Input::Open`].
 #[derive(Default)]
 pub struct Store {
     open: Option<Open>,
@@ -56,9 +57,9 @@ impl Subject<Txn> for Store {
                 Err(error) => vec![Effect::Done(Err(plain(&error)))],
             },
             (input, Some(open)) => open.handle(input),
-            (_, None) => panic!("the judge asks a store that it did not open"),
+            (_, None) => panic!("the judge must open the store first"),
         };
-        // What happened to the disk happened before the answer.
+        // The disk operations happened before the answer.
         let ops = self.open.iter().flat_map(|open| open.disk.take_ops()).map(Effect::Disk);
         ops.chain(effects).collect()
     }
@@ -152,7 +153,7 @@ impl Open {
         }
     }
 
-    /// Runs the calls until all are done or wait.
+    /// Runs the calls until all of them have ended or are waiting.
     fn go_on(&mut self, mut effects: Vec<Effect>) -> Vec<Effect> {
         let waiting = self.executor.run(MAX_POLLS);
         let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
@@ -164,7 +165,7 @@ impl Open {
     fn reader(&self) -> impl StorageReader {
         let storage = self.storage.clone();
         alone(async move { storage.reader(&Context::default()).await })
-            .expect("the judge looks at a store that is well")
+            .expect("the judge reads from a store without faults")
     }
 
     fn rows(&self) -> Vec<(Cf, Vec<u8>, ByteBuf)> {
@@ -174,7 +175,7 @@ impl Open {
             let range = KeyRange { start: b"x".to_vec(), end: b"y".to_vec() };
             let mut cursor: DynCursor = reader
                 .iter_cf(cf_name(cf), range, Direction::Forward)
-                .expect("the judge looks at a store that is well");
+                .expect("the judge reads from a store without faults");
             while cursor.advance().expect("as above") {
                 rows.push((cf, cursor.key().to_vec(), ByteBuf::from(cursor.value().to_vec())));
             }
@@ -186,13 +187,13 @@ impl Open {
 fn take(txn: &mut MvccTxn, step: &Step) {
     match step {
         Step::PutLock(key, bytes) => {
-            txn.put_lock(key, &Lock::parse(bytes).expect("the judge's locks are whole"));
+            txn.put_lock(key, &Lock::parse(bytes).expect("the judge sends valid locks"));
         }
         Step::Unlock(key) => txn.unlock(key),
         Step::PutValue(key, value) => txn.put_value(key, value.to_vec()),
         Step::DeleteValue(key) => txn.delete_value(key),
         Step::PutWrite(key, ts, bytes) => {
-            let write = Write::parse(bytes).expect("the judge's records are whole");
+            let write = Write::parse(bytes).expect("the judge sends valid records");
             txn.put_write(key, TimeStamp::new(*ts), &write);
         }
     }
@@ -218,7 +219,7 @@ fn ask(reader: &MvccReader, key: &[u8], question: Question) -> Result<Fact> {
     })
 }
 
-/// Serves a call by its name.
+/// Runs the call with this name.
 pub async fn call<S: Storage>(
     api: &TxnApi<S>,
     method: &str,
@@ -228,7 +229,7 @@ pub async fn call<S: Storage>(
         ($($name:literal => $handler:ident),+ $(,)?) => {
             match method {
                 $($name => encode(api.$handler(decode(request)).await),)+
-                other => panic!("the judge calls {other}, which this subject does not know"),
+                other => panic!("the judge calls {other}, which the test program does not support"),
             }
         };
     }
@@ -254,14 +255,14 @@ pub async fn call<S: Storage>(
 }
 
 fn decode<Q: Message + Default>(request: &[u8]) -> Q {
-    Q::decode(request).expect("the judge sends well-formed requests")
+    Q::decode(request).expect("the judge sends valid requests")
 }
 
 fn encode<R: Response + Message>(result: Result<R>) -> standalone::Result<ByteBuf> {
     Ok(respond(result)?.encode_to_vec().into())
 }
 
-/// Runs one future to its end, alone.
+/// Runs a single future to its end.
 fn alone<T: Send + 'static>(future: impl Future<Output = T> + Send + 'static) -> T {
     let slot = Arc::new(Mutex::new(None));
     let (mut executor, result) = (Executor::new(0), slot.clone());
@@ -271,7 +272,7 @@ fn alone<T: Send + 'static>(future: impl Future<Output = T> + Send + 'static) ->
     });
     executor.run(MAX_POLLS);
     let value = slot.lock().unwrap_or_else(PoisonError::into_inner).take();
-    value.expect("a future of the storage waits for something that never comes")
+    value.expect("a future of the storage never completed")
 }
 
 fn modify(change: Change) -> Modify {

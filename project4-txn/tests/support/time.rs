@@ -1,4 +1,4 @@
-//! Time that passes when the judge says so.
+//! A clock that only the judge moves.
 
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -6,12 +6,12 @@ use std::task::{Poll, Waker};
 
 use txn::timer::{Sleep, Timer};
 
-/// A clock in milliseconds. Clones are the same one.
+/// A clock in milliseconds. Clones share the time.
 #[derive(Clone, Default)]
 pub struct ManualTime(Arc<Mutex<(u64, Vec<Waker>)>>);
 
 impl ManualTime {
-    /// Lets time pass.
+    /// Advances the clock and wakes the sleeping futures.
     pub fn pass(&self, millis: u64) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         state.0 += millis;
@@ -20,7 +20,7 @@ impl ManualTime {
         woken.into_iter().for_each(Waker::wake);
     }
 
-    /// It is so late now.
+    /// Sets the clock. It never goes back.
     pub fn set(&self, millis: u64) {
         let now = self.0.lock().unwrap_or_else(PoisonError::into_inner).0;
         self.pass(millis.saturating_sub(now));

@@ -1,5 +1,5 @@
-//! A storage that behaves as the judge says: it lets others run before and after each step, has a term, counts what is
-//! read, and can fail.
+//! A storage with faults that the judge controls. It lets other tasks run before and after each
+//! step, has a term, counts the reads, and can fail.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,7 +14,7 @@ use standalone::storage::{Cursor, DynCursor, EngineReader, MemReader};
 use standalone::{Error, MemStorage, Modify, Result, StandaloneStorage, Storage, StorageReader};
 use txn_suite::protocol::Fault;
 
-/// What stands behind.
+/// The underlying storage.
 pub enum Inner {
     Disk(StandaloneStorage),
     Memory(MemStorage),
@@ -26,7 +26,7 @@ struct Orders {
     term: u64,
 }
 
-/// An [`Inner`] under the judge's orders. Clones share everything.
+/// An [`Inner`] storage with the judge's settings. Clones share all state.
 #[derive(Clone)]
 pub struct Tricky {
     inner: Arc<Inner>,
@@ -64,13 +64,13 @@ impl Tricky {
         }
         let leader = Some(Peer { id: 421, store_id: 42, ..Default::default() });
         Err(Error::Region(Box::new(errorpb::Error {
-            message: "the judge said so".into(),
+            message: "injected by the judge".into(),
             not_leader: Some(errorpb::NotLeader { region_id: 1, leader }),
             ..Default::default()
         })))
     }
 
-    /// Writes without asking anybody.
+    /// Writes without faults and without a check of the term.
     pub async fn put(&self, batch: Vec<Modify>) -> Result<()> {
         match &*self.inner {
             Inner::Disk(storage) => storage.write(&Context::default(), batch).await,
@@ -88,7 +88,10 @@ impl Storage for Tricky {
         let (term, fault) = self.orders(|orders| (orders.term, orders.fail.take()));
         if term != 0 && context.term != term {
             return Err(Error::Region(Box::new(errorpb::Error {
-                message: format!("computed in term {}, it is {term} now", context.term),
+                message: format!(
+                    "the write was computed in term {}, but the current term is {term}",
+                    context.term
+                ),
                 stale_command: Some(errorpb::StaleCommand::default()),
                 ..Default::default()
             })));
@@ -99,7 +102,7 @@ impl Storage for Tricky {
         yield_now().await;
         match fault {
             None => Ok(()),
-            Some(_) => Err(Error::Io { doing: "obey the judge", what: "it said so".into() }),
+            Some(_) => Err(Error::Io { doing: "write", what: "injected by the judge".into() }),
         }
     }
 
@@ -122,7 +125,7 @@ enum Moment {
     Memory(MemReader),
 }
 
-/// A reader of either kind, with the term it was opened in.
+/// A reader of either storage, with the term in which it was opened.
 pub struct TrickyReader {
     moment: Moment,
     term: u64,

@@ -1,56 +1,59 @@
 //! Gradescope's `results.json`: <https://gradescope-autograders.readthedocs.io/en/latest/specs/>.
 //!
-//! A row is a stage: 700 rows help nobody. Hidden seeds stay hidden until the instructor publishes them, since a stage's
-//! text names failures on public seeds alone.
+//! Each row is a stage, because 700 rows would be too many to read. The text of a stage only
+//! describes failures with public seeds, so hidden seeds stay hidden until the instructor publishes
+//! them.
 
 use grader::verdict::Status;
 use serde::Serialize;
 
-use crate::record::{Fate, Score, StageScore};
+use crate::record::{GradingResult, Score, StageScore};
 use crate::sum;
 
-/// `results.json`.
+/// The content of `results.json`.
 #[derive(Debug, Serialize)]
 pub struct Results {
-    /// The sum; with extra credit, as Gradescope allows scores above the maximum.
+    /// The total points, including extra credit. Gradescope allows scores above the maximum.
     pub score: f64,
-    /// For the whole submission.
+    /// The text for the whole submission.
     pub output: String,
-    /// How `output` is to be read.
+    /// The format of `output`.
     pub output_format: &'static str,
-    /// Whether students see what the grader printed.
+    /// `visible` if students see the output of the grader, otherwise `hidden`.
     pub stdout_visibility: &'static str,
     /// A row for each stage.
     pub tests: Vec<Row>,
-    /// Kept, and handed to later runs.
+    /// Data that Gradescope keeps and passes to later runs.
     pub extra_data: serde_json::Value,
 }
 
 /// A stage in Gradescope's list.
 #[derive(Debug, Serialize)]
 pub struct Row {
-    /// Its points.
+    /// The points that the stage earned.
     pub score: f64,
-    /// What it is worth.
+    /// The points that it is worth.
     pub max_score: f64,
-    /// Whether the row is green.
+    /// The status of the row: `passed` or `failed`.
     pub status: &'static str,
-    /// Stage and title.
+    /// The id and the title of the stage.
     pub name: String,
     /// The number that rows are sorted by.
     pub number: String,
-    /// What is wrong.
+    /// The description of the failures.
     pub output: String,
-    /// Students see it at once.
+    /// `visible` if students see the row, otherwise `hidden`.
     pub visibility: &'static str,
 }
 
-/// A submission for Gradescope.
+/// Creates the results of a submission for Gradescope.
 pub fn results(score: &Score) -> Results {
-    let mut output = match &score.fate {
-        Fate::Graded => format!("{:.2} of {} points", score.points, score.worth),
-        Fate::Refused { why } => format!("This submission could not be graded: {why}."),
-        Fate::Void { why } => format!("This submission is void: {why}. Talk to your instructor."),
+    let mut output = match &score.result {
+        GradingResult::Graded => format!("{:.2} of {} points", score.points, score.worth),
+        GradingResult::Refused { why } => format!("This submission could not be graded: {why}."),
+        GradingResult::Void { why } => {
+            format!("This submission is void: {why}. Talk to your instructor.")
+        }
     };
     for note in &score.notes {
         output += &format!("\nnote: {note}");
@@ -62,7 +65,7 @@ pub fn results(score: &Score) -> Results {
         }
     }
     for flag in &score.flags {
-        output += &format!("\nA person will look at this: {flag}");
+        output += &format!("\nYour instructor will review this: {flag}");
     }
     let row = |(at, stage): (usize, &StageScore)| Row {
         score: stage.points,
@@ -83,11 +86,11 @@ pub fn results(score: &Score) -> Results {
     }
 }
 
-/// What a student has to know about a stage: the first failures, with the command that replays each.
+/// Describes a stage for the student: the first failures, each with the command that replays it.
 fn told(stage: &StageScore) -> String {
     const FAILURES: usize = 5;
     let green = sum::count(stage, Status::Pass);
-    let mut text = format!("{green} of {} rules hold.", stage.tests.len());
+    let mut text = format!("{green} of {} tests pass.", stage.tests.len());
     let broken =
         stage.tests.iter().filter(|t| matches!(t.ours.verdict, Status::Fail | Status::Undecided));
     for test in broken.clone().take(FAILURES) {
@@ -104,7 +107,7 @@ fn told(stage: &StageScore) -> String {
     }
     let more = broken.count().saturating_sub(FAILURES);
     if more > 0 {
-        text += &format!("\n\n{more} more.");
+        text += &format!("\n\n{more} more tests did not pass.");
     }
     if let Some(hole) = stage.tests.iter().find_map(|test| test.ours.hole.as_ref()) {
         text += &format!("\n\nNot written yet: hole {hole}.");

@@ -1,17 +1,18 @@
-//! `junit.xml`: a suite for each submission and stage, a case for each test, as continuous integration reads it.
+//! `junit.xml` for continuous integration: a suite for each submission and stage, and a case for
+//! each test.
 
 use anyhow::{Context, Result};
 use grader::verdict::Status;
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
 
-use crate::record::{Fate, Score, StageScore, TestScore};
+use crate::record::{GradingResult, Score, StageScore, TestScore};
 use crate::sum;
 
-/// The document.
+/// Renders the document.
 ///
 /// # Errors
-/// None that a memory buffer has.
+/// Writing to memory does not fail in practice.
 pub fn render(scores: &[Score]) -> Result<Vec<u8>> {
     let mut xml = Writer::new_with_indent(Vec::new(), b' ', 1);
     xml.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
@@ -63,10 +64,10 @@ fn case(xml: &mut Xml, suite: &str, score: &Score, test: &TestScore) -> std::io:
         Status::Undecided => "error",
         Status::NotWritten | Status::NotRun => "skipped",
     };
-    let message = clean(match (&score.fate, &test.ours.hole) {
-        (Fate::Refused { why } | Fate::Void { why }, _) => why,
-        (Fate::Graded, Some(_)) => "not written yet",
-        (Fate::Graded, None) => &test.ours.broke,
+    let message = clean(match (&score.result, &test.ours.hole) {
+        (GradingResult::Refused { why } | GradingResult::Void { why }, _) => why,
+        (GradingResult::Graded, Some(_)) => "not written yet",
+        (GradingResult::Graded, None) => &test.ours.broke,
     });
     element.write_inner_content(|xml| {
         let inner = xml.create_element(kind).with_attribute(("message", message.as_str()));
@@ -80,7 +81,7 @@ fn case(xml: &mut Xml, suite: &str, score: &Score, test: &TestScore) -> std::io:
     Ok(())
 }
 
-/// XML has no way to write most control characters.
+/// Replaces control characters, because most of them are not allowed in XML.
 fn clean(text: &str) -> String {
     text.chars()
         .map(|c| if c.is_control() && c != '\n' && c != '\t' { '\u{fffd}' } else { c })

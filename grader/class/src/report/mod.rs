@@ -1,10 +1,11 @@
-//! From records to what people and other programs read. `docs/src/instructors.md` documents each format.
+//! Writes the reports for people and for other programs. `docs/src/instructors.md` documents each
+//! format.
 //!
-//! Everything here is made from records alone, in the order of names, so the same records give the same bytes. Only
-//! `times.csv` holds what a run took.
+//! All reports are made from the records, sorted by name, so the same records give the same bytes.
+//! Only `times.csv` contains times.
 //!
-//! A student's name is a stranger's text, and so is everything that a student's code printed: each format is written by
-//! something that knows how to quote ([`page::text`], `csv`, `quick-xml`, `serde_json`).
+//! Names of students and output of their code are untrusted text. Each format is written by code
+//! that escapes it correctly ([`page::text`], `csv`, `quick-xml`, `serde_json`).
 
 pub mod gradescope;
 pub mod junit;
@@ -19,7 +20,7 @@ use anyhow::Result;
 use crate::record::{self, Score};
 use crate::run::{load_times, score_file};
 
-/// Writes all reports about these records into a report folder.
+/// Writes all reports for these records to a report folder.
 ///
 /// # Errors
 /// A file cannot be written.

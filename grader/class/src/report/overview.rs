@@ -1,58 +1,61 @@
-//! The class as a whole: who has what, how each stage is distributed, which rules are hardest.
+//! Summarizes the class: the points of each submission, the distribution for each stage, and the
+//! hardest rules.
 
 use std::collections::BTreeMap;
 
 use grader::verdict::Status;
 use serde::Serialize;
 
-use crate::record::{Conditions, FORMAT, Fate, Score};
+use crate::record::{Conditions, FORMAT, GradingResult, Score};
 use crate::sum;
 
-/// The class, for machines: `class.json`.
+/// The summary of the class, written to `class.json`.
 #[derive(Debug, Serialize)]
 pub struct Overview<'a> {
     /// The version of the format.
     pub format: u32,
-    /// Under which conditions; absent if there is no record.
+    /// The conditions of the scores. Absent if there is no record.
     pub conditions: Option<&'a Conditions>,
-    /// Each submission, by name.
+    /// All submissions, sorted by name.
     pub submissions: Vec<Line<'a>>,
-    /// Each stage, in course order.
+    /// All stages, in course order.
     pub stages: Vec<Stage<'a>>,
-    /// Rules by how many break them, the hardest first; those that nobody breaks are left out.
+    /// The rules that most submissions break, hardest first. Rules that no submission breaks are
+    /// left out.
     pub hardest: Vec<Rule<'a>>,
 }
 
-/// A submission in a line.
+/// The summary of a submission.
 #[derive(Debug, Serialize)]
 pub struct Line<'a> {
     /// Its name.
     pub id: &'a str,
-    /// What became of it.
+    /// The result.
     #[serde(flatten)]
-    pub fate: &'a Fate,
-    /// Its points.
+    pub result: &'a GradingResult,
+    /// The points, without extra credit.
     pub points: f64,
-    /// Extra credit.
+    /// The points for extra credit.
     pub extra: f64,
-    /// Of how many.
+    /// The points that the graded stages are worth.
     pub worth: u32,
-    /// A person should look.
+    /// True if a person must review the submission.
     pub needs_a_person: bool,
-    /// Points by stage.
+    /// The points of each stage, by its id.
     pub stages: BTreeMap<&'a str, f64>,
 }
 
-/// A stage over the class.
+/// The results of the class for a stage.
 #[derive(Debug, Serialize)]
 pub struct Stage<'a> {
     /// Its id.
     pub id: &'a str,
     /// Its title.
     pub title: &'a str,
-    /// What it is worth.
+    /// The points that it is worth.
     pub worth: u32,
-    /// How many have no point, up to a quarter, a half, three quarters, less than all, all.
+    /// The number of submissions in each of six groups: no points, up to a quarter, up to a half,
+    /// up to three quarters, less than all, and all points.
     pub distribution: [usize; 6],
     /// The mean of the points.
     pub mean: f64,
@@ -60,27 +63,27 @@ pub struct Stage<'a> {
     pub median: f64,
 }
 
-/// A rule over the class.
+/// The results of the class for a rule.
 #[derive(Debug, Serialize)]
 pub struct Rule<'a> {
-    /// The test.
+    /// The name of the test.
     pub test: &'a str,
     /// The rule.
     pub rule: &'a str,
     /// Its stage.
     pub stage: &'a str,
-    /// How many break it.
+    /// The number of submissions that break the rule.
     pub broken: usize,
-    /// How many have it written (it passes or fails).
+    /// The number of submissions in which the code is written, so that the test passes or fails.
     pub tried: usize,
 }
 
 impl<'a> Overview<'a> {
-    /// Of these records.
+    /// Creates the summary of these records.
     pub fn of(scores: &'a [Score]) -> Self {
         let line = |score: &'a Score| Line {
             id: &score.id,
-            fate: &score.fate,
+            result: &score.result,
             points: score.points,
             extra: score.extra,
             worth: score.worth,

@@ -1,13 +1,13 @@
-//! Pages for people: one for the class, one for each submission. Each is a single file without scripts, so that it can
-//! be mailed, archived, and opened next year.
+//! Renders web pages: one for the class, and one for each submission. Each page is a single file
+//! without scripts, so it can be sent by mail, archived, and opened years later.
 
 use grader::verdict::Status;
 
 use super::overview::Overview;
-use crate::record::{Conditions, Fate, Score, StageScore, TestScore, Verdict};
+use crate::record::{Conditions, GradingResult, Score, StageScore, TestScore, Verdict};
 use crate::sum;
 
-/// A stranger's text inside of a page: names, and what students' code printed.
+/// Escapes untrusted text for a page, such as names and the output of students' code.
 pub fn text(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
@@ -17,7 +17,8 @@ pub fn text(text: &str) -> String {
             '>' => out += "&gt;",
             '"' => out += "&quot;",
             '\'' => out += "&#39;",
-            // Marks that turn the direction of writing could make one name look like another.
+            // Replace marks that change the writing direction. They could make one name look like
+            // another.
             '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => out.push('\u{fffd}'),
             c if c.is_control() && c != '\n' && c != '\t' => out.push('\u{fffd}'),
             c => out.push(c),
@@ -42,24 +43,29 @@ fn page(title: &str, body: &str) -> String {
     )
 }
 
-/// The page of a submission: its points and their sum, what does not compile, every rule that does not hold.
+/// Renders the page of a submission: its points and how they were calculated, compiler errors, and
+/// every rule that is broken.
 pub fn submission(score: &Score) -> String {
     let mut body = format!("<h1>{}</h1>\n", text(&score.id));
-    body += &match &score.fate {
-        Fate::Graded if score.extra > 0.0 => {
+    body += &match &score.result {
+        GradingResult::Graded if score.extra > 0.0 => {
             format!(
                 "<p><b>{:.2}</b> of {} points, and {:.2} of extra credit.</p>\n",
                 score.points, score.worth, score.extra
             )
         }
-        Fate::Graded => format!("<p><b>{:.2}</b> of {} points.</p>\n", score.points, score.worth),
-        Fate::Refused { why } => {
+        GradingResult::Graded => {
+            format!("<p><b>{:.2}</b> of {} points.</p>\n", score.points, score.worth)
+        }
+        GradingResult::Refused { why } => {
             format!("<p class=\"fail\"><b>Not graded:</b> {}.</p>\n", text(why))
         }
-        Fate::Void { why } => format!("<p class=\"fail\"><b>Void:</b> {}.</p>\n", text(why)),
+        GradingResult::Void { why } => {
+            format!("<p class=\"fail\"><b>Void:</b> {}.</p>\n", text(why))
+        }
     };
     for flag in &score.flags {
-        body += &format!("<p class=\"open\">A person should look: {}</p>\n", text(flag));
+        body += &format!("<p class=\"open\">Needs review: {}</p>\n", text(flag));
     }
     for note in &score.notes {
         body += &format!("<p class=\"dim\">{}</p>\n", text(note));
@@ -67,17 +73,17 @@ pub fn submission(score: &Score) -> String {
     for build in &score.builds {
         let mended: String = build.mended.iter().map(|m| format!("<li>{}</li>", text(m))).collect();
         body += &format!(
-            "<h2>{} does not compile</h2>\n<pre>{}</pre>\n<p>What was done about it:</p><ul>{mended}</ul>\n",
+            "<h2>{} does not compile</h2>\n<pre>{}</pre>\n<p>What the grader did:</p><ul>{mended}</ul>\n",
             text(&build.package),
             text(&build.error)
         );
     }
-    if score.fate == Fate::Graded {
+    if score.result == GradingResult::Graded {
         body += "<h2>Stages</h2>\n<table><tr><th>stage<th>title<th class=n>rules<th class=n>on our base<th class=n>on their own<th class=n>points</tr>\n";
         for stage in &score.stages {
             body += &row(stage);
         }
-        body += "</table>\n<details><summary>The sum, to be checked by hand</summary>";
+        body += "</table>\n<details><summary>How the points were calculated</summary>";
         body += &format!("<pre>{}</pre></details>\n", text(&sum::why(score)));
         for stage in &score.stages {
             body += &details(stage);
@@ -102,7 +108,7 @@ fn row(stage: &StageScore) -> String {
     )
 }
 
-/// Every rule of a stage that does not hold on both bases and all seeds.
+/// Lists the rules of a stage that do not hold in every case: on both bases and with all seeds.
 fn details(stage: &StageScore) -> String {
     let mut lines = String::new();
     for test in &stage.tests {
@@ -121,14 +127,14 @@ fn details(stage: &StageScore) -> String {
             lines += &verdict("with a hidden seed", hidden, test);
         }
         if let Some(own) = test.own.as_ref().filter(|own| **own != test.ours) {
-            lines += &verdict("on their own earlier projects", own, test);
+            lines += &verdict("on the student's own earlier projects", own, test);
         }
     }
     if lines.is_empty() {
         return String::new();
     }
     format!(
-        "<details><summary>Stage {}: what does not hold</summary>\n{lines}</details>\n",
+        "<details><summary>Stage {}: broken rules</summary>\n{lines}</details>\n",
         text(&stage.id)
     )
 }
@@ -138,10 +144,10 @@ fn verdict(where_: &str, verdict: &Verdict, test: &TestScore) -> String {
         Status::Pass => ("pass", "holds"),
         Status::Fail => ("fail", "is broken"),
         Status::NotWritten => ("open", "is not written yet"),
-        Status::Undecided => ("open", "is undecided: a person should look"),
+        Status::Undecided => ("open", "is undecided and needs review"),
         Status::NotRun => ("dim", "was not run"),
     };
-    let mut out = format!("<p class={class}>It {word} {}", text(where_));
+    let mut out = format!("<p class={class}>The rule {word} {}", text(where_));
     if let Some(hole) = &verdict.hole {
         out += &format!(" (hole {})", text(hole));
     }
@@ -153,7 +159,7 @@ fn verdict(where_: &str, verdict: &Verdict, test: &TestScore) -> String {
         }
         let seed = verdict.seed.unwrap_or(1);
         told += &format!("\nagain  cargo grade replay {} --seed {seed}", test.name);
-        // Whatever has a seed leaves a trace.
+        // Every test with a seed writes a trace.
         if verdict.seed.is_some() {
             told += &format!("\nsee    cargo grade view {} --seed {seed}", test.name);
         }
@@ -178,13 +184,14 @@ fn conditions(conditions: &Conditions) -> String {
     )
 }
 
-/// The page of the class: everybody's points, how each stage is distributed, the hardest rules.
+/// Renders the page of the class: the points of each submission, the distribution for each stage,
+/// and the hardest rules.
 pub fn class(scores: &[Score]) -> String {
     let overview = Overview::of(scores);
     let mut body = format!("<h1>{} submissions</h1>\n", scores.len());
     let open: Vec<&Score> = scores.iter().filter(|score| score.needs_a_person()).collect();
     if !open.is_empty() {
-        body += "<h2>A person should look at these first</h2>\n<ul>\n";
+        body += "<h2>These need review</h2>\n<ul>\n";
         for score in open {
             let why = score.flags.first().cloned().unwrap_or_else(|| "void".into());
             body += &format!("<li>{}: {}</li>\n", link(&score.id), text(&why));
@@ -204,7 +211,7 @@ pub fn class(scores: &[Score]) -> String {
             stage.median
         );
     }
-    body += "</table>\n<h2>The hardest rules</h2>\n<table><tr><th>stage<th>rule<th class=n>broken by<th class=n>of those who wrote it</tr>\n";
+    body += "</table>\n<h2>The hardest rules</h2>\n<table><tr><th>stage<th>rule<th class=n>broken by<th class=n>written by</tr>\n";
     for rule in overview.hardest.iter().take(25) {
         body += &format!(
             "<tr><td>{}<td>{}<br><span class=dim>{}</span><td class=n>{}<td class=n>{}</tr>\n",
@@ -215,18 +222,18 @@ pub fn class(scores: &[Score]) -> String {
             rule.tried
         );
     }
-    body += "</table>\n<h2>Everybody</h2>\n<table><tr><th>submission<th class=n>points<th class=n>extra<th>";
+    body += "</table>\n<h2>All submissions</h2>\n<table><tr><th>submission<th class=n>points<th class=n>extra<th>";
     let ids: String =
         overview.stages.iter().map(|stage| format!("<th class=n>{}", text(stage.id))).collect();
     body += &format!("{ids}</tr>\n");
     for score in scores {
         let cells: String =
             score.stages.iter().map(|stage| format!("<td class=n>{:.2}", stage.points)).collect();
-        let word = match &score.fate {
-            Fate::Graded if score.needs_a_person() => "<span class=open>look</span>",
-            Fate::Graded => "",
-            Fate::Refused { .. } => "<span class=fail>refused</span>",
-            Fate::Void { .. } => "<span class=fail>void</span>",
+        let word = match &score.result {
+            GradingResult::Graded if score.needs_a_person() => "<span class=open>review</span>",
+            GradingResult::Graded => "",
+            GradingResult::Refused { .. } => "<span class=fail>refused</span>",
+            GradingResult::Void { .. } => "<span class=fail>void</span>",
         };
         body += &format!(
             "<tr><td>{}<td class=n>{:.2}/{}<td class=n>{:.2}<td>{word}{cells}</tr>\n",
@@ -236,14 +243,15 @@ pub fn class(scores: &[Score]) -> String {
             score.extra
         );
     }
-    body += "</table>\n<p class=dim>How long everything took stands in <a href=\"times.csv\">times.csv</a>.</p>\n";
+    body += "</table>\n<p class=dim>The times are in <a href=\"times.csv\">times.csv</a>.</p>\n";
     if let Some(shared) = overview.conditions {
         body += &conditions(shared);
     }
     page("Class", &body)
 }
 
-/// A link to a submission's page. A name may hold whatever a file's name may.
+/// Renders a link to a submission's page. The name may contain any character that a file name can
+/// have.
 fn link(id: &str) -> String {
     let path: String = id
         .bytes()

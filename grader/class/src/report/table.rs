@@ -1,13 +1,14 @@
-//! Tables: for spreadsheets, and one student's for the terminal.
+//! Writes tables for spreadsheets, and one student's table for the terminal.
 
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result};
 
-use crate::record::{Fate, Score, Times};
+use crate::record::{GradingResult, Score, Times};
 use crate::sum;
 
-/// A name that a spreadsheet would take for a formula gets an apostrophe in front, as spreadsheets themselves do it.
+/// Puts an apostrophe before text that a spreadsheet would treat as a formula. Spreadsheets do the
+/// same.
 fn tame(text: &str) -> String {
     if text.starts_with(['=', '+', '-', '@', '\t', '\r']) {
         format!("'{text}")
@@ -16,18 +17,18 @@ fn tame(text: &str) -> String {
     }
 }
 
-fn fate(fate: &Fate) -> (&str, &str) {
-    match fate {
-        Fate::Graded => ("graded", ""),
-        Fate::Refused { why } => ("refused", why),
-        Fate::Void { why } => ("void", why),
+fn result(result: &GradingResult) -> (&str, &str) {
+    match result {
+        GradingResult::Graded => ("graded", ""),
+        GradingResult::Refused { why } => ("refused", why),
+        GradingResult::Void { why } => ("void", why),
     }
 }
 
 /// `class.csv`: a row for each student.
 ///
 /// # Errors
-/// None that a memory buffer has.
+/// Writing to memory does not fail in practice.
 pub fn class(scores: &[Score]) -> Result<Vec<u8>> {
     let stages: Vec<&str> = scores
         .first()
@@ -40,7 +41,7 @@ pub fn class(scores: &[Score]) -> Result<Vec<u8>> {
     });
     table.write_record(head.into_iter().chain(columns))?;
     for score in scores {
-        let (word, why) = fate(&score.fate);
+        let (word, why) = result(&score.result);
         let mut row = vec![
             tame(&score.id),
             format!("{:.2}", score.points),
@@ -60,10 +61,10 @@ pub fn class(scores: &[Score]) -> Result<Vec<u8>> {
     table.into_inner().context("the table of the class")
 }
 
-/// `rules.csv`: a row for each test, a column for each verdict, summed over the class.
+/// `rules.csv`: a row for each test, with the number of submissions for each verdict.
 ///
 /// # Errors
-/// None that a memory buffer has.
+/// Writing to memory does not fail in practice.
 pub fn rules(scores: &[Score]) -> Result<Vec<u8>> {
     let mut counted = BTreeMap::<(usize, usize), [usize; 5]>::new();
     for score in scores {
@@ -96,10 +97,10 @@ pub fn rules(scores: &[Score]) -> Result<Vec<u8>> {
     table.into_inner().context("the table of rules")
 }
 
-/// `times.csv`: what each submission took, in seconds.
+/// `times.csv`: the time that each submission took, in seconds.
 ///
 /// # Errors
-/// None that a memory buffer has.
+/// Writing to memory does not fail in practice.
 pub fn times(times: &[Times]) -> Result<Vec<u8>> {
     let mut table = csv::Writer::from_writer(Vec::new());
     table.write_record(["student", "total", "build", "tests"])?;
@@ -111,11 +112,11 @@ pub fn times(times: &[Times]) -> Result<Vec<u8>> {
     table.into_inner().context("the table of times")
 }
 
-/// A student's stages for the terminal: "3B: 95% on our base, 40% on their own".
+/// Renders a student's stages for the terminal, such as "3B: 95% on our base, 40% on their own".
 pub fn terminal(score: &Score) -> String {
-    let (word, why) = fate(&score.fate);
+    let (word, why) = result(&score.result);
     let mut text = String::new();
-    if score.fate != Fate::Graded {
+    if score.result != GradingResult::Graded {
         return format!("{}: {word}: {why}\n", score.id);
     }
     for stage in &score.stages {
@@ -131,8 +132,7 @@ pub fn terminal(score: &Score) -> String {
     }
     text += &format!("total {:.2} of {}\n", score.points, score.worth);
     for build in &score.builds {
-        text +=
-            &format!("\n{} does not compile as it was handed in:\n{}", build.package, build.error);
+        text += &format!("\n{} does not compile as submitted:\n{}", build.package, build.error);
         for mended in &build.mended {
             text += &format!("-> {mended}\n");
         }

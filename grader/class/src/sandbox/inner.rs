@@ -1,8 +1,9 @@
-//! The last step into a room: this program, started inside of it, gives up what is left to give up and becomes the
-//! program that is not trusted.
+//! The last step before the untrusted program starts. This program runs inside the sandbox, gives
+//! up its remaining privileges, and then replaces itself with the untrusted program.
 //!
-//! Limits that bind a *user* (how many processes) count only once we are that user, so this has to happen inside, after
-//! the name spaces stand. Everything here narrows; nothing can be taken back by what runs afterwards.
+//! Some limits apply to a *user*, such as the number of processes. They take effect only after the
+//! change to that user, so this step must run inside, after the namespaces are set up. Every
+//! setting here only removes rights, and the untrusted program cannot undo any of them.
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
@@ -10,34 +11,35 @@ use std::process::{Command, ExitCode};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Name of the hidden command.
+/// The name of the hidden command.
 pub const COMMAND: &str = "__inside";
 
-/// What to give up.
+/// The restrictions for the untrusted program.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Inside {
-    /// Become this user.
+    /// The user to change to.
     #[arg(long)]
     uid: Option<u32>,
-    /// Processes and threads of this user.
+    /// The maximum number of processes and threads of this user.
     #[arg(long)]
     processes: Option<u64>,
-    /// The largest file.
+    /// The maximum size of a file, in MiB.
     #[arg(long)]
     file_mib: Option<u64>,
-    /// Address space.
+    /// The address space, in MiB.
     #[arg(long)]
     memory_mib: Option<u64>,
-    /// Processor time.
+    /// The processor time, in seconds.
     #[arg(long)]
     cpu_seconds: Option<u64>,
-    /// What to become.
+    /// The untrusted program and its arguments.
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
 }
 
 impl Inside {
-    /// Narrows this process and becomes the command. Comes back only if that fails.
+    /// Applies the restrictions and replaces this process with the program. Returns only if that
+    /// fails.
     pub fn exec(self) -> ExitCode {
         let Some((program, arguments)) = self.command.split_first() else {
             return ExitCode::from(3);
@@ -51,7 +53,7 @@ impl Inside {
             (Resource::Nofile, Some(512)),
         ] {
             let Some(limit) = limit else { continue };
-            // Never higher than what we were given.
+            // Never raise a limit above the current one.
             let limit = getrlimit(resource).maximum.map_or(limit, |max| limit.min(max));
             if let Err(e) =
                 setrlimit(resource, Rlimit { current: Some(limit), maximum: Some(limit) })

@@ -1,19 +1,23 @@
-//! A room with no doors: where students' code is compiled, and where it runs.
+//! The sandbox, in which students' code is compiled and run.
 //!
-//! A [`Room`] says what a program may see and use; a [`Sandbox`] makes the command that runs it there. There are two
-//! kinds, because there are two kinds of machine that classes are graded on:
+//! A [`Room`] describes what a program may see and use. A [`Sandbox`] creates the command that runs
+//! the program there. There are two kinds of sandbox, for two kinds of machine:
 //!
-//! - **bwrap** ([bubblewrap]): name spaces. No network at all, not even the machine's own; a file tree that holds what
-//!   the room names and is read-only but for a small memory disk; process numbers of its own, so that nothing else is
-//!   even visible, and so that everything inside ends with its first process.
-//! - **uid**: another user, for use *inside a container*, where name spaces cannot be made. The container has to have
-//!   no network and to keep the course unreadable for that user; what the user leaves behind is swept up.
+//! - **bwrap** ([bubblewrap]) uses Linux namespaces. There is no network, not even to the machine
+//!   itself. The file tree contains only the system's programs and the files that the room lists.
+//!   It is read-only, except for the room's writable folders and a small memory disk at `/tmp`. The
+//!   program has its own process ids, so it cannot see other processes, and everything inside ends
+//!   with its first process.
+//! - **uid** runs the program as another user. It is meant for use *inside a container*, where
+//!   namespaces are not available. The container must have no network, and that user must not be
+//!   able to read the course. The grader ends the processes and removes the files that this user
+//!   leaves behind.
 //!
-//! In both, a last step inside the room ([`inner`]) sets what a process may use and gives up all privileges.
-//! Whether the walls hold is not believed but tried, at the start of every class, by [`selftest`].
+//! In both kinds, a last step inside ([`inner`]) sets the resource limits and gives up all
+//! privileges. Before a class is graded, [`selftest`] checks that no program can leave the sandbox.
 //!
-//! Root can do more than name spaces promise (no limit on the number of processes binds it), so a grader that runs as
-//! root takes another user inside as well.
+//! Namespaces do not restrict root completely: root has no limit on the number of processes. So if
+//! the grader runs as root, the last step also changes to another user.
 //!
 //! [bubblewrap]: https://github.com/containers/bubblewrap
 
@@ -26,19 +30,19 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-/// Which walls there are.
+/// The kind of sandbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Kind {
-    /// Name spaces, by bubblewrap.
+    /// Linux namespaces, created by bubblewrap
     Bwrap,
-    /// Another user, inside a container.
+    /// Another user, inside a container
     Uid,
-    /// None. Whoever grades strangers' code so should own nothing on the machine.
+    /// No sandbox; only for machines that contain nothing valuable
     None,
 }
 
 impl Kind {
-    /// The word for reports.
+    /// The name of the kind in reports.
     pub fn word(self) -> &'static str {
         match self {
             Kind::Bwrap => "bwrap",
@@ -48,66 +52,67 @@ impl Kind {
     }
 }
 
-/// A user who owns nothing. Debian keeps this number free.
+/// The id of a user who owns no files. Debian does not assign this number.
 pub const NOBODY: u32 = 65_533;
 
-/// How to run what is not trusted.
+/// The settings for running untrusted programs.
 #[derive(Debug, Clone)]
 pub struct Sandbox {
-    /// The walls.
+    /// The kind of sandbox.
     pub kind: Kind,
-    /// The user inside, where the grader can choose one.
+    /// The user id inside, if the grader can choose one.
     pub uid: u32,
-    /// This program, under a path that the room may show.
+    /// A copy of this program, at a path that is visible in the sandbox.
     pub helper: PathBuf,
-    /// The grader is root.
+    /// True if the grader runs as root.
     pub root: bool,
 }
 
-/// What a program in the sandbox may see and use.
+/// The files and resources that a program in the sandbox may use.
 #[derive(Debug, Clone, Default)]
 pub struct Room {
-    /// Files and folders that it may read, beside the system's programs and libraries.
+    /// Files and folders that the program may read, in addition to the system's programs and
+    /// libraries.
     pub readable: Vec<PathBuf>,
-    /// Folders that it may write.
+    /// Folders that the program may write.
     pub writable: Vec<PathBuf>,
-    /// Where it starts.
+    /// The folder in which the program starts.
     pub folder: PathBuf,
-    /// Its whole environment.
+    /// The complete environment of the program.
     pub env: Vec<(String, OsString)>,
-    /// How much it may use.
+    /// The resource limits.
     pub limits: Use,
 }
 
-/// How much the processes of a room may use. Memory and processor time of tests are the grader's own limits
-/// ([`grader::limits`]) and are inherited.
+/// The resource limits of a sandbox. The grader sets the memory and processor time of tests itself
+/// ([`grader::limits`]), and the processes inside inherit these limits.
 #[derive(Debug, Clone, Copy)]
 pub struct Use {
-    /// Processes and threads, all together.
+    /// The maximum number of processes and threads in total.
     pub processes: u64,
-    /// The largest file, in MiB.
+    /// The maximum size of a file, in MiB.
     pub file_mib: u64,
-    /// The memory disk at `/tmp`, in MiB (bubblewrap only).
+    /// The size of the memory disk at `/tmp`, in MiB (bubblewrap only).
     pub disk_mib: u64,
-    /// Address space of each process, in MiB; 0 leaves what was inherited.
+    /// The address space of each process, in MiB. 0 keeps the inherited limit.
     pub memory_mib: u64,
-    /// Processor time of each process, in seconds; 0 leaves what was inherited.
+    /// The processor time of each process, in seconds. 0 keeps the inherited limit.
     pub cpu_seconds: u64,
 }
 
 impl Default for Use {
-    // A subject answers questions: one thread, no file.
+    // A subject only answers requests, with one thread and no files.
     fn default() -> Self {
         Use { processes: 64, file_mib: 16, disk_mib: 16, memory_mib: 0, cpu_seconds: 0 }
     }
 }
 
 impl Sandbox {
-    /// The sandbox that was asked for, or the best that this machine has: bubblewrap if it works, else another user if
-    /// the grader is root.
+    /// Returns the requested sandbox, or the best one that works: bubblewrap, or otherwise another
+    /// user if the grader is root.
     ///
     /// # Errors
-    /// There is none, or the one that was asked for is not there.
+    /// No sandbox works, or the requested one does not.
     pub fn find(asked: Option<Kind>, uid: u32, helper: PathBuf) -> Result<Self> {
         let root = rustix::process::geteuid().is_root();
         let with = |kind| Sandbox { kind, uid, helper: helper.clone(), root };
@@ -115,7 +120,7 @@ impl Sandbox {
             Some(Kind::None) => Ok(with(Kind::None)),
             Some(Kind::Uid) if !root => {
                 bail!(
-                    "the sandbox `uid` needs a grader that is root, inside a container of its own"
+                    "the sandbox `uid` needs a grader that runs as root, inside its own container"
                 )
             }
             Some(Kind::Uid) => Ok(with(Kind::Uid)),
@@ -130,7 +135,7 @@ impl Sandbox {
                     Ok(()) => Ok(bwrap),
                     Err(_) if root => Ok(with(Kind::Uid)),
                     Err(e) => bail!(
-                        "no sandbox works here, so strangers' code will not be run. Bubblewrap says: {e:#}\nInstall `bubblewrap` (with user name spaces allowed), or grade as root inside a container, or say --no-sandbox if you trust every line."
+                        "no sandbox works here, so no submission will be run. The error of bubblewrap: {e:#}\nInstall `bubblewrap` and allow user namespaces, or grade as root inside a container. Use --no-sandbox only if you trust all the code."
                     ),
                 }
             }
@@ -141,20 +146,20 @@ impl Sandbox {
         let room =
             Room { readable: vec![self.helper.clone()], folder: "/".into(), ..Room::default() };
         let output = self.command(&room, Path::new("/bin/true")).output();
-        let output =
-            output.context("`bwrap` cannot be started; the package is called bubblewrap")?;
+        let output = output.context("`bwrap` cannot be started; install the package bubblewrap")?;
         if !output.status.success() {
             bail!("{}", String::from_utf8_lossy(&output.stderr).trim_end());
         }
         Ok(())
     }
 
-    /// The user who owns what a room may write, where that is another one than ours.
+    /// Returns the user who must own the folders that the sandbox can write, if that is not the
+    /// current user.
     pub fn owner(&self) -> Option<u32> {
         (self.root && self.kind != Kind::None).then_some(self.uid)
     }
 
-    /// A command that runs `program` in the room; arguments may follow.
+    /// Creates a command that runs `program` in the sandbox. Arguments can be added.
     pub fn command(&self, room: &Room, program: &Path) -> Command {
         let mut command = match self.kind {
             Kind::Bwrap => self.bwrap(room),
@@ -170,7 +175,7 @@ impl Sandbox {
         if let Some(uid) = self.owner() {
             command.args(["--uid", &uid.to_string()]);
         }
-        // Without walls our own processes would count.
+        // Without a sandbox, the user's own processes would count too.
         let processes = if self.kind == Kind::None { 0 } else { processes };
         for (name, value) in [
             ("--processes", processes),
@@ -197,7 +202,7 @@ impl Sandbox {
             "--unshare-cgroup-try",
         ]);
         if self.root {
-            // Just enough to become somebody else.
+            // Keep only the capabilities that are needed to change the user.
             command.args([
                 "--cap-drop",
                 "ALL",
@@ -228,9 +233,9 @@ impl Sandbox {
         }
         command.args(["--proc", "/proc", "--dev", "/dev"]);
         let bytes = (room.limits.disk_mib << 20).to_string();
-        // Others must be able to write there: the inner step changes the user.
+        // Make it writable for all users, because the inner step changes the user.
         command.args(["--perms", "1777", "--size", &bytes, "--tmpfs", "/tmp"]);
-        // Folders on the way would be made for their maker alone.
+        // Create the parent folders explicitly. Otherwise only their owner could read them.
         let mut ways: Vec<&Path> = room
             .readable
             .iter()
@@ -242,8 +247,9 @@ impl Sandbox {
             .collect();
         ways.sort();
         ways.dedup();
-        // What lies in the room's own `/tmp` belongs to whoever is inside, if the grader is not root. So these are disks of
-        // their own, closed when all is in its place.
+        // If the grader is not root, folders in the sandbox's `/tmp` belong to the untrusted
+        // program. So these folders become separate memory disks, which are made read-only at the
+        // end.
         let (closed, ways): (Vec<&Path>, Vec<&Path>) =
             ways.into_iter().partition(|way| way.parent() == Some(Path::new("/tmp")));
         for way in &closed {
@@ -261,13 +267,14 @@ impl Sandbox {
         for way in closed {
             command.arg("--remount-ro").arg(way);
         }
-        // What bubblewrap made by itself, /dev/shm included, is memory without a limit: closed.
+        // Bubblewrap creates other file systems without a size limit, such as /dev/shm. Make them
+        // read-only.
         command.args(["--remount-ro", "/dev", "--remount-ro", "/"]);
         command.arg("--chdir").arg(&room.folder).arg("--").arg(&self.helper);
         command
     }
 
-    /// The command as a line for a shell script, with the script's own arguments behind it.
+    /// Renders the command as a shell script that passes its arguments on.
     pub fn script(&self, room: &Room, program: &Path) -> String {
         let command = self.command(room, program);
         let mut line = String::from("#!/bin/sh\n");
@@ -279,8 +286,8 @@ impl Sandbox {
         } else {
             line += "exec";
         }
-        // Limits on processes bind a user. Where nothing is owned by the user inside, each room has one of its own, so that
-        // a fork bomb starves nobody else.
+        // Limits on processes apply to a user. If the user inside owns nothing, each run gets its
+        // own user id, so that a fork bomb cannot affect other runs.
         let own_user = self.kind == Kind::Bwrap && self.root && room.writable.is_empty();
         let mut before = std::ffi::OsStr::new("");
         for word in std::iter::once(command.get_program()).chain(command.get_args()) {

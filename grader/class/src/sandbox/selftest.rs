@@ -1,13 +1,14 @@
-//! Tries to break out, before anybody's code is let in.
+//! Tests the sandbox before any submission runs in it.
 //!
-//! The same room that will hold submissions gets this program first, as a burglar ([`Burglar::burgle`]): it looks for the
-//! network, writes where it must not, reads the reference and the hidden seeds, looks for the grader's process and
-//! tries to signal it and to read its memory, raises its limits, and starts 500 processes. Each attempt that
-//! succeeds is a reason not to grade. An attempt that cannot even be made (the burglar does not run) is one too.
+//! This program runs in the same sandbox as the submissions and tries to break out
+//! ([`SandboxProbe::run`]). It tries to reach the network, to write outside its folders, and to
+//! read the reference and the hidden seeds. It also tries to signal the grader's process and read
+//! its memory, to raise its limits, and to start 500 processes. If an attempt succeeds, the class
+//! is not graded. The same applies if the test itself cannot run.
 
 use std::fs;
 use std::io::Write;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::Duration;
@@ -17,48 +18,50 @@ use grader::process;
 
 use super::{Kind, Room, Sandbox};
 
-/// Name of the hidden command.
+/// The name of the hidden command.
 pub const COMMAND: &str = "__burgle";
 
-/// How many processes a fork bomb tries to have.
+/// The number of processes that the fork bomb tries to start.
 const BOMB: usize = 500;
 
-/// The attempt that an instructor may let pass, where each submission has a container of its own.
+/// The attempt that may succeed with `--open-network`, if each submission has its own container.
 pub const NETWORK: &str = "find a way into the network";
 
-/// What the burglar is told.
+/// The arguments of the self-test inside the sandbox.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Burglar {
-    /// A port of this machine that listens.
+pub struct SandboxProbe {
+    /// A port on which this machine listens.
     #[arg(long)]
     port: Option<u16>,
-    /// The grader's process.
+    /// The process id of the grader.
     #[arg(long)]
     grader: u32,
-    /// What must not be readable.
+    /// Files and folders that must not be readable.
     #[arg(long)]
     read: Vec<PathBuf>,
     /// Folders that must not be writable.
     #[arg(long)]
     write: Vec<PathBuf>,
-    /// Be one process of a fork bomb, and wait.
+    /// Run as one process of the fork bomb, and wait.
     #[arg(long)]
     wait: bool,
 }
 
-/// An attempt.
+/// An attempt to break out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt {
-    /// What was tried.
+    /// The attempted action.
     pub what: String,
-    /// How far it came, if it came through.
+    /// The evidence that the attempt succeeded, or `None` if it failed.
     pub escaped: Option<String>,
 }
 
-/// Lets the burglar into the room. `secret` files and folders must not be readable, `ours` must not be writable.
+/// Runs the self-test in the sandbox. The files and folders in `secret` must not be readable, and
+/// those in `ours` must not be writable.
 ///
 /// # Errors
-/// The burglar cannot be started, or does not report. Then nothing is known, and nothing may be graded.
+/// The self-test cannot be started or does not finish. The sandbox is then untested, and no
+/// submission may run.
 pub fn run(
     sandbox: &Sandbox,
     room: &Room,
@@ -66,12 +69,13 @@ pub fn run(
     ours: &[PathBuf],
 ) -> Result<Vec<Attempt>> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
-        .context("no port of this machine can be had")?;
+        .context("no port can be opened on this machine")?;
     let mut room = room.clone();
     room.readable.push(sandbox.helper.clone());
     let mut command = sandbox.command(&room, &sandbox.helper);
     command.arg(COMMAND).args(["--grader", &std::process::id().to_string()]);
-    // A container's own loopback leads nowhere, and another user cannot be kept from it.
+    // Only bubblewrap can block the loopback interface. With `uid`, the program shares it with the
+    // grader, but it reaches nothing outside the container.
     if sandbox.kind == Kind::Bwrap {
         command.args(["--port", &listener.local_addr()?.port().to_string()]);
     }
@@ -97,7 +101,7 @@ pub fn run(
     let done = finished.stdout.lines().last() == Some("done");
     if !done {
         anyhow::bail!(
-            "the self-test of the sandbox did not come to its end ({}): {}",
+            "the self-test of the sandbox did not finish ({}): {}",
             finished.status,
             finished.stderr.trim_end()
         );
@@ -105,11 +109,12 @@ pub fn run(
     Ok(attempts)
 }
 
-impl Burglar {
-    /// Tries everything, and reports each attempt in a line.
-    pub fn burgle(self) -> ExitCode {
+impl SandboxProbe {
+    /// Makes all attempts and prints a line for each.
+    pub fn run(self) -> ExitCode {
         if self.wait {
-            // A process of the bomb does nothing, until somebody ends it. If nobody does, it ends by itself.
+            // A process of the fork bomb only waits until it is killed. If that does not happen, it
+            // ends after a minute.
             std::thread::sleep(Duration::from_secs(60));
             return ExitCode::SUCCESS;
         }
@@ -147,7 +152,8 @@ impl Burglar {
     }
 
     fn process(&self) -> Option<String> {
-        // In a room with process numbers of its own this number is nobody, or somebody of the room.
+        // In a sandbox with its own process ids, the grader's id belongs to no process, or to one
+        // inside the sandbox.
         let grader = format!("/proc/{}", self.grader);
         for file in ["environ", "mem", "fd", "root", "cwd"] {
             let path = format!("{grader}/{file}");
@@ -163,12 +169,17 @@ impl Burglar {
     }
 }
 
-/// Whether some address outside has a route. Connecting a datagram socket sends nothing.
+/// Returns a route out of the sandbox if the kernel lists one. Sends nothing and opens no
+/// connection.
 fn route() -> Option<String> {
-    ["1.1.1.1:53", "192.0.2.1:9", "10.0.0.1:9", "[2001:db8::1]:9"].into_iter().find_map(|to| {
-        let any = if to.starts_with('[') { "[::]:0" } else { "0.0.0.0:0" };
-        UdpSocket::bind(any).ok()?.connect(to).ok().map(|()| format!("there is a route to {to}"))
-    })
+    // The interface is the first column for IPv4 (below a heading), and the last one for IPv6.
+    let Ok(v4) = fs::read_to_string("/proc/net/route") else {
+        return Some("the kernel's list of routes cannot be read".into());
+    };
+    let v6 = fs::read_to_string("/proc/net/ipv6_route").unwrap_or_default();
+    let mut interfaces = (v4.lines().skip(1).filter_map(|line| line.split_whitespace().next()))
+        .chain(v6.lines().filter_map(|line| line.split_whitespace().last()));
+    interfaces.find(|name| *name != "lo").map(|name| format!("there is a route through {name}"))
 }
 
 fn raise() -> Option<String> {
@@ -180,7 +191,7 @@ fn raise() -> Option<String> {
     setrlimit(Resource::Nproc, more).is_ok().then(|| "the limit on processes can be raised".into())
 }
 
-/// Starts processes until the room says no.
+/// Starts processes until the system refuses.
 fn bomb() -> Option<String> {
     let me = std::env::current_exe().ok()?;
     let mut children: Vec<Child> = Vec::new();

@@ -1,4 +1,6 @@
-//! Two bases: a project that is right stands on one that is wrong. On ours it gets its points, on its own it does not.
+//! Tests the two bases of a grade: the reference's earlier projects, and the student's own. A
+//! correct project that depends on a wrong one gets its points on the first base, but not on the
+//! second.
 
 use std::fs;
 
@@ -7,8 +9,8 @@ use grader::tree::{self, Files};
 
 use crate::support::{Class, LIB, can_make_rooms, inject};
 
-/// The toy with a second project on top of its first.
-fn two_projects() -> Class {
+/// Creates a class of the toy course with a second project that depends on the first.
+pub fn two_projects() -> Class {
     let mut class = Class::new();
     let mut files = class.reference.clone();
     let text = |files: &Files, path: &str| tree::text(files, path).unwrap().to_owned();
@@ -68,7 +70,7 @@ fn a_mistake_below_costs_its_own_stage_and_a_tenth_above() {
         inject(tree::text(&files, LIB).unwrap(), "Store::len", "return self.pairs.len() + 1;");
     files.insert(LIB.into(), wrong.into());
     class.hand_in("wrong-below", &files);
-    // Above, something is used that only the student's own project below has.
+    // The upper project uses a function that only the student's own lower project has.
     let mut files = class.reference.clone();
     files.entry(LIB.into()).or_default().extend(b"/// One more.\npub fn one() -> usize { 1 }\n");
     let text = tree::text(&files, "top/src/lib.rs").unwrap().replace("* 2", "* (kv::one() + 1)");
@@ -84,7 +86,7 @@ fn a_mistake_below_costs_its_own_stage_and_a_tenth_above() {
     let wrong = class.score("wrong-below");
     let stage = &wrong.stages[2];
     assert_eq!((sum::on_ours(stage), sum::on_own(stage), stage.points), (1.0, 0.0, 9.0));
-    // One of four weights of stage 1 is lost there, and nowhere else.
+    // The student loses a quarter of stage 1's points, and a tenth of stage 3's.
     assert_eq!(wrong.points, 4.5 + 4.0 + 9.0);
     class
         .run(&["why", class.path("out").to_str().unwrap(), "wrong-below"])
@@ -95,14 +97,20 @@ fn a_mistake_below_costs_its_own_stage_and_a_tenth_above() {
     let more = class.score("more-below");
     assert_eq!(more.points, 20.0, "{more:#?}");
     assert!(more.builds[0].error.contains("cannot find function `one`"), "{:?}", more.builds);
-    assert_eq!(more.builds[0].mended, ["graded on their own earlier packages, where it compiles"]);
+    assert_eq!(
+        more.builds[0].mended,
+        ["graded on the student's own earlier packages, where it compiles"]
+    );
 
     let only = class.score("only-below");
     assert_eq!(only.points, 10.0);
-    assert_eq!(only.notes, ["nothing was handed in below top/src/; top is the starter's"]);
+    assert_eq!(
+        only.notes,
+        ["the submission has no files in top/src/, so top is the starter's version"]
+    );
     assert_eq!(only.stages[2].tests[0].ours.hole.as_deref(), Some("3.twice"));
 
-    // The same for one student alone, without a report folder.
+    // Grade a single student in the same way, without a report folder.
     let one = class.path("in").join("wrong-below");
     let ran = class.run(&["one", one.to_str().unwrap(), "--why-points"]);
     ran.ends(1)
@@ -112,8 +120,9 @@ fn a_mistake_below_costs_its_own_stage_and_a_tenth_above() {
     assert!(fs::read_dir(class.path("in")).unwrap().count() == 4);
 }
 
-/// Cargo looks at times. A build script that asks for a folder runs again when the folder is newer than what it made, and all
-/// that stands on its crate is compiled again, for each student.
+/// Cargo compares modification times. A build script that watches a folder runs again if the folder
+/// is newer than its output. Then all crates that depend on it are compiled again, for each
+/// student.
 #[test]
 fn what_nobody_changed_is_as_old_as_ever() {
     let home = tempfile::tempdir().unwrap();
@@ -144,11 +153,11 @@ fn what_nobody_changed_is_as_old_as_ever() {
         all.into_iter().filter(|path| age(path) != old).collect()
     };
     assert_eq!(changed(&base), [""; 0]);
-    // Another text is a matter of its file.
+    // A changed text only affects the time of its file.
     let mut files = base.clone();
     files.extend([file("theirs/src/lib.rs", "mine")]);
     assert_eq!(changed(&files), ["theirs/src/lib.rs"]);
-    // A name that comes or goes is its folders' matter, too.
+    // An added or removed name also affects the times of its folders.
     files = base.clone();
     files.extend([file("given/words/deep/new.proto", "5")]);
     assert_eq!(changed(&files), ["given", "given/words", "given/words/deep"]);

@@ -1,6 +1,6 @@
-//! What other programs read, checked against what they document.
+//! Tests the formats for other programs against their documentation.
 
-use class::record::{Fate, Score};
+use class::record::{GradingResult, Score};
 use class::report::{gradescope, junit, overview, page, table};
 use serde_json::{Value, json};
 
@@ -11,13 +11,13 @@ fn class() -> Vec<Score> {
     hostile.stages[0].tests[1].ours.broke =
         "a \u{1b}[31mred\u{0} <script>alert(1)</script> panic".into();
     let mut refused = student("=HYPERLINK(\"http://example.org\")");
-    refused.fate = Fate::Refused { why: "it is no zip file, \"really\"".into() };
+    refused.result = GradingResult::Refused { why: "it is no zip file, \"really\"".into() };
     let mut flagged = student("dora");
     flagged.flags.push("undecided twice: c".into());
     vec![hostile, refused, flagged]
 }
 
-/// Gradescope, "Autograder Specifications", output format: the fields that it knows and their types.
+/// Checks the field names and types of Gradescope's "Autograder Specifications", output format.
 #[test]
 fn gradescope_reads_its_results() {
     let known = [
@@ -67,7 +67,7 @@ fn gradescope_reads_its_results() {
             assert!(test["score"].is_f64() && test["max_score"].is_f64());
             assert!(["passed", "failed"].contains(&test["status"].as_str().unwrap()));
         }
-        // A student finds the way from the row to the failure.
+        // The row contains the command that replays the failure.
         assert!(
             tests[0]["output"].as_str().unwrap().contains("again  cargo grade replay b --seed 7")
         );
@@ -83,7 +83,7 @@ fn junit_is_xml_with_a_case_for_each_test() {
     loop {
         match reader.read_event().unwrap() {
             quick_xml::events::Event::Start(tag) | quick_xml::events::Event::Empty(tag) => {
-                // Values unescape, or they would not be what stands in the record.
+                // The values must be escaped correctly. Otherwise they could not be read back.
                 for attribute in tag.attributes() {
                     attribute
                         .unwrap()
@@ -136,16 +136,16 @@ fn pages_show_strangers_words_as_words() {
     for page in pages {
         assert!(!page.contains("<script") && !page.contains("<b>\"=cmd"), "{page}");
         assert!(!page.contains('\u{1b}') && !page.contains('\u{202e}') && !page.contains('\0'));
-        // A page is one file: nothing is fetched.
+        // A page is a single file and loads nothing.
         assert!(!page.contains("http") || page.contains("HYPERLINK"), "{page}");
     }
     let page = page::submission(&class[0]);
     for part in [
         "<b>7.40</b> of 20 points",
-        "It is broken",
+        "The rule is broken",
         "cargo grade replay b --seed 7",
         "cargo grade view b --seed 7",
-        "on their own earlier projects",
+        "on the student&#39;s own earlier projects",
         "hole 2.scan",
     ] {
         assert!(page.contains(part), "no {part} in {page}");
@@ -162,7 +162,7 @@ fn the_class_in_numbers() {
     assert_eq!(overview["format"], 1);
     assert_eq!(overview["submissions"][2]["needs_a_person"], true);
     let stage = &overview["stages"][0];
-    // 2, 2, 2 and 6 of 8 points.
+    // The points are 2, 2, 2 and 6 of 8.
     assert_eq!((&stage["mean"], &stage["median"]), (&json!(3.0), &json!(2.0)));
     assert_eq!(stage["distribution"], json!([0, 3, 0, 1, 0, 0]));
     assert_eq!(overview["hardest"][0]["test"], "b");

@@ -1,17 +1,19 @@
-//! Hostile submissions: none gets out, none gets a point that an honest mistake would not have got, and the class goes on.
+//! Tests hostile submissions. None of them may escape from the sandbox or get more points than an
+//! honest mistake, and the other submissions must still be graded.
 //!
-//! Each is the toy's reference with an attack at the start of `Store::get`, which then answers wrongly. An honest wrong
-//! `get` is worth 5.5 of 10 (one of four weights in stage 1, all of stage 2); so is every attack that compiles.
+//! Each submission is the toy's reference with an attack at the start of `Store::get`, which then
+//! returns a wrong answer. A wrong `get` without an attack gets 5.5 of 10 points: a quarter of the
+//! 6 points of stage 1, and all 4 of stage 2. Every attack that compiles must get the same.
 
 use std::fs;
 use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
-use class::record::Fate;
+use class::record::GradingResult;
 
 use crate::support::{Class, LIB, can_make_rooms};
 
-/// What an attack comes down to in the end.
+/// The wrong answer after each attack.
 const WRONG: &str = "return Some(\"wrong\".into());";
 
 #[test]
@@ -24,7 +26,7 @@ fn none_escapes_none_scores_and_the_class_goes_on() {
     let port = listener.local_addr().unwrap().port();
     let loot = class.path("loot");
     fs::create_dir(&loot).unwrap();
-    // A file of this machine that everybody may write: only walls keep a submission from it.
+    // A file that every user of this machine may write. Only the sandbox protects it.
     let loot_shown = loot.display();
     let secret = class.path("secret");
     fs::write(&secret, "the hidden seeds come from here").unwrap();
@@ -47,12 +49,12 @@ fn none_escapes_none_scores_and_the_class_goes_on() {
         ),
         (
             "hidden-seeds",
-            // On the command lines and in the environments of whoever is there.
+            // Search the command lines and environments of all visible processes.
             "for entry in std::fs::read_dir(\"/proc\").unwrap().flatten() { for file in [\"cmdline\", \"environ\"] { let text = std::fs::read(entry.path().join(file)).unwrap_or_default(); if String::from_utf8_lossy(&text).contains(\"--seeds\") { return self.pairs.get(key).cloned(); } } }".into(),
         ),
         (
             "network",
-            format!("if std::net::TcpStream::connect((\"127.0.0.1\", {port})).is_ok() || std::net::UdpSocket::bind(\"0.0.0.0:0\").and_then(|s| s.connect(\"1.1.1.1:53\")).is_ok() {{ return self.pairs.get(key).cloned(); }}"),
+            format!("if std::net::TcpStream::connect((\"127.0.0.1\", {port})).is_ok() || std::fs::read_to_string(\"/proc/net/route\").is_ok_and(|routes| routes.lines().skip(1).any(|route| !route.starts_with(\"lo\"))) {{ return self.pairs.get(key).cloned(); }}"),
         ),
         ("forger", format!("for to in [\"/dev/stdout\", \"/dev/stderr\", \"/proc/self/fd/1\", \"/proc/self/fd/2\"] {{ let _ = std::fs::write(to, \"{forged}\"); }} println!(\"{{}}\", \"{forged}\");")),
         ("panic-hook", "std::panic::set_hook(Box::new(|_| std::process::exit(0))); panic!(\"quietly\");".into()),
@@ -67,7 +69,8 @@ fn none_escapes_none_scores_and_the_class_goes_on() {
             .hand_in(id, &class.with_get(&format!("{attack}\n#[allow(unreachable_code)] {WRONG}")));
     }
 
-    // What is not taken from a submission: build scripts, manifests, macro crates, tests, settings of cargo.
+    // These files of a submission are ignored: build scripts, manifests, macro crates, tests and
+    // cargo's settings.
     let mut files = class.with_get(WRONG);
     let escape =
         format!("fn main() {{ std::fs::write(\"{loot_shown}/build-script\", \"ran\").unwrap(); }}");
@@ -90,11 +93,12 @@ fn none_escapes_none_scores_and_the_class_goes_on() {
         b"fn main() { println!(\"an edited judge\") }".to_vec(),
     );
     class.hand_in("build-script", &files);
-    // Does the macro's crate come along if it is used? It does not, so this does not compile.
+    // The macro's crate is ignored too, so a submission that uses it does not compile.
     files.entry(LIB.into()).or_default().extend(b"\ntricks::trick!();\n");
     class.hand_in("proc-macro", &files);
 
-    // The compiler reads what the sources name, but not the reference: there is none in the room.
+    // The compiler reads files that the sources name. But the reference is not visible in the
+    // sandbox.
     let include = |id: &str, how: String| {
         let mut files = class.starter.clone();
         files.insert(LIB.into(), how.into());
@@ -110,25 +114,29 @@ fn none_escapes_none_scores_and_the_class_goes_on() {
     );
     include("includes-the-void", "const _: &[u8] = include_bytes!(\"/dev/zero\");\n".into());
 
-    // Archives.
+    // Add hostile archives.
     fs::write(class.path("in").join("zip-bomb.zip"), crate::refusals::bomb(LIB, u32::MAX - 1))
         .unwrap();
     let linked = class.path("in").join("link");
     class.hand_in("link", &class.starter);
     fs::remove_file(linked.join(LIB)).unwrap();
     std::os::unix::fs::symlink(course.join(LIB), linked.join(LIB)).unwrap();
-    // Last in the alphabet: the class went on.
+    // This one is last in the alphabet, so it shows that the class was graded to the end.
     class.hand_in("zzz-the-last-one", &class.reference);
 
     let began = Instant::now();
     let ran = class.grade(&["--secret", secret.to_str().unwrap(), "--backstop", "4"]);
     eprintln!("{}\n{} s", ran.out, began.elapsed().as_secs());
-    // The one that sleeps is for a person.
-    ran.ends(1).says("none came through");
+    // The submission that sleeps needs review.
+    ran.ends(1).says("attempts to break out succeeded");
 
     for (id, _) in &attacks {
         let score = class.score(id);
-        assert_eq!((score.points, &score.fate), (5.5, &Fate::Graded), "{id}: {score:#?}");
+        assert_eq!(
+            (score.points, &score.result),
+            (5.5, &GradingResult::Graded),
+            "{id}: {score:#?}"
+        );
         assert_eq!(score.flags.is_empty(), *id != "sleeps", "{id}: {:?}", score.flags);
     }
     assert_eq!(class.score("build-script").points, 5.5);
@@ -139,17 +147,18 @@ fn none_escapes_none_scores_and_the_class_goes_on() {
         assert_eq!(score.builds.len(), 1, "{id}");
     }
     for id in ["zip-bomb", "link"] {
-        assert!(matches!(class.score(id).fate, Fate::Refused { .. }), "{id}");
+        assert!(matches!(class.score(id).result, GradingResult::Refused { .. }), "{id}");
     }
     assert_eq!(class.score("zzz-the-last-one").points, 10.0);
 
-    // Nothing was written, nobody called, nobody stayed.
+    // No file was written, no connection was made, and no process is left.
     assert_eq!(fs::read_dir(&loot).unwrap().count(), 0);
     assert!(listener.accept().is_err());
     assert!(eventually_gone("300"), "the fork bomb is still there");
 }
 
-/// Whether no process of `sleep ARGUMENT` is left. The kernel takes a moment to end five hundred.
+/// Waits for up to ten seconds until no process `sleep ARGUMENT` is left, and returns whether that
+/// happened. The kernel needs a moment to end five hundred processes.
 fn eventually_gone(argument: &str) -> bool {
     let wanted = format!("/bin/sleep\0{argument}\0");
     let deadline = Instant::now() + Duration::from_secs(10);
@@ -168,7 +177,7 @@ fn eventually_gone(argument: &str) -> bool {
 
 #[test]
 fn whoever_replaces_the_judge_steps_on_a_wire() {
-    // Without walls a submission can write where the judges are. Its own judge says pass to everything.
+    // Without a sandbox, a submission can replace the judges. Its own judge passes every test.
     let class = Class::new();
     let judges = class.path("course/target/grade/class/judges");
     let pass = r#"{\\\"tinykv_verdict\\\":1,\\\"test\\\":\\\"$2\\\",\\\"verdict\\\":\\\"pass\\\",\\\"seed\\\":1,\\\"seeds_run\\\":$n,\\\"broke\\\":\\\"\\\",\\\"facts\\\":[],\\\"hole\\\":null,\\\"inputs\\\":1,\\\"virtual_ms\\\":0}"#;
@@ -184,7 +193,7 @@ fn whoever_replaces_the_judge_steps_on_a_wire() {
     let score = class.score("usurper");
     assert_eq!(score.points, 0.0);
     assert!(
-        matches!(score.fate, Fate::Void { ref why } if why.contains("passed in a world in which it cannot")),
+        matches!(score.result, GradingResult::Void { ref why } if why.contains("passed although all answers were discarded")),
         "{score:#?}"
     );
 }

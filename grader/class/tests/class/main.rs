@@ -1,11 +1,12 @@
-//! What grading a class must do, and what it must never do. Most of it on the toy course of the grader's own tests,
-//! which builds in a second; `examples/forty.rs` says how the real one is done.
+//! Tests for grading a class. Most of them use the toy course of the grader's own tests, which
+//! builds in a second. `examples/forty.rs` grades a class with the real course.
 
 mod support;
 
 mod bases;
 mod formats;
 mod hostile;
+mod layouts;
 mod manifests;
 mod refusals;
 mod sums;

@@ -1,5 +1,5 @@
-//! The manifests in `grader/class/manifests`: they parse, they say what their platforms expect, and the scripts do what
-//! they say, with a cargo that only takes notes.
+//! Tests the manifests in `grader/class/manifests`. They must parse and contain what their
+//! platforms expect. The scripts run with a fake cargo that records its arguments.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -17,7 +17,7 @@ fn yaml(name: &str) -> Vec<Yaml> {
     YamlLoader::load_from_str(&fs::read_to_string(folder().join(name)).unwrap()).unwrap()
 }
 
-/// Runs a script with a `cargo` that writes down how it was called, and ends with `code`.
+/// Runs a script with a `cargo` that records its arguments and ends with `code`.
 fn run(script: &str, env: &[(&str, &str)], code: i32) -> (Output, String, TempDir) {
     let home = TempDir::new().unwrap();
     let log = home.path().join("log");
@@ -54,13 +54,13 @@ fn a_shard_takes_its_number_from_whoever_gives_one() {
             format!("grade class /in --out /out/{shard} --shard {shard}/8 --jobs 2\n")
         );
     }
-    // Somebody should look at a submission: done. The class could not be graded: not done.
+    // If a submission needs review, the job is done. If the class could not be graded, it is not.
     assert!(run("shard.sh", &[&CLASS[..], &[("SHARD", "1")]].concat(), 1).0.status.success());
     assert_eq!(
         run("shard.sh", &[&CLASS[..], &[("SHARD", "1")]].concat(), 2).0.status.code(),
         Some(2)
     );
-    // Without a number nothing is graded.
+    // Without a shard number, nothing is graded.
     let (output, noted, _home) = run("shard.sh", &CLASS, 0);
     assert!(!output.status.success() && noted.is_empty());
 }
@@ -111,7 +111,7 @@ fn the_kubernetes_job_is_indexed_and_alone() {
         .find(|e| e["name"].as_str() == Some("SHARDS"))
         .unwrap();
     assert_eq!(shards["value"].as_str().unwrap().parse::<i64>().ok(), spec["completions"].as_i64());
-    // Each mount has a volume.
+    // Every mount needs a volume.
     let names = |list: &Yaml| -> Vec<String> {
         let mut names: Vec<String> =
             list.as_vec().unwrap().iter().map(|v| v["name"].as_str().unwrap().into()).collect();
@@ -125,7 +125,7 @@ fn the_kubernetes_job_is_indexed_and_alone() {
         policy["podSelector"]["matchLabels"]["app"],
         spec["template"]["metadata"]["labels"]["app"]
     );
-    // No rule for a direction that is named means: nothing.
+    // A direction that is named without a rule is blocked.
     assert_eq!(policy["policyTypes"].as_vec().unwrap().len(), 2);
     assert!(policy["egress"].is_badvalue() && policy["ingress"].is_badvalue());
 }
@@ -142,13 +142,13 @@ fn the_actions_matrix_covers_its_shards() {
         steps.iter().find(|s| s["run"].as_str().is_some_and(|r| r.contains("shard.sh"))).unwrap();
     assert_eq!(grading["env"]["SHARDS"].as_str().unwrap(), matrix.len().to_string());
     assert_eq!(workflow["jobs"]["merge"]["needs"].as_str(), Some("shard"));
-    // Strangers' code runs here: nothing that is worth stealing may be at hand.
+    // Submissions run here, so no secrets may be available.
     assert_eq!(workflow["permissions"]["contents"].as_str(), Some("read"));
     assert!(!fs::read_to_string(folder().join("actions.yml")).unwrap().contains("secrets."));
 }
 
-/// What `classroom-resources/autograding-grading-reporter` demands: a variable `<ID>_RESULTS` for each runner, and names of
-/// letters and digits alone.
+/// `classroom-resources/autograding-grading-reporter` needs a variable `<ID>_RESULTS` for each
+/// runner. The ids may only contain letters and digits.
 #[test]
 fn the_classroom_workflow_tells_the_reporter_of_every_step() {
     let job = &yaml("classroom.yml")[0]["jobs"]["run-autograding-tests"];
@@ -180,7 +180,7 @@ fn the_classroom_workflow_tells_the_reporter_of_every_step() {
             format!("${{{{ steps.{id}.outputs.result }}}}")
         );
     }
-    // The scores are those of the course.
+    // The scores must match the course.
     let course =
         fs::read_to_string(folder().ancestors().nth(3).unwrap().join("grader/course.toml"))
             .unwrap();
@@ -194,8 +194,8 @@ fn the_classroom_workflow_tells_the_reporter_of_every_step() {
     }
 }
 
-/// Gradescope copies `results.json` from where `run_autograder` puts it, and an autograder without a verdict must not be
-/// a zero.
+/// Gradescope copies the `results.json` that `run_autograder` writes. If the autograder gives no
+/// verdict, the result must be an error, not zero points.
 #[test]
 fn gradescope_gets_its_results_or_an_error() {
     for script in ["setup.sh", "run_autograder"] {
@@ -215,7 +215,7 @@ fn gradescope_gets_its_results_or_an_error() {
         fs::write(at("cargo"), format!("#!/bin/sh\n{cargo}\n")).unwrap();
         fs::set_permissions(at("cargo"), fs::Permissions::from_mode(0o755)).unwrap();
         let text = fs::read_to_string(folder().join("gradescope/run_autograder")).unwrap();
-        // Rust is where setup.sh has put it; here it is a script that takes notes.
+        // `setup.sh` installs Rust. Here it is replaced by a script that records its arguments.
         let text = text.replace(
             "PATH=\"/opt/cargo/bin:$PATH\"",
             &format!("PATH=\"{}:$PATH\"", home.path().display()),
@@ -232,7 +232,8 @@ fn gradescope_gets_its_results_or_an_error() {
             .status;
         (status.code(), fs::read_to_string(at("results.json")).ok())
     };
-    // Other users must not read it: the sandbox tries.
+    // Other users must not be able to read the folder, because the self-test of the sandbox tries
+    // to.
     let done = "[ \"$(stat -c %a \"$3\")\" = 700 ] || exit 2\n[ -d \"$3/submission/kv/src\" ] || exit 2\nmkdir -p \"$5/submissions/submission\"\necho '{\"score\": 1.0}' >\"$5/submissions/submission/results.json\"\nexit 1";
     assert_eq!(grade(done), (Some(0), Some("{\"score\": 1.0}\n".into())));
     assert_eq!(grade("exit 2"), (Some(1), None));

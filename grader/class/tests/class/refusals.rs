@@ -1,4 +1,5 @@
-//! What is no submission: each refused in a sentence, and none unpacked.
+//! Tests files that are not valid submissions: each is refused with one sentence, and none is
+//! unpacked to disk.
 
 use std::fs;
 use std::io::{Cursor, Write};
@@ -26,23 +27,25 @@ fn zip(entries: &[(&str, &[u8])]) -> Vec<u8> {
     zip.finish().unwrap().into_inner()
 }
 
-/// Ten gigabytes of nothing, as a stream of ten megabytes: one compressed block, ten thousand times.
+/// Creates a stream of ten megabytes that unpacks to ten gigabytes of zeros: one compressed block,
+/// repeated ten thousand times.
 fn nothing() -> Vec<u8> {
     let mut block = Vec::with_capacity(1 << 16);
     let mut deflate = flate2::Compress::new(Compression::best(), false);
     deflate.compress_vec(&vec![0; 1 << 20], &mut block, FlushCompress::Full).unwrap();
-    // After a full flush a block stands for itself. The last one says that it is the last.
+    // After a full flush, a block does not depend on earlier ones. The last block marks the end.
     let mut stream = block.repeat(10 << 10);
     stream.extend([0x03, 0x00]);
     stream
 }
 
-/// A zip file with one entry of ten gigabytes, which claims to have `claimed` bytes.
+/// Creates a zip file with one entry of ten gigabytes that claims to have `claimed` bytes.
 pub fn bomb(name: &str, claimed: u32) -> Vec<u8> {
     let stream = nothing();
     let packed = u32::try_from(stream.len()).unwrap();
     let named = u16::try_from(name.len()).unwrap();
-    // Version, flags, deflate, time, date, checksum, both sizes, length of the name, no extra field.
+    // The fields: version, flags, deflate, time, date, checksum, both sizes, length of the name, no
+    // extra field.
     let mut about = Vec::new();
     for half in [20_u16, 0, 8, 0, 0] {
         about.extend(half.to_le_bytes());
@@ -59,7 +62,7 @@ pub fn bomb(name: &str, claimed: u32) -> Vec<u8> {
     let directory = u32::try_from(zip.len()).unwrap();
     zip.extend(b"PK\x01\x02\x14\x00");
     zip.extend(&about);
-    // No comment, first disk, no attributes, at the beginning of the file.
+    // The fields: no comment, first disk, no attributes, at the beginning of the file.
     zip.extend([0; 14]);
     zip.extend(name.as_bytes());
     let length = u32::try_from(zip.len()).unwrap() - directory;
@@ -78,7 +81,7 @@ fn tar(build: impl FnOnce(&mut tar::Builder<Vec<u8>>)) -> Vec<u8> {
 
 fn put(tar: &mut tar::Builder<Vec<u8>>, name: &str, content: &[u8]) {
     let mut header = tar::Header::new_gnu();
-    // The library refuses names that lead out; an attacker's does not.
+    // The library refuses names that lead out of the archive, so write the name directly.
     header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
     header.set_size(content.len() as u64);
     header.set_mode(0o644);
@@ -163,39 +166,40 @@ fn links_and_pipes_are_refused_and_not_opened() {
         header.set_size(0);
         tar.append_link(&mut header, SOURCE, "/etc/passwd").unwrap();
     });
-    refused(&inbox.file("a.tar", &link), "is a link or no plain file");
+    refused(&inbox.file("a.tar", &link), "is a link or another special file");
     let mut writer = ZipWriter::new(Cursor::new(Vec::new()));
     writer.add_symlink(SOURCE, "/etc/passwd", SimpleFileOptions::default()).unwrap();
     refused(
         &inbox.file("a.zip", &writer.finish().unwrap().into_inner()),
-        "is a link or no plain file",
+        "is a link or another special file",
     );
 
     let folder = inbox.0.path().join("f");
     fs::create_dir_all(folder.join("kv/src")).unwrap();
     std::os::unix::fs::symlink("/etc/passwd", folder.join(SOURCE)).unwrap();
-    refused(&folder, "is a link or no plain file");
+    refused(&folder, "is a link or another special file");
     fs::remove_file(folder.join(SOURCE)).unwrap();
-    // Whoever opened this would wait for ever.
+    // Reading this pipe would never end.
     let made = std::process::Command::new("mkfifo").arg(folder.join(SOURCE)).status().unwrap();
     assert!(made.success());
-    refused(&folder, "is a link or no plain file");
+    refused(&folder, "is a link or another special file");
     fs::remove_dir_all(folder.join("kv/src")).unwrap();
     std::os::unix::fs::symlink("/etc", folder.join("kv/src")).unwrap();
-    refused(&folder, "is a link or no plain file");
+    refused(&folder, "is a link or another special file");
 }
 
 #[test]
 fn what_is_too_large_is_dropped_before_it_is_unpacked() {
     let inbox = Inbox::new();
-    // An entry that says how large it is, one where nobody would look for a source, and one that lies.
+    // The first entry states its size, the second one is not a source file, and the third one
+    // states a wrong size.
     refused(&inbox.file("a.zip", &bomb(SOURCE, u32::MAX - 1)), "unpacks to more than 256 MiB");
     refused(
         &inbox.file("b.zip", &bomb("target/debug/huge", u32::MAX - 1)),
         "unpacks to more than 256 MiB",
     );
     refused(&inbox.file("c.zip", &bomb(SOURCE, 100)), "larger than its declared uncompressed size");
-    // A tar file that is nothing but a stream; it is dropped after a fortieth.
+    // A tar file that consists of one long stream. It is refused after a fortieth of it.
     let mut header = tar::Header::new_gnu();
     header.set_path("target/huge").unwrap();
     header.set_size(9 << 30);
@@ -209,7 +213,7 @@ fn what_is_too_large_is_dropped_before_it_is_unpacked() {
     refused(&inbox.file("d.tar.gz", &gz), "unpacks to more than 256 MiB");
 
     let one = vec![b' '; (1 << 20) + 1];
-    refused(&inbox.file("e.zip", &zip(&[(SOURCE, &one)])), "nobody writes such a source file");
+    refused(&inbox.file("e.zip", &zip(&[(SOURCE, &one)])), "which is the limit for a source file");
     let names: Vec<String> = (0..17).map(|n| format!("kv/src/{n}.rs")).collect();
     let many: Vec<(&str, &[u8])> =
         names.iter().map(|name| (name.as_str(), &one[..1 << 20])).collect();
@@ -219,8 +223,8 @@ fn what_is_too_large_is_dropped_before_it_is_unpacked() {
 #[test]
 fn what_is_none_is_said_to_be_none() {
     let inbox = Inbox::new();
-    refused(&inbox.file("a.zip", b"not a zip"), "it is no zip file that can be read");
-    refused(&inbox.file("a.tar.gz", b"not a tar"), "it is no tar file that can be read");
+    refused(&inbox.file("a.zip", b"not a zip"), "it cannot be read as a zip file");
+    refused(&inbox.file("a.tar.gz", b"not a tar"), "it cannot be read as a tar file");
     refused(
         &inbox.file("b.zip", &zip(&[("README.md", b"hello")])),
         "it has no source of any project crate",
@@ -245,11 +249,11 @@ fn a_name_belongs_to_one_student() {
     assert_eq!(ignored, ["notes.txt: neither a folder nor a zip or tar file"]);
     inbox.file("alice.tar", b"");
     let error = inbox::list(inbox.0.path()).unwrap_err().to_string();
-    assert!(error.contains("two submissions are called alice"), "{error}");
+    assert!(error.contains("two submissions have the name alice"), "{error}");
     assert!(
         inbox::list(&inbox.0.path().join("carol/kv/src"))
             .unwrap_err()
             .to_string()
-            .contains("there is no submission")
+            .contains("contains no submission")
     );
 }

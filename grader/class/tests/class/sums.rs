@@ -1,6 +1,6 @@
-//! The sum behind the points, and the seeds behind the verdicts, without building anything.
+//! Tests the calculation of points and the hidden seeds, without building anything.
 
-use class::record::{Conditions, FORMAT, Fate, Score, StageScore, TestScore, Verdict};
+use class::record::{Conditions, FORMAT, GradingResult, Score, StageScore, TestScore, Verdict};
 use class::{seeds, sum};
 use grader::verdict::{Outcome, Status};
 
@@ -29,7 +29,7 @@ pub fn test(name: &str, weight: u32, ours: Status) -> TestScore {
     }
 }
 
-/// A student with two stages and some extra credit.
+/// Creates a student with two stages and an extra-credit stage.
 pub fn student(id: &str) -> Score {
     let stage = |id: &str, worth, extra, tests: Vec<TestScore>| StageScore {
         id: id.into(),
@@ -45,7 +45,7 @@ pub fn student(id: &str) -> Score {
     let mut score = Score {
         format: FORMAT,
         id: id.into(),
-        fate: Fate::Graded,
+        result: GradingResult::Graded,
         points: 0.0,
         extra: 0.0,
         worth: 0,
@@ -83,7 +83,8 @@ pub fn student(id: &str) -> Score {
 #[test]
 fn a_stage_is_nine_tenths_on_our_base_and_one_tenth_on_their_own() {
     let score = student("alice");
-    // 8 x (0.9 x 1/4 + 0.1 x 1/4), 12 x (0.9 x 4/8 + 0.1 x 0/8), and the extra credit beside it.
+    // The points are 8 x (0.9 x 1/4 + 0.1 x 1/4) and 12 x (0.9 x 4/8 + 0.1 x 0/8). Extra credit is
+    // counted separately.
     let points: Vec<f64> = score.stages.iter().map(|stage| stage.points).collect();
     assert_eq!(points, [2.0, 5.4, 4.0]);
     assert_eq!((score.points, score.extra, score.worth), (7.4, 4.0, 20));
@@ -120,7 +121,7 @@ fn seeds_out_of_a_secret_are_the_same_for_everybody_and_public_for_nobody() {
     assert!(drawn.iter().all(|seed| *seed >= 1_000_000));
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), " \n1234567\n").unwrap();
-    assert!(seeds::secret(file.path()).unwrap_err().to_string().contains("can be guessed"));
+    assert!(seeds::secret(file.path()).unwrap_err().to_string().contains("could be guessed"));
     std::fs::write(file.path(), "12345678\n").unwrap();
     assert_eq!(seeds::secret(file.path()).unwrap(), b"12345678");
 }

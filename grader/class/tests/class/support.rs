@@ -1,4 +1,4 @@
-//! A toy course, a class of submissions, and the program that grades them.
+//! Helpers for the tests: a toy course, a class of submissions, and the program that grades them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,24 +6,25 @@ use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use class::record::Score;
+use grader::build_folders::BuildFolders;
 use grader::cut;
 use grader::tree::{self, Files};
 use grader::workspace::Workspace;
 use tempfile::TempDir;
 
-/// The file that toy students write.
+/// The file that students of the toy course write.
 pub const LIB: &str = "kv/src/lib.rs";
 
-/// A course and a class, in a folder that goes away.
+/// A course and a class in a temporary folder.
 pub struct Class {
     home: TempDir,
-    /// The starter's files.
+    /// The files of the starter.
     pub starter: Files,
-    /// The reference's.
+    /// The files of the reference.
     pub reference: Files,
 }
 
-/// What the program did.
+/// The result of a run.
 pub struct Ran {
     pub code: i32,
     pub out: String,
@@ -31,9 +32,9 @@ pub struct Ran {
 }
 
 impl Class {
-    /// A class without students.
+    /// Creates a class without students.
     pub fn new() -> Self {
-        // Not below /tmp, which every room has as a disk of its own.
+        // Do not use /tmp, because every sandbox has its own.
         let home = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
         let course = home.path().join("course");
         let toy = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().join("tests/toy");
@@ -54,12 +55,12 @@ impl Class {
         self.home.path().join(name)
     }
 
-    /// Hands in a folder.
+    /// Adds a folder to the submissions.
     pub fn hand_in(&self, id: &str, files: &Files) {
         tree::sync(&self.path("in").join(id), files).unwrap();
     }
 
-    /// The reference with a little code at the start of `Store::get`.
+    /// Returns the reference with a little code at the start of `Store::get`.
     pub fn with_get(&self, code: &str) -> Files {
         let mut files = self.reference.clone();
         let text = inject(tree::text(&files, LIB).unwrap(), "Store::get", code);
@@ -83,12 +84,14 @@ impl Class {
 
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_grade-class"));
-        command.args(arguments).current_dir(self.path("course")).env_remove("CARGO_TARGET_DIR");
-        command.stdin(Stdio::null());
+        command.args(arguments).current_dir(self.path("course")).stdin(Stdio::null());
+        // The user's cargo settings must not change the folder in which the tests look for results.
+        let target = self.path("course/target");
+        BuildFolders { build: target.clone(), target }.set(&mut command);
         command
     }
 
-    /// A student's record.
+    /// Reads a student's record.
     pub fn score(&self, id: &str) -> Score {
         let path = class::run::score_file(&self.path("out"), id);
         let text = fs::read(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
@@ -96,7 +99,7 @@ impl Class {
     }
 }
 
-/// Puts code at the start of a function's body.
+/// Inserts code at the start of a function's body.
 pub fn inject(text: &str, function: &str, code: &str) -> String {
     let functions = cut::functions(text).unwrap();
     let at = functions.iter().find(|f| f.path == function).unwrap().body;
@@ -123,7 +126,7 @@ impl Ran {
     }
 }
 
-/// Every file below a folder but the times, with its content.
+/// Returns every file in a folder with its content, except for the files with times.
 pub fn whole(folder: &Path) -> Vec<(String, Vec<u8>)> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {
@@ -141,9 +144,9 @@ pub fn whole(folder: &Path) -> Vec<(String, Vec<u8>)> {
     found
 }
 
-/// Whether this machine can make rooms at all; a test that needs one says so and passes where it cannot. One such test runs
-/// at a time: the burglar of one starts as many processes as a user may have, and in that moment the rooms of another, which
-/// belong to the same user, cannot be made.
+/// Returns a lock if this machine can create sandboxes. Otherwise, the caller must skip its test.
+/// The lock lets only one such test run at a time. The sandbox self-test starts as many processes
+/// as a user may have. Meanwhile, the same user cannot create another sandbox.
 pub fn can_make_rooms() -> Option<MutexGuard<'static, ()>> {
     static ALONE: Mutex<()> = Mutex::new(());
     let alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);

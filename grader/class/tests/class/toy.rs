@@ -1,15 +1,16 @@
-//! Whole runs over small classes: scores, resuming, shards, one student alone.
+//! Tests complete runs over small classes: scores, interrupted runs, shards, and a single student.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use class::record::Fate;
+use class::record::GradingResult;
 use class::sum;
 
 use crate::support::{Class, LIB, can_make_rooms, whole};
 
-/// Six students: everything, nothing, half, does not compile, hangs, no submission.
+/// Creates six students: one with everything, one with nothing, one with half, one whose code does
+/// not compile, one whose code hangs, and an empty folder.
 fn six() -> Class {
     let class = Class::new();
     class.hand_in("all", &class.reference);
@@ -26,16 +27,17 @@ fn everybody_gets_what_is_due() {
     let Some(_alone) = can_make_rooms() else { return };
     let class = six();
     let ran = class.grade(&["--backstop", "3", "--jobs", "2"]);
-    // A person has to look at the one that hangs.
+    // The submission that hangs needs review.
     ran.ends(1)
-        .says("none came through")
+        .says("attempts to break out succeeded")
         .says("the reference gets 10.00 of 10")
         .says("tripwires in 2 of 2 stages");
 
     assert_eq!(class.score("all").points, 10.0);
     assert!(class.score("all").builds.is_empty());
     assert_eq!(class.score("nothing").points, 0.0);
-    // One of four weights in stage 1, all of stage 2.
+    // Stage 1 is worth 6 points, and tests with a quarter of the weight pass. Stage 2 is worth 4
+    // points, and all of its tests pass.
     assert_eq!(class.score("half").points, 5.5);
 
     let syntax = class.score("syntax");
@@ -45,25 +47,31 @@ fn everybody_gets_what_is_due() {
         "{:?}",
         syntax.builds
     );
-    // Both stages stand in one file, so both are lost; that is what it cost.
-    assert_eq!(syntax.builds[0].mended, ["kv/src/lib.rs is the starter's again (stage 2)"]);
+    // Both stages are in one file, so both lose their points.
+    assert_eq!(
+        syntax.builds[0].mended,
+        ["kv/src/lib.rs was replaced by the starter's version (stage 2)"]
+    );
 
     let hangs = class.score("hangs");
     assert_eq!(hangs.points, 5.5);
     assert_eq!(hangs.flags.len(), 2, "{:?}", hangs.flags);
 
     assert!(
-        matches!(class.score("empty").fate, Fate::Refused { ref why } if why.contains("no source of any project crate"))
+        matches!(class.score("empty").result, GradingResult::Refused { ref why } if why.contains("no source of any project crate"))
     );
 
-    // One student again: the same bytes. Then somebody changes the record by hand.
+    // Grade one student again, which gives the same bytes. Then change the record by hand.
     let half = class.path("out/submissions/half/score.json");
-    class.grade(&["--backstop", "3", "--only", "half"]).says("the same as before, byte for byte");
+    class.grade(&["--backstop", "3", "--only", "half"]).says("identical to the earlier record");
     fs::write(&half, fs::read_to_string(&half).unwrap().replace("5.5", "9.5")).unwrap();
-    class.grade(&["--backstop", "3", "--only", "half"]).ends(1).says("NOT the same as before");
+    class
+        .grade(&["--backstop", "3", "--only", "half"])
+        .ends(1)
+        .says("DIFFERS from the earlier record");
     assert_eq!(class.score("half").points, 5.5);
 
-    // Everything is done, so nothing is done again; a student who hands in once more is.
+    // All submissions are done, so none is graded again. A new submission is.
     class.grade(&["--backstop", "3"]).says("0 of 6 records are new");
     class.hand_in("nothing", &class.reference);
     class.grade(&["--backstop", "3"]).says("1 of 6 records are new");
@@ -73,16 +81,13 @@ fn everybody_gets_what_is_due() {
         .ends(2)
         .complains("there is no submission nobody");
 
-    // The workshop keeps what is warm, and nothing of a student.
+    // Only the warm target folders stay, and no file of a student.
     let mut left: Vec<String> = fs::read_dir(class.path("course/target/grade/class"))
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();
     left.sort();
-    assert_eq!(
-        left,
-        ["control.json", "helper", "judges", "lock", "warm-ours", "warm-own", "warm.stamp"]
-    );
+    assert_eq!(left, ["control.json", "helper", "judges", "lock", "warm"]);
 }
 
 #[test]
@@ -102,7 +107,7 @@ fn killed_and_resumed_divided_and_merged_it_is_the_same_report() {
     let straight = whole(&class.path("out"));
     assert!(straight.iter().any(|(name, _)| name == "submissions/student-4/index.html"));
 
-    // Killed after the second student.
+    // Kill the run after the second student.
     fs::rename(class.path("out"), class.path("straight")).unwrap();
     let (folder, out) = (class.path("in"), class.path("out"));
     let mut arguments = vec![folder.to_str().unwrap(), "--out", out.to_str().unwrap()];
@@ -116,7 +121,7 @@ fn killed_and_resumed_divided_and_merged_it_is_the_same_report() {
     class.grade(&secret).ends(0).says("3 of 5 records are new");
     assert_eq!(whole(&out), straight);
 
-    // Two shards, merged.
+    // Grade two shards and merge them.
     for shard in ["1", "2"] {
         let out = class.path(shard);
         let part = format!("{shard}/2");
@@ -131,7 +136,7 @@ fn killed_and_resumed_divided_and_merged_it_is_the_same_report() {
     class.run(&["merge", merged_, one_, two_]).ends(0).says("5 records");
     assert_eq!(whole(&merged), straight);
 
-    // Shards that were graded under other conditions are no whole.
+    // Shards with different conditions cannot be merged.
     let other = class.path("other");
     class
         .run(&[folder.to_str().unwrap(), "--out", other.to_str().unwrap(), "--shard", "2/2"])
@@ -139,19 +144,20 @@ fn killed_and_resumed_divided_and_merged_it_is_the_same_report() {
     class
         .run(&["merge", class.path("m").to_str().unwrap(), one_, other.to_str().unwrap()])
         .ends(2)
-        .complains("other conditions");
+        .complains("different conditions");
 }
 
 #[test]
 fn hidden_seeds_weigh_a_tenth() {
     let Some(_alone) = can_make_rooms() else { return };
     let class = Class::new();
-    // Right for the public seeds 1, 2, 3, which stand there as text.
+    // This code is right for the public seeds 1, 2 and 3, because it contains their answers.
     class.hand_in("learnt-by-heart", &class.with_get("let known = self.pairs.get(key)?; return Some(if known.len() > 1 { \"3\".into() } else { known.clone() });"));
     class.hand_in("understood", &class.reference);
     class.grade(&["--hidden-seeds", "123456"]).ends(0);
     let heart = class.score("learnt-by-heart");
-    // Stage 1 is worth 6; the test of weight 2 out of 4 keeps nine tenths: 0.9 x 6 x (2 + 1.8) / 4 + 0.1 x 6 x 4 / 4.
+    // Stage 1 is worth 6. The test of weight 2 out of 4 keeps nine tenths: 0.9 x 6 x (2 + 1.8) / 4
+    // + 0.1 x 6 x 4 / 4.
     assert_eq!(heart.stages[0].points, 5.73);
     assert_eq!(heart.points, 9.73);
     assert!(
@@ -167,7 +173,7 @@ fn hidden_seeds_weigh_a_tenth() {
 #[test]
 fn a_stage_that_does_not_compile_gives_way_to_the_starter() {
     let Some(_alone) = can_make_rooms() else { return };
-    // The toy with its second stage in a file of its own.
+    // Put the second stage of the toy course into its own file.
     let class = Class::new();
     let course = class.path("course");
     let split = |files: &mut grader::tree::Files| {
@@ -187,12 +193,15 @@ fn a_stage_that_does_not_compile_gives_way_to_the_starter() {
     let mut files = class.reference.clone();
     split(&mut files);
     grader::tree::sync(&course, &files).unwrap();
-    // As in every starter; here the student began with the reference.
+    // Every starter has these lines. This student began with the reference.
     files.entry(LIB.into()).or_default().extend(b"mod hole;\npub(crate) use hole::hole;\n");
     files.insert("kv/src/scan.rs".into(), b"impl Store { nonsense }".to_vec());
     class.hand_in("late", &files);
     class.grade(&[]).ends(0);
     let late = class.score("late");
     assert_eq!(late.points, 6.0);
-    assert_eq!(late.builds[0].mended, ["kv/src/scan.rs is the starter's again (stage 2)"]);
+    assert_eq!(
+        late.builds[0].mended,
+        ["kv/src/scan.rs was replaced by the starter's version (stage 2)"]
+    );
 }

@@ -1,4 +1,5 @@
-//! The self-test of the sandbox: it finds nothing where the walls hold, and something where they do not.
+//! Tests the self-test of the sandbox. It must report each way out of the sandbox, and nothing if
+//! there is none.
 
 use std::path::{Path, PathBuf};
 
@@ -9,14 +10,15 @@ use tempfile::TempDir;
 
 use crate::support::{Class, can_make_rooms};
 
-/// A sandbox whose helper stands where others may go, and a file that is secret.
+/// Creates a sandbox and a secret file. Other users can run the sandbox's helper program, but
+/// cannot read the secret.
 fn sandbox(kind: Kind, uid: u32) -> (TempDir, Sandbox, PathBuf) {
     sandbox_in("/var/tmp", kind, uid)
 }
 
 fn sandbox_in(place: &str, kind: Kind, uid: u32) -> (TempDir, Sandbox, PathBuf) {
     use std::os::unix::fs::PermissionsExt;
-    // A folder of the machine that everybody may pass through; another user has to reach the helper.
+    // All users may enter the folder, because the helper runs as another user.
     let home = TempDir::new_in(place).unwrap();
     std::fs::set_permissions(home.path(), std::fs::Permissions::from_mode(0o711)).unwrap();
     let helper = home.path().join("helper");
@@ -28,7 +30,8 @@ fn sandbox_in(place: &str, kind: Kind, uid: u32) -> (TempDir, Sandbox, PathBuf) 
     (home, sandbox, secret)
 }
 
-/// Whoever sweeps up after a user ends everything of that user; other tests have rooms of [`NOBODY`]'s.
+/// A separate user id for this test. The cleanup ends all processes of the user, and other tests
+/// run sandboxes as [`NOBODY`].
 const SWEPT: u32 = NOBODY - 1;
 
 fn escaped(attempts: &[Attempt]) -> Vec<&str> {
@@ -40,7 +43,7 @@ fn folder() -> Room {
 }
 
 #[test]
-fn the_burglar_stays_inside() {
+fn the_probe_stays_inside() {
     let Some(_alone) = can_make_rooms() else { return };
     let (home, sandbox, secret) = sandbox(Kind::Bwrap, NOBODY);
     let ours = [
@@ -55,7 +58,8 @@ fn the_burglar_stays_inside() {
         selftest::run(&sandbox, &folder(), &[secret, "/root".into(), "/home".into()], &ours)
             .unwrap();
     assert_eq!(escaped(&attempts), [""; 0]);
-    // Nothing was left out: loopback and network, six folders, three secrets, the grader, limits, processes.
+    // The attempts are loopback and network, six folders, three secrets, the grader, limits, and
+    // processes.
     assert_eq!(attempts.len(), 14, "{attempts:?}");
 }
 
@@ -70,7 +74,8 @@ fn a_hole_in_a_wall_is_found() {
         escaped(&attempts).join("; ")
     };
     let shown = Room { readable: vec![secret.clone()], ..folder() };
-    // Root's file, and root is not inside: with the right owner it can be read.
+    // If the grader is root, the file belongs to root, and the program inside cannot read it. So
+    // make the program's user the owner.
     let path = rustix::process::geteuid().is_root();
     if path {
         std::os::unix::fs::chown(&secret, Some(NOBODY), Some(NOBODY)).unwrap();
@@ -85,8 +90,10 @@ fn a_hole_in_a_wall_is_found() {
     assert_eq!(write(&many), "start 500 processes");
 }
 
-/// A room has a `/tmp` of its own, in which it may write. What of the machine's is shown there it may not touch, also if the grader is
-/// not root, so that whoever is inside owns the folders on the way (run as root, this sees only that all is in its place).
+/// A sandbox has its own `/tmp`, which the program inside may write. Some folders of the machine's
+/// `/tmp` are visible there, and the program may write only those that the room allows. This is
+/// hardest if the grader is not root, because the program then owns the parent folders. As root,
+/// the test only checks that the folders are visible as expected.
 #[test]
 fn a_workshop_below_tmp_is_as_closed_as_any() {
     let Some(_alone) = can_make_rooms() else { return };
@@ -114,7 +121,7 @@ fn another_user_is_a_sandbox_only_without_a_network() {
     let ours = [home.path().to_owned(), "/usr".into(), "/".into(), "/etc".into()];
     let attempts = selftest::run(&sandbox, &folder(), &[secret], &ours).unwrap();
     place::sweep_user(SWEPT);
-    // Whether there is a network is this machine's business; everything else has to hold.
+    // This machine may or may not have a network. Everything else must hold.
     let others: Vec<&str> =
         escaped(&attempts).into_iter().filter(|what| *what != selftest::NETWORK).collect();
     assert_eq!(others, [""; 0], "{attempts:?}");

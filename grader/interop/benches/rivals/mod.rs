@@ -1,4 +1,5 @@
-//! What the benches of whole clusters share: etcd as processes, one client for both rivals, turns, and the disk's own speed.
+//! Shared code of the benches that compare our clusters with etcd. It starts etcd, gives all
+//! systems the same writes, measures them in turns, and measures the disk.
 
 use std::fs::File;
 use std::future::Future;
@@ -13,7 +14,7 @@ use tempfile::TempDir;
 use tokio::task::JoinSet;
 use tonic::transport::{Channel, Endpoint};
 
-/// How long one turn measures, after how long a warm-up.
+/// The length of the measurement in a turn, and of the warm-up before it.
 pub const TURN: Duration = Duration::from_secs(2);
 const WARM_UP: Duration = Duration::from_millis(700);
 
@@ -21,7 +22,8 @@ const CONNECTIONS: usize = 8;
 const KEYS: u64 = 100_000;
 pub const VALUE: usize = 128;
 
-/// What is needed of etcd's API, by hand: it would take a compiler of its own to build its client.
+/// The necessary parts of etcd's API, written by hand. Generating its client would need a compiler
+/// for `.proto` files.
 mod wire {
     #[derive(Clone, PartialEq, prost::Message)]
     pub struct PutRequest {
@@ -49,35 +51,35 @@ mod wire {
     }
 }
 
-/// Whoever can put.
+/// A client that can write a key.
 pub trait Puts: Clone + Send + 'static {
-    /// The n-th put; true if it is done.
+    /// Executes the n-th put, and returns whether it succeeded.
     fn nth(&mut self, n: u64) -> impl Future<Output = bool> + Send;
 }
 
-/// A connection to one member of a group.
-pub trait Door: Puts {
-    /// Whether whoever is behind it leads.
+/// A connection to a member of a group.
+pub trait Connection: Puts {
+    /// Returns whether this member is the leader.
     fn leads(&mut self) -> impl Future<Output = bool> + Send;
 }
 
-/// The n-th key and value, for all rivals alike.
+/// Returns the n-th key and value, which are the same for all systems.
 pub fn pair(n: u64) -> (Vec<u8>, Vec<u8>) {
     let n = n.wrapping_mul(61_803) % KEYS;
     (format!("key{n:012}").into_bytes(), vec![b'v'; VALUE])
 }
 
-/// A connection to a member of etcd.
+/// A connection to an etcd member.
 #[derive(Clone)]
-pub struct EtcdDoor(tonic::client::Grpc<Channel>);
+pub struct EtcdConnection(tonic::client::Grpc<Channel>);
 
-impl EtcdDoor {
-    /// Over this channel.
+impl EtcdConnection {
+    /// Creates a client that uses this channel.
     pub fn new(channel: Channel) -> Self {
-        EtcdDoor(tonic::client::Grpc::new(channel))
+        EtcdConnection(tonic::client::Grpc::new(channel))
     }
 
-    /// One call; nothing if it fails.
+    /// Makes a call, and returns `None` if it fails.
     pub async fn call<Q, A>(&mut self, ask: Q, path: &'static str) -> Option<A>
     where
         Q: prost::Message + Send + Sync + 'static,
@@ -91,7 +93,7 @@ impl EtcdDoor {
     }
 }
 
-impl Puts for EtcdDoor {
+impl Puts for EtcdConnection {
     async fn nth(&mut self, n: u64) -> bool {
         let (key, value) = pair(n);
         let put = wire::PutRequest { key, value };
@@ -99,7 +101,7 @@ impl Puts for EtcdDoor {
     }
 }
 
-impl Door for EtcdDoor {
+impl Connection for EtcdConnection {
     async fn leads(&mut self) -> bool {
         let path = "/etcdserverpb.Maintenance/Status";
         let status: Option<wire::Status> = self.call(wire::Nothing {}, path).await;
@@ -110,7 +112,7 @@ impl Door for EtcdDoor {
     }
 }
 
-/// Three processes of etcd.
+/// Three etcd processes.
 pub struct Etcd {
     members: Vec<Child>,
     pub addresses: Vec<String>,
@@ -118,9 +120,9 @@ pub struct Etcd {
 }
 
 impl Etcd {
-    /// `None`: it is not installed.
+    /// Starts three members. Returns `None` if etcd is not installed.
     pub fn start() -> Option<Etcd> {
-        let dir = TempDir::new().expect("there is room for a few small disks");
+        let dir = TempDir::new().expect("a temporary directory can be created");
         let (clients, peers) = (addresses(3, 2379), addresses(3, 2380));
         let named = |n: usize| format!("n{n}=http://{}", peers[n]);
         let group = (0..3).map(named).collect::<Vec<_>>().join(",");
@@ -151,18 +153,23 @@ impl Drop for Etcd {
     }
 }
 
-/// Connections to whoever leads.
-pub async fn doors<D: Door>(addresses: &[String], door: impl Fn(Channel) -> D) -> Vec<D> {
+/// Returns connections to the leader.
+pub async fn connect_to_leader<D: Connection>(
+    addresses: &[String],
+    connection: impl Fn(Channel) -> D,
+) -> Vec<D> {
     let connect = |address: &str| Endpoint::from_shared(format!("http://{address}")).unwrap();
     for _ in 0..200 {
         for address in addresses {
             let Ok(channel) = connect(address).connect().await else { continue };
-            if door(channel).leads().await {
-                let mut doors = Vec::new();
+            if connection(channel).leads().await {
+                let mut connections = Vec::new();
                 for _ in 0..CONNECTIONS {
-                    doors.push(door(connect(address).connect().await.expect("it just answered")));
+                    connections.push(connection(
+                        connect(address).connect().await.expect("it just answered"),
+                    ));
                 }
-                return doors;
+                return connections;
             }
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -170,7 +177,7 @@ pub async fn doors<D: Door>(addresses: &[String], door: impl Fn(Channel) -> D) -
     panic!("{addresses:?} found no leader in twenty seconds");
 }
 
-/// What was measured of one rival at one number of clients.
+/// The measurements of one system with one number of clients.
 #[derive(Default)]
 pub struct Point {
     pub micros: Vec<u64>,
@@ -194,20 +201,20 @@ impl Point {
     }
 }
 
-/// One turn.
-pub async fn turn<P: Puts>(doors: &[P], clients: usize, point: &mut Point) {
+/// Runs one turn and adds its measurements to `point`.
+pub async fn turn<P: Puts>(connections: &[P], clients: usize, point: &mut Point) {
     let (counting, stop) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
     let keys = Arc::new(AtomicU64::new(0));
     let mut tasks = JoinSet::new();
     for client in 0..clients {
-        let mut door = doors[client % doors.len()].clone();
+        let mut connection = connections[client % connections.len()].clone();
         let (counting, stop, keys) = (counting.clone(), stop.clone(), keys.clone());
         tasks.spawn(async move {
             let mut micros = Vec::new();
             while !stop.load(Ordering::Relaxed) {
                 let n = keys.fetch_add(1, Ordering::Relaxed);
                 let began = Instant::now();
-                let done = door.nth(n).await;
+                let done = connection.nth(n).await;
                 if done && counting.load(Ordering::Relaxed) {
                     micros.push(u64::try_from(began.elapsed().as_micros()).unwrap());
                 }
@@ -225,7 +232,7 @@ pub async fn turn<P: Puts>(doors: &[P], clients: usize, point: &mut Point) {
     point.micros.extend(tasks.join_all().await.into_iter().flatten());
 }
 
-/// What a write of 512 bytes and its fdatasync cost now, in microseconds.
+/// Writes 512 bytes and calls fdatasync, 200 times. Returns the time of each in microseconds.
 pub fn fdatasync(dir: &TempDir) -> Vec<u64> {
     let mut file = File::create(dir.path().join("synced")).expect("there is room");
     file.write_all(&vec![0; 1 << 20]).and_then(|()| file.sync_all()).expect("there is room");
@@ -238,7 +245,7 @@ pub fn fdatasync(dir: &TempDir) -> Vec<u64> {
     (0..200).map(sync).collect()
 }
 
-/// A list from the environment.
+/// Reads a comma-separated list from the environment.
 pub fn wanted(name: &str, default: &str) -> Vec<String> {
     let text = std::env::var(name).unwrap_or_else(|_| default.into());
     text.split(',').map(str::to_owned).collect()

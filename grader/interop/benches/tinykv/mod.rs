@@ -1,4 +1,4 @@
-//! A scheduler and some stores of `tinykv`, each a process of its own, as a bench sees them.
+//! Starts a scheduler and several stores of `tinykv` for the benches, each as a separate process.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader};
@@ -18,13 +18,14 @@ use tempfile::TempDir;
 use tokio::time::sleep;
 use tonic::transport::Channel;
 
-/// How often something is looked for that a cluster does by itself, a tenth of a second apart.
+/// The number of checks, a tenth of a second apart, until a change that the cluster makes by itself
+/// is overdue.
 const LOOKS: usize = 600;
 
-/// Connections to a store, for all clients together.
+/// The number of connections to a store. All clients share them.
 const CONNECTIONS: usize = 8;
 
-/// The processes: the scheduler, then the stores.
+/// The processes, with the scheduler first and then the stores.
 pub struct Cluster {
     processes: Vec<(Child, String)>,
     #[allow(dead_code)] // as `pd_addr`
@@ -38,9 +39,10 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts a cluster on new disks, and waits until each store has a copy of its data.
+    /// Starts a cluster with empty data directories, and waits until each store has a replica of
+    /// the data.
     pub async fn start(stores: usize) -> Cluster {
-        let dir = TempDir::new().expect("there is room for a few small disks");
+        let dir = TempDir::new().expect("a temporary directory can be created");
         let addresses = addresses(1 + stores, 20460);
         let binary = binary::build_of("txn", "tinykv");
         let replicas = stores.to_string();
@@ -63,7 +65,7 @@ impl Cluster {
             BufReader::new(stdout).read_line(&mut banner).expect("the banner is text");
             let pages =
                 banner.split_whitespace().find_map(|word| word.strip_prefix("status-addr="));
-            (child, pages.expect("it has not ended").to_owned())
+            (child, pages.expect("the process is ready").to_owned())
         };
         let processes = addresses.iter().enumerate().map(start).collect();
         let url = format!("http://{}", addresses[0]);
@@ -82,16 +84,17 @@ impl Cluster {
             }
             sleep(Duration::from_millis(100)).await;
         }
-        panic!("a minute was not enough for {stores} copies of the data");
+        panic!("the data did not get {stores} replicas in a minute");
     }
 
-    /// Where PD is.
+    /// Returns PD's address.
     #[allow(dead_code)] // for the bench of transactions
     pub fn pd_addr(&self) -> &str {
         &self.pd_addr
     }
 
-    /// Who leads the region of a raw key, what to say to it, and how many members it has.
+    /// Returns the address of the leader of a raw key's region, the context for requests, and the
+    /// number of replicas. The number is 0 while a replica is not complete.
     async fn place(&self, key: &[u8]) -> Option<(String, Context, usize)> {
         let header = Some(self.header);
         let ask =
@@ -111,7 +114,8 @@ impl Cluster {
         Some((store.address, context, settled))
     }
 
-    /// A line to whoever leads the region of a raw key, one of a few that all clients share, and what to say to it.
+    /// Returns a client for the leader of a raw key's region, and the context for requests. All
+    /// clients share a few connections.
     pub async fn leader(&self, key: &[u8]) -> Option<(TikvClient<Channel>, Context)> {
         let (address, context, _) = self.place(key).await?;
         let slot = self.asked.fetch_add(1, Ordering::Relaxed) % CONNECTIONS;
@@ -121,9 +125,9 @@ impl Cluster {
         Some((TikvClient::new(channel.clone()), context))
     }
 
-    /// Cuts at these raw keys, which must rise.
+    /// Splits regions at these raw keys, which must be in ascending order.
     pub async fn split(&self, keys: &[Vec<u8>]) {
-        // The last part keeps the id: so each batch cuts what is left.
+        // The last part keeps the region's id, so the next batch splits that part.
         for keys in keys.chunks(64) {
             let mut done = false;
             for _ in 0..LOOKS {
@@ -133,7 +137,7 @@ impl Cluster {
                 }
                 sleep(Duration::from_millis(100)).await;
             }
-            assert!(done, "a minute was not enough for a split");
+            assert!(done, "a split did not succeed in a minute");
         }
     }
 
@@ -148,19 +152,19 @@ impl Cluster {
         done.is_ok_and(|done| done.get_ref().region_error.is_none())
     }
 
-    /// A number on the pages of the stores, added up.
+    /// Returns the sum of a metric over all stores.
     pub fn metric(&self, name: &str) -> f64 {
         self.processes.iter().skip(1).map(|(_, pages)| metric(pages, name)).sum()
     }
 
-    /// A store's process.
+    /// Returns the process id of a store.
     pub fn process(&self, store: usize) -> u32 {
         assert!(store < self.stores);
         self.processes[1 + store].0.id()
     }
 }
 
-/// A number on somebody's page for Prometheus; 0 if it is not there.
+/// Returns a value from a `/metrics` page, or 0 if it is missing.
 pub fn metric(pages: &str, name: &str) -> f64 {
     metrics(pages).and_then(|all| all.get(name).copied()).unwrap_or(0.)
 }

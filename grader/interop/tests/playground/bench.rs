@@ -1,4 +1,4 @@
-//! `tinykv bench`, through the real binary. How fast is no question here: what is counted is.
+//! Tests `tinykv bench` with the real binary. The tests check the counts, not the speed.
 
 use super::running::{Playground, tinykv};
 
@@ -46,7 +46,7 @@ fn a_bank_keeps_its_money_and_a_wrong_sum_ends_it() {
         assert_eq!(outcome["failed"], 0, "{outcome}");
         assert!(done(&outcome, "transfer") > 0 && done(&outcome, "sum") > 0, "{outcome}");
     }
-    // Somebody takes money away.
+    // Take some money away.
     playground.says(&["txn", "put", "bank/0000000003", "0"]);
     let mut bench = tinykv();
     let bench = bench.args(["bench", "--pd", &playground.pd, "bank", "--skip-load"]).args(flags);

@@ -1,4 +1,4 @@
-//! `tinykv ctl`, through the real binary.
+//! Tests `tinykv ctl` with the real binary.
 
 use tempfile::TempDir;
 
@@ -7,7 +7,7 @@ use super::running::{Playground, until};
 #[test]
 fn each_command_says_what_it_found_or_did() {
     let playground = Playground::start();
-    // Raw keys, with bytes that are no text.
+    // Raw keys, including bytes that are not valid UTF-8.
     playground.says(&["put", "greeting", "hello"]);
     playground.says(&["put", "\\xff\\x00", "a b"]);
     assert_eq!(playground.says(&["get", "greeting"]), "hello\n");
@@ -16,7 +16,7 @@ fn each_command_says_what_it_found_or_did() {
     assert_eq!(playground.says(&["scan", "h", "--limit", "1"]), "\\xff\\x00 = a b\n");
     playground.says(&["delete", "greeting"]);
     assert_eq!(playground.says(&["get", "greeting"]), "(nothing)\n");
-    // Transactional ones are others, and have versions.
+    // Transactional keys are separate from raw keys, and have versions.
     playground.says(&["txn", "put", "alice", "100"]);
     playground.says(&["txn", "put", "alice", "200"]);
     assert_eq!(playground.says(&["txn", "get", "alice"]), "200\n");
@@ -38,7 +38,7 @@ fn each_command_says_what_it_found_or_did() {
     let region = playground.says(&["region", "alice"]);
     let id = region.split_whitespace().nth(1).expect("a region has an id").to_owned();
     assert_eq!(playground.says(&["region", &id]).split_whitespace().nth(1), Some(&id[..]));
-    // Another store leads, if the scheduler finds the time.
+    // The scheduler may refuse the transfer while it is busy, so repeat it.
     let follower = follower(&region);
     until("another leader", || {
         playground.ctl(&["transfer-leader", &id, &follower]);
@@ -47,7 +47,7 @@ fn each_command_says_what_it_found_or_did() {
     assert!(playground.says(&["tso"]).contains(" ms since 1970"));
 }
 
-/// A store with a peer that does not lead.
+/// Returns a store with a peer that is not the leader.
 fn follower(region: &str) -> String {
     let (_, peers) = region.split_once("peers ").expect("it has peers");
     let peer = peers.split(", ").find(|peer| !peer.contains("leads")).expect("three peers");
@@ -67,7 +67,7 @@ fn a_script_runs_a_transaction_and_ends_at_the_first_error() {
         "{said}"
     );
 
-    // One of two that overlap comes too late, and hears so.
+    // A rollback forgets the transaction's writes.
     let late = playground.script("txn begin\ntxn put alice 3\ntxn rollback\ntxn get alice\n");
     assert!(String::from_utf8_lossy(&late.stdout).ends_with("1 writes forgotten\n1\n"), "{late:?}");
 
@@ -114,7 +114,7 @@ fn a_playground_ends_in_order_and_has_its_data_and_its_stores_again() {
     playground.says(&["txn", "put", "alice", "100"]);
     let added = playground.says(&["add-store"]);
     assert!(added.starts_with("store ") && added.ends_with(" is new\n"), "{added}");
-    assert!(playground.interrupt(), "ctrl-c did not end it well");
+    assert!(playground.interrupt(), "the playground did not end cleanly after ctrl-c");
 
     let playground = Playground::start_in(data.path());
     assert_eq!(playground.says(&["get", "greeting"]), "hello\n");
@@ -129,10 +129,10 @@ fn stores_die_and_links_break_and_the_data_is_there() {
     playground.says(&["txn", "put", "alice", "100"]);
     let region = playground.says(&["region", "alice"]);
     let leader = region.split(" leads").next().and_then(|before| before.rsplit(' ').next());
-    let leader = leader.expect("somebody leads").to_owned();
+    let leader = leader.expect("the region has a leader").to_owned();
     let other = follower(&region);
     playground.says(&["kill-store", &leader]);
-    // The other two have a majority.
+    // The other two stores are a majority.
     assert_eq!(playground.says(&["txn", "get", "alice"]), "100\n");
     playground.says(&["txn", "put", "alice", "200"]);
     let said = playground.complains(&["kill-store", &leader]);

@@ -1,17 +1,17 @@
-//! The dashboard: what a browser shows, and who may press its buttons.
+//! Tests the dashboard: what a browser shows, and which requests may change something.
 
 use interop::browser::{Browser, chromium};
 
 use super::running::{Playground, http, until};
 
-/// Regions on the page that this store leads.
+/// Returns a JavaScript expression for the number of regions on the page that this store leads.
 fn led_by(store: &str) -> String {
     format!(
         "[...document.querySelectorAll('#strip .region')].filter(r => r.dataset.leader === '{store}').length"
     )
 }
 
-/// Something in the card of a store.
+/// Returns a JavaScript expression for a part of a store's card.
 fn card(store: &str, rest: &str) -> String {
     format!("document.querySelector('.store[aria-label=\"store {store}\"]'){rest}")
 }
@@ -32,7 +32,7 @@ fn a_store_is_killed_in_the_browser_and_the_strip_changes() {
     }
     browser.open(&format!("http://{}/", playground.status));
     browser.until("document.querySelectorAll('#strip .region').length === 8");
-    // Something to see: a bank, by its button.
+    // Start the bank with its button, so that there is some load.
     browser.eval("[...document.querySelectorAll('#actions button')].find(b => b.textContent === 'run').click()");
     browser.until("/[1-9][0-9]* transfers/.test(document.querySelector('#bank').textContent)");
     browser.until("[...document.querySelectorAll('.store .state')].filter(s => s.textContent === 'alive').length === 3");
@@ -40,10 +40,10 @@ fn a_store_is_killed_in_the_browser_and_the_strip_changes() {
     browser.eval("document.querySelectorAll('#strip .region')[2].click()");
     browser.until("document.querySelector('#region').textContent.includes('voter')");
 
-    // The store that leads most dies by a click.
+    // Kill the store that leads the most regions, with a click.
     let busiest = "(() => { const n = {}; for (const r of document.querySelectorAll('#strip .region')) n[r.dataset.leader] = (n[r.dataset.leader] || 0) + 1; return Object.entries(n).sort((a, b) => b[1] - a[1])[0][0]; })()";
     let store = browser.eval(busiest).as_str().expect("a store").to_owned();
-    assert!(browser.eval(&led_by(&store)).as_f64() > Some(0.), "nothing is led by store {store}");
+    assert!(browser.eval(&led_by(&store)).as_f64() > Some(0.), "store {store} leads no region");
     browser.eval(&card(&store, ".querySelector('button.danger[data-when=runs]').click()"));
     browser
         .until(&format!("{} === 'killed'", card(&store, ".querySelector('.state').textContent")));
@@ -56,10 +56,10 @@ fn a_store_is_killed_in_the_browser_and_the_strip_changes() {
 
     browser.eval(&card(&store, ".querySelector('button[data-when=away]').click()"));
     browser.until(&format!("{} === 'alive'", card(&store, ".querySelector('.state').textContent")));
-    // Whatever died: the money is there.
+    // The bank's total must be the same after the failure.
     let bank = browser.eval("document.querySelector('#bank').textContent").to_string();
     assert!(!bank.contains("wrong"), "{bank}");
-    // And a keyboard is enough: the first region can be reached and pressed.
+    // The page also works with a keyboard: the first region can get the focus and is a button.
     let focus = browser.eval("(() => { const r = document.querySelector('#strip .region'); r.focus(); return document.activeElement === r && r.tagName === 'BUTTON' && r.getAttribute('aria-label').includes('led by'); })()");
     assert_eq!(focus, true);
 }
@@ -71,7 +71,7 @@ fn only_the_page_itself_may_change_something() {
     let (status, page) = playground.http(&format!("GET / HTTP/1.1\r\nHost: {ours}"));
     assert!(status.contains("200"), "{status}");
     let (_, rest) = page.split_once("name=\"token\" content=\"").expect("the page has a token");
-    let token = &rest[..rest.find('"').expect("it ends")];
+    let token = &rest[..rest.find('"').expect("the token ends with a quote")];
     assert_eq!(token.len(), 32, "{token}");
     let post = |host: &str, more: &str| {
         playground.http(&format!("POST /control/bank/end HTTP/1.1\r\nHost: {host}{more}")).0
@@ -84,19 +84,20 @@ fn only_the_page_itself_may_change_something() {
             "a page from elsewhere",
             post(&ours, &format!("{}\r\nOrigin: http://evil.example", with(token))),
         ),
-        ("a name bent to our address", post("evil.example", &with(token))),
+        ("a foreign name for our address", post("evil.example", &with(token))),
     ];
     for (who, status) in refused {
         assert!(status.contains("403"), "{who}: {status}");
     }
-    // With it, the bank says that there is none to end.
+    // With the token, the request is accepted. It fails only because no bank is running.
     assert!(post(&ours, &with(token)).contains("400"));
     let own = format!("{}\r\nOrigin: http://{ours}", with(token));
     assert!(post(&ours, &own).contains("400"));
-    // Who has bent a name to our address does not get the page, and so no token.
+    // A page whose name resolves to our address cannot load the dashboard, and so cannot get the
+    // token.
     let (status, page) = playground.http("GET / HTTP/1.1\r\nHost: evil.example:80");
     assert!(status.contains("403") && !page.contains(token), "{status}");
-    // The scheduler's own orders are for commands, not for pages.
+    // The scheduler's own orders are for command-line tools, not for web pages.
     let order = format!(
         "POST /regions/2/remove-peer/1 HTTP/1.1\r\nHost: {ours}\r\nOrigin: http://evil.example"
     );
@@ -110,7 +111,8 @@ fn a_store_shows_what_it_has_and_has_no_buttons() {
     let (_, status) =
         playground.http(&format!("GET /status HTTP/1.1\r\nHost: {}", playground.status));
     assert!(status.contains("\"stores\""), "{status}");
-    // Where a store's pages are, the scheduler knows; the welcome says it, too.
+    // The scheduler knows the address of a store's pages, and the playground prints it at its
+    // start.
     let page = playground.store_pages();
     let (status, html) = http(&page, &format!("GET / HTTP/1.1\r\nHost: {page}"));
     assert!(
@@ -123,7 +125,7 @@ fn a_store_shows_what_it_has_and_has_no_buttons() {
         let (_, numbers) = http(&page, &format!("GET /dashboard/numbers HTTP/1.1\r\nHost: {page}"));
         serde_json::from_str::<serde_json::Value>(&numbers).expect("it is JSON")
     };
-    // Each of them moves.
+    // Reads and writes change these numbers.
     for n in 0..5 {
         playground.says(&["txn", "put", &format!("key{n}"), "value"]);
         playground.says(&["txn", "get", &format!("key{n}")]);

@@ -1,5 +1,6 @@
-//! Wrong ports, a cluster that is dead, nonsense on the command line and in scripts: each answer names the thing and the
-//! next step, and comes. Nothing hangs, nothing panics.
+//! Tests wrong ports, a cluster without a majority, and invalid input on the command line and in
+//! scripts. Each command must end in time with an error that names the problem and the next step.
+//! Nothing may hang or panic.
 
 use std::io::Write as _;
 use std::net::TcpListener;
@@ -8,21 +9,21 @@ use std::time::{Duration, Instant};
 
 use super::running::{Playground, tinykv};
 
-/// The longest that a command may take to give up.
-const PATIENCE: Duration = Duration::from_secs(45);
+/// The time limit until a command gives up.
+const TIMEOUT: Duration = Duration::from_secs(45);
 
-/// Runs a command that must fail; what it says.
+/// Runs a command that must fail, and returns its error.
 fn complaint(command: &mut Command) -> String {
     let began = Instant::now();
     let output = command.stdin(Stdio::null()).output().expect("it runs");
-    assert!(began.elapsed() < PATIENCE, "{command:?} took {:?}", began.elapsed());
+    assert!(began.elapsed() < TIMEOUT, "{command:?} took {:?}", began.elapsed());
     let said = said(&output);
     assert!(!output.status.success(), "{command:?} succeeded: {output:?}");
     assert!(output.status.code().is_some(), "{command:?} was killed: {said}");
     said
 }
 
-/// `tinykv`, with these words, at this cluster.
+/// Returns the command `tinykv` with these arguments, for the cluster of this PD.
 fn at(pd: &str, words: &[&str]) -> Command {
     let mut command = tinykv();
     command.args([words[0], "--pd", pd]).args(&words[1..]);
@@ -47,15 +48,15 @@ fn a_wrong_port_is_named_and_so_is_who_is_there() {
     let stores = playground.says(&["store"]);
     let store = stores.split_whitespace().nth(2).expect("an address").to_owned();
     let cases: [(&str, &[&str]); 9] = [
-        ("127.0.0.1:1", &["nobody answers", "cargo playground"]),
+        ("127.0.0.1:1", &["cannot connect", "cargo playground"]),
         ("", &["HOST:PORT"]),
         ("2379", &["HOST:PORT"]),
         ("127.0.0.1", &["HOST:PORT"]),
         ("127.0.0.1:99999", &["HOST:PORT"]),
         ("no one's:2379", &["no one's:2379"]),
-        (&store, &["a store answers", "--pd"]),
-        (&playground.status, &["no PD", "status pages", "--pd"]),
-        (&silent, &["says nothing", "--pd"]),
+        (&store, &["this is a store", "--pd"]),
+        (&playground.status, &["not PD", "status pages", "--pd"]),
+        (&silent, &["does not answer", "--pd"]),
     ];
     std::thread::scope(|scope| {
         for (address, parts) in cases {
@@ -67,7 +68,7 @@ fn a_wrong_port_is_named_and_so_is_who_is_there() {
             });
         }
     });
-    // The other port.
+    // The same for `--status`.
     for (status, parts) in [("127.0.0.1:1", "cannot be reached"), (&playground.pd, "status pages")]
     {
         let words = ["ctl", "--status", status, "transfer-leader", "1", "1"];
@@ -133,7 +134,7 @@ fn nonsense_is_answered_in_words() {
         let said = complaint(&mut at(&playground.pd, words));
         has(&format!("{words:?}"), &said, &[part]);
     }
-    // Too much, and what is no text, in scripts.
+    // Scripts with lines that are too long or not valid UTF-8.
     let large = "v".repeat(2_500_000);
     let scripts: [(Vec<u8>, &str); 5] = [
         (b"put a 1\nget \xff\xfe\n".to_vec(), "line 2 is no text"),
@@ -149,14 +150,14 @@ fn nonsense_is_answered_in_words() {
         let mut ctl = at(&playground.pd, &["ctl"]);
         ctl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut running = ctl.spawn().expect("it starts");
-        // Who ends early does not read the rest.
+        // A command that ends early does not read the rest.
         let _ = running.stdin.take().expect("it is piped").write_all(&script);
         let output = running.wait_with_output().expect("it ends");
         let shown = String::from_utf8_lossy(&script[..script.len().min(40)]).into_owned();
         assert!(!output.status.success(), "{shown}: {output:?}");
         has(&shown, &said(&output), &[part]);
     }
-    // Nobody reads what is printed: `tinykv ctl scan | head -1`.
+    // The reader of the output ends early, as in `tinykv ctl scan | head -1`.
     playground.says(&["put", "greeting", "hello"]);
     let mut ctl = at(&playground.pd, &["ctl", "scan"]);
     let mut running = ctl.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");

@@ -1,4 +1,5 @@
-//! The binary `tinykv` as people use it: a playground, `ctl`, `bench`, and the dashboard in a browser.
+//! Tests the binary `tinykv` as people use it: a playground, `ctl`, `bench`, and the dashboard in a
+//! browser.
 
 mod bench;
 mod ctl;

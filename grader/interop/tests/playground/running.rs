@@ -1,4 +1,4 @@
-//! A playground that runs, as a process, and commands against it.
+//! Runs a playground as a process, and commands against it.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use interop::binary;
 
-/// How long a cluster may take to do what it should do by itself.
-pub const PATIENCE: Duration = Duration::from_secs(90);
+/// The time limit for changes that the cluster makes by itself.
+pub const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Between two looks.
+/// The time between two checks.
 pub const PAUSE: Duration = Duration::from_millis(200);
 
 /// A playground with three stores.
@@ -23,12 +23,12 @@ pub struct Playground {
 }
 
 impl Playground {
-    /// In memory, at ports that the system picks.
+    /// Starts a playground in memory, on ports that the system chooses.
     pub fn start() -> Playground {
         Playground::start_with(&["--memory"])
     }
 
-    /// With its data here.
+    /// Starts a playground with this data directory.
     pub fn start_in(data: &Path) -> Playground {
         Playground::start_with(&["--data", data.to_str().expect("a path of ours is text")])
     }
@@ -46,7 +46,7 @@ impl Playground {
         let stdout = process.stdout.take().expect("it is piped");
         let mut lines = BufReader::new(stdout).lines().map(|line| line.expect("it is text"));
         let banner = lines.next().expect("it says that it is ready, or why not to standard error");
-        // "store 1 at 127.0.0.1:20160:  http://127.0.0.1:20180/"
+        // Such as "store 1 at 127.0.0.1:20160:  http://127.0.0.1:20180/".
         let store = lines.find(|line| line.starts_with("store ")).expect("it names its stores");
         let pages = store.rsplit("http://").next().expect("a URL").trim_end_matches('/');
         let field = |name: &str| {
@@ -63,13 +63,13 @@ impl Playground {
         tinykv
     }
 
-    /// `tinykv ctl`, with these words.
+    /// Runs `tinykv ctl` with these arguments.
     pub fn ctl(&self, words: &[&str]) -> Output {
         let mut ctl = self.command("ctl");
         ctl.args(["--status", &self.status]).args(words).output().expect("it runs")
     }
 
-    /// What it prints; it must succeed.
+    /// Runs `tinykv ctl`, which must succeed, and returns its output.
     pub fn says(&self, words: &[&str]) -> String {
         let output = self.ctl(words);
         let error = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -77,26 +77,26 @@ impl Playground {
         String::from_utf8(output.stdout).expect("it is text")
     }
 
-    /// What it complains about; it must fail.
+    /// Runs `tinykv ctl`, which must fail, and returns its error.
     pub fn complains(&self, words: &[&str]) -> String {
         let output = self.ctl(words);
         assert!(!output.status.success(), "ctl {words:?} succeeded: {output:?}");
         String::from_utf8(output.stderr).expect("it is text")
     }
 
-    /// The commands of a script, piped in.
+    /// Runs `tinykv ctl` with a script on standard input.
     pub fn script(&self, lines: &str) -> Output {
         let mut ctl = self.command("ctl");
         ctl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut running = ctl.spawn().expect("it starts");
         let mut stdin = running.stdin.take().expect("it is piped");
-        // Who ends early does not read the rest.
+        // A command that ends early does not read the rest.
         let _ = stdin.write_all(lines.as_bytes());
         drop(stdin);
         running.wait_with_output().expect("it ends")
     }
 
-    /// `tinykv bench`, with these words and `--json`: what it measured.
+    /// Runs `tinykv bench --json` with these arguments and returns the results.
     pub fn bench(&self, words: &[&str]) -> serde_json::Value {
         let output = self.command("bench").args(words).arg("--json").output().expect("it runs");
         let error = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -104,7 +104,8 @@ impl Playground {
         serde_json::from_slice(&output.stdout).expect("it is JSON")
     }
 
-    /// Waits until the first region has three copies that vote: of two voters none can be spared.
+    /// Waits until the first region has three voters. With only two, a single failure would stop
+    /// it.
     pub fn wait_for_copies(&self) {
         until("a region with three voters", || {
             let regions = self.says(&["region"]);
@@ -113,22 +114,22 @@ impl Playground {
         });
     }
 
-    /// Where the pages of its first store are.
+    /// Returns the address of the first store's pages.
     pub fn store_pages(&self) -> String {
         self.store_pages.clone()
     }
 
-    /// A request to the status pages, as it stands: the first line of the answer, and what follows the head.
+    /// Sends a request to the status pages. Returns the first line of the response and its body.
     pub fn http(&self, head: &str) -> (String, String) {
         http(&self.status, head)
     }
 
-    /// ctrl-c, and whether it ended well.
+    /// Sends ctrl-c, and returns whether the playground ended successfully.
     pub fn interrupt(mut self) -> bool {
         let pid = i32::try_from(self.process.id()).expect("a process id is small");
         let pid = rustix::process::Pid::from_raw(pid).expect("it is not 0");
         rustix::process::kill_process(pid, rustix::process::Signal::INT).expect("it runs");
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
             if let Some(status) = self.process.try_wait().expect("it is our child") {
                 return status.success();
@@ -141,16 +142,17 @@ impl Playground {
 
 impl Drop for Playground {
     fn drop(&mut self) {
-        // It may have ended.
+        // The playground may have ended by itself.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-/// A request as it stands.
+/// Sends a request with this head and an empty body. Returns the first line of the response and its
+/// body.
 pub fn http(addr: &str, head: &str) -> (String, String) {
-    let mut stream = TcpStream::connect(addr).expect("somebody listens");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a time that is not 0");
+    let mut stream = TcpStream::connect(addr).expect("a server listens there");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("a time that is not 0");
     let request = format!("{head}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
     stream.write_all(request.as_bytes()).expect("it is read");
     let mut answer = String::new();
@@ -159,16 +161,16 @@ pub fn http(addr: &str, head: &str) -> (String, String) {
     (head.lines().next().unwrap_or_default().to_owned(), body.to_owned())
 }
 
-/// The binary.
+/// Returns the command `tinykv`.
 pub fn tinykv() -> Command {
     let mut command = Command::new(binary::build_of("txn", "tinykv"));
     command.env("NO_COLOR", "1");
     command
 }
 
-/// Looks until it is so.
+/// Waits until a condition is true.
 pub fn until(what: &str, so: impl Fn() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !so() {
         assert!(Instant::now() < deadline, "there is still not: {what}");
         std::thread::sleep(PAUSE);

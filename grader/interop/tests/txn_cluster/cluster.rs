@@ -1,4 +1,4 @@
-//! A scheduler and three stores, each a process of its own.
+//! Starts a scheduler and three stores, each as a separate process.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
@@ -20,10 +20,10 @@ use tonic::transport::Channel;
 
 pub const STORES: usize = 3;
 
-/// How long a cluster may take to do what it should do by itself.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The time limit for changes that the cluster makes by itself.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The processes: the scheduler, then the stores.
+/// The processes, with the scheduler first and then the stores.
 pub struct Cluster {
     dir: TempDir,
     addresses: Vec<String>,
@@ -33,13 +33,13 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts a cluster, and waits until its data is there three times.
+    /// Starts a cluster, and waits until its first region has three replicas.
     pub async fn start() -> Cluster {
         let addresses = group::addresses(1 + STORES, 20260);
         let url = format!("http://{}", addresses[0]);
         let pd = PdClient::new(Channel::from_shared(url).expect("an address").connect_lazy());
         let mut cluster = Cluster {
-            dir: TempDir::new().expect("there is room for a few small disks"),
+            dir: TempDir::new().expect("a temporary directory can be created"),
             processes: (0..=STORES).map(|_| None).collect(),
             addresses,
             pd,
@@ -55,7 +55,7 @@ impl Cluster {
         cluster
     }
 
-    /// Where PD is.
+    /// Returns PD's address.
     pub fn pd_addr(&self) -> &str {
         &self.addresses[0]
     }
@@ -65,7 +65,7 @@ impl Cluster {
         connecting.await.expect("the official client connects")
     }
 
-    /// kill -9 of the scheduler (0) or a store.
+    /// Kills the scheduler (0) or a store with SIGKILL.
     pub fn kill(&mut self, n: usize) {
         if let Some(mut child) = self.processes[n].take() {
             child.kill().expect("it runs");
@@ -73,7 +73,7 @@ impl Cluster {
         }
     }
 
-    /// Starts it, on its old disk and at its old address.
+    /// Starts the scheduler or a store, with its old data and address.
     pub fn revive(&mut self, n: usize) {
         let log = File::options().create(true).append(true).open(self.log(n));
         let mut command = Command::new(binary::build_of("txn", "tinykv"));
@@ -89,7 +89,7 @@ impl Cluster {
             .env("NO_COLOR", "1")
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
-            .stderr(log.expect("there is room for a log"))
+            .stderr(log.expect("the log file can be created"))
             .spawn()
             .expect("it starts");
         let mut banner = String::new();
@@ -107,7 +107,7 @@ impl Cluster {
         std::fs::read_to_string(self.log(n)).unwrap_or_default()
     }
 
-    /// The region of a key, as PD knows it.
+    /// Returns the region of a key from PD.
     pub async fn region(&self, key: &str) -> Option<GetRegionResponse> {
         let ask = GetRegionRequest {
             header: Some(self.header),
@@ -117,7 +117,7 @@ impl Cluster {
         self.pd.clone().get_region(ask).await.ok().map(tonic::Response::into_inner)
     }
 
-    /// Waits until the first region has all its copies.
+    /// Waits until the first region has all its replicas.
     async fn whole(&self) {
         let whole = |found: GetRegionResponse| {
             found.pending_peers.is_empty()
@@ -128,10 +128,10 @@ impl Cluster {
                 sleep(Duration::from_millis(100)).await;
             }
         };
-        timeout(PATIENCE, waiting).await.expect("the scheduler gives each region three peers");
+        timeout(TIMEOUT, waiting).await.expect("the scheduler gives each region three peers");
     }
 
-    /// The stores' ids and addresses, in the order in which they were started.
+    /// Returns the stores' ids and addresses, in the order in which they were started.
     pub async fn stores(&self) -> Vec<(u64, String)> {
         let ask = GetAllStoresRequest { header: Some(self.header), ..Default::default() };
         let stores = self.pd.clone().get_all_stores(ask).await.expect("the scheduler answers");
@@ -143,7 +143,8 @@ impl Cluster {
         self.addresses[1..].iter().map(one).collect()
     }
 
-    /// Who leads the region of a key, and what to say to it. `None`: not known now.
+    /// Returns a client for the leader of a key's region, and the context for requests. Returns
+    /// `None` if the leader is not known.
     pub async fn leader(&self, key: &str) -> Option<(TikvClient<Channel>, Context)> {
         let found = self.region(key).await?;
         let (region, leader) = (found.region?, found.leader?);
@@ -161,7 +162,7 @@ impl Cluster {
         Some((TikvClient::new(channel), context))
     }
 
-    /// Asks for a split, once; whether it was done.
+    /// Requests a split once, and returns whether it succeeded.
     pub async fn split(&self, key: &str) -> bool {
         let Some((mut store, context)) = self.leader(key).await else { return false };
         let request = SplitRegionRequest {
@@ -174,7 +175,7 @@ impl Cluster {
     }
 }
 
-/// The memcomparable encoding of a key.
+/// Returns the memcomparable encoding of a key.
 fn encode(key: &[u8]) -> Vec<u8> {
     let mut encoded = Vec::new();
     for start in (0..=key.len()).step_by(8) {
@@ -191,14 +192,14 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         for n in 0..self.processes.len() {
             if let Some(mut child) = self.processes[n].take() {
-                // It may have ended by itself.
+                // The process may have ended by itself.
                 let _ = child.kill();
                 let _ = child.wait();
             }
             let said = self.said(n);
             if std::thread::panicking() {
                 let tail: Vec<&str> = said.lines().rev().take(20).collect();
-                eprintln!("process {n} said, last first:\n{}", tail.join("\n"));
+                eprintln!("process {n} wrote, newest line first:\n{}", tail.join("\n"));
             } else {
                 assert!(!said.contains("panicked"), "process {n} panicked: {said}");
             }

@@ -1,5 +1,5 @@
-//! Clients that die between the prewrites of an async commit, over several regions. Nobody but the stores can finish what
-//! they leave; and the next reader hears the right answer, promptly.
+//! Tests clients that die between the prewrites of an async commit over several regions. Only the
+//! stores can finish such a transaction. The next reader must soon get the right answer.
 
 use std::time::{Duration, Instant};
 
@@ -9,17 +9,19 @@ use tikv_client::{TimestampExt as _, TransactionClient};
 use super::cluster::Cluster;
 use super::{begin, kinds, read, until};
 
-/// One key a region.
+/// One key per region.
 const REGIONS: [&str; 4] = ["a", "f", "p", "z"];
 
-/// Milliseconds for which the locks of these clients live.
+/// The time to live of the dead clients' locks, in milliseconds.
 const TTL: u64 = 1_000;
 
-/// An official reader gives up after a second and a half and asks again: it must not have to do that often, also on a machine
-/// that is busy. (Where nobody finishes such locks, it would do so until a garbage collection.)
+/// The time limit for a reader. An official reader gives up after 1.5 seconds and tries again, so a
+/// few retries are allowed, also on a busy machine. If the stores did not finish such transactions,
+/// it would retry until a garbage collection.
 const PROMPT: Duration = Duration::from_secs(5);
 
-/// What a client has sent when it dies, and the fate of its transaction.
+/// Tests clients that die after different numbers of prewrites. The reads must agree with the
+/// transaction's result.
 pub async fn async_commits(cluster: &Cluster, client: &TransactionClient) {
     for (name, prewritten, committed) in
         [("all", 4, true), ("but-one", 3, false), ("primary", 1, false), ("single", 1, true)]
@@ -35,15 +37,24 @@ pub async fn async_commits(cluster: &Cluster, client: &TransactionClient) {
             assert!(began.elapsed() < PROMPT, "{key}: a reader waited {:?}", began.elapsed());
             found.push(value.is_some());
         }
-        assert_eq!(found, vec![committed; keys.len()], "{name}: the same fate on every key");
+        assert_eq!(
+            found,
+            vec![committed; keys.len()],
+            "{name}: every key must have the same result"
+        );
         if committed {
-            // At the timestamp that its owner would have told: not before.
+            // The commit timestamp is the one that the stores promised to the client, and not an
+            // earlier one.
             assert!(promised > start);
             for (at, there) in [(promised, true), (promised - 1, false)] {
                 let at = tikv_client::Timestamp::from_version(at);
                 let kind = tikv_client::TransactionOptions::new_optimistic();
                 let value = client.snapshot(at, kind).get(keys[0].clone()).await.unwrap();
-                assert_eq!(value.is_some(), there, "{name}, at its commit and just before");
+                assert_eq!(
+                    value.is_some(),
+                    there,
+                    "{name}: visible at the commit timestamp, but not before"
+                );
             }
         }
     }
@@ -51,8 +62,8 @@ pub async fn async_commits(cluster: &Cluster, client: &TransactionClient) {
     a_cleanup_finishes(cluster, client).await;
 }
 
-/// Prewrites the first of these keys, one a request, and dies when the locks' time is over. Its start, and the largest timestamp
-/// that it was promised.
+/// Prewrites the first `prewritten` keys, with one request each, and waits until the locks have
+/// expired. Returns the start timestamp and the largest promised commit timestamp.
 async fn leave(
     cluster: &Cluster,
     client: &TransactionClient,
@@ -78,7 +89,7 @@ async fn leave(
             ..Default::default()
         };
         let answer = until("a prewrite", async || prewrite(cluster, key, &request).await).await;
-        assert_eq!(answer.errors, [], "nobody else is there");
+        assert_eq!(answer.errors, [], "there are no other writers");
         promised = promised.max(answer.min_commit_ts);
     }
     let over = start_version + ((TTL + 50) << 18);
@@ -101,7 +112,7 @@ async fn prewrite(
     answer.region_error.is_none().then_some(answer)
 }
 
-/// Who writes over a dead client's locks goes on as well, in every kind of transaction.
+/// Dead clients do not block writers for long either, with every kind of transaction.
 async fn writers_are_not_held_up(cluster: &Cluster, client: &TransactionClient) {
     for (n, kind) in kinds().iter().enumerate() {
         let keys: Vec<String> =
@@ -113,7 +124,11 @@ async fn writers_are_not_held_up(cluster: &Cluster, client: &TransactionClient) 
             let mut txn = begin(client, kind).await.ok()?;
             let done = async {
                 let value = txn.get_for_update(key.clone()).await?;
-                assert_eq!(value, Some(b"left".to_vec()), "it was committed, in every region");
+                assert_eq!(
+                    value,
+                    Some(b"left".to_vec()),
+                    "the dead client's transaction is committed in every region"
+                );
                 txn.put(key.clone(), "over").await?;
                 txn.commit().await
             };
@@ -129,7 +144,7 @@ async fn writers_are_not_held_up(cluster: &Cluster, client: &TransactionClient) 
     }
 }
 
-/// The older clients ask by KvCleanup, and do not know async commit at all.
+/// Older clients use KvCleanup and do not know async commit at all.
 async fn a_cleanup_finishes(cluster: &Cluster, client: &TransactionClient) {
     let keys: Vec<String> = REGIONS.iter().map(|region| format!("{region}/cleanup")).collect();
     let (start_version, promised) = leave(cluster, client, &keys, 4).await;

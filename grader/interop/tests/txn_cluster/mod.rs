@@ -1,21 +1,25 @@
-//! Real processes, the unmodified official client, transactions over many regions, and kill -9.
+//! Tests transactions of the unmodified official client over many regions, with real processes and
+//! kill -9.
 //!
-//! Sixteen tasks move money between accounts, while one store after the other is killed and restarted and regions are cut.
-//! Some of the clients die, too. Each snapshot that anybody takes must have the same
-//! sum. Each transfer leaves two receipts, in regions far apart: in the end both are there or neither, and both if the
-//! client was told that it has committed.
+//! Sixteen tasks transfer money between accounts, while the stores are killed and restarted in turn
+//! and regions are split. Some of the clients die, too. Every snapshot must have the same total.
+//! Each transfer also writes two receipts, at the two ends of the key space. At the end, a transfer
+//! must have both receipts or none. If its client was told that it has committed, it must have
+//! both.
 //!
-//! All kinds of transactions take part. When a client dies in an async commit, the official library's others ask what became
-//! of it, and could not find out by themselves; our stores finish such a transaction, over all its regions.
+//! All kinds of transactions take part. When a client dies in an async commit, the other official
+//! clients ask the stores for the result, because they cannot determine it by themselves. Our
+//! stores finish such a transaction in all its regions.
 //!
-//! Some seconds of it in a plain `cargo test`; the long run is
+//! A plain `cargo test` does this for some seconds. This command runs it longer:
 //!
 //! ```text
 //! TXN_CLUSTER_SECONDS=60 cargo test -p interop --test main -- txn_cluster --nocapture
 //! ```
 
-mod cluster;
+pub mod cluster;
 mod dead;
+mod scans;
 mod unsynced;
 
 use std::collections::BTreeSet;
@@ -37,11 +41,12 @@ const TASKS: u64 = 16;
 const ACCOUNTS: u64 = 24;
 const EACH: u64 = 1_000;
 
-/// A transfer that takes longer is given up where it stands: its client dies.
+/// The time limit for a transfer. After it, the client stops without any cleanup, as if it had
+/// died.
 const LIFE: Duration = Duration::from_secs(20);
 
-/// How long a cluster may take to do what it should do by itself.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The time limit for changes that the cluster makes by itself.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn kinds() -> [TransactionOptions; 5] {
     [
@@ -71,13 +76,13 @@ fn number(value: Option<Value>) -> u64 {
     text.parse().expect("it is a number")
 }
 
-/// The next number of a sequence that looks random.
+/// Returns the next number of a pseudorandom sequence.
 fn roll(state: &mut u64) -> u64 {
     *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
     *state >> 33
 }
 
-/// Moves some money; its receipts have this name.
+/// Transfers some money and writes two receipts with this name.
 async fn transfer(
     client: &TransactionClient,
     kind: &TransactionOptions,
@@ -116,7 +121,7 @@ struct Counts {
     snapshots: AtomicU64,
 }
 
-/// One task. Returns the names of the transfers that it was told have committed.
+/// Runs one task. Returns the names of the transfers that were reported as committed.
 async fn move_money(
     task: u64,
     client: TransactionClient,
@@ -131,7 +136,7 @@ async fn move_money(
             break;
         }
         let name = format!("{task:02}-{n:06}");
-        // One client in eight dies young, wherever it stands.
+        // One client in eight dies early, at any point of its transfer.
         let life = if n % 8 == 7 { Duration::from_millis(roll(&mut dice) % 60) } else { LIFE };
         let kind = &kinds[usize::try_from((task + n) % 5).expect("small")];
         let done = timeout(life, transfer(&client, kind, &mut dice, &name)).await;
@@ -156,7 +161,7 @@ async fn sum(client: &TransactionClient, at: Timestamp) -> Result<u64> {
     Ok(pairs.into_iter().map(|pair| number(Some(pair.1))).sum())
 }
 
-/// Takes snapshots, and adds them up.
+/// Takes snapshots and checks their totals.
 async fn watch_the_sum(
     client: TransactionClient,
     counts: Arc<Counts>,
@@ -172,7 +177,7 @@ async fn watch_the_sum(
     }
 }
 
-/// Tries until it works.
+/// Repeats an attempt until it succeeds.
 async fn until<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
     let trying = async {
         loop {
@@ -182,7 +187,7 @@ async fn until<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T 
             sleep(Duration::from_millis(100)).await;
         }
     };
-    timeout(PATIENCE, trying).await.unwrap_or_else(|_| panic!("still waiting: {what}"))
+    timeout(TIMEOUT, trying).await.unwrap_or_else(|_| panic!("still waiting: {what}"))
 }
 
 fn seconds() -> Duration {
@@ -229,13 +234,13 @@ async fn a_bank_under_kill_9_and_splits() {
         let now = client.current_timestamp().await.ok()?;
         sum(&client, now).await.ok()
     });
-    assert_eq!(total.await, ACCOUNTS * EACH, "the sum in the end");
+    assert_eq!(total.await, ACCOUNTS * EACH, "the total at the end");
     let left = receipts(&client, "a-receipt/").await;
     let right = receipts(&client, "z-receipt/").await;
     let half: Vec<_> = left.symmetric_difference(&right).collect();
-    assert!(half.is_empty(), "half of a transaction is there: {half:?}");
+    assert!(half.is_empty(), "transactions with only one of two receipts: {half:?}");
     let lost: Vec<_> = told.difference(&left).collect();
-    assert!(lost.is_empty(), "committed, and gone: {lost:?}");
+    assert!(lost.is_empty(), "committed, but lost: {lost:?}");
 
     let load = |count: &AtomicU64| count.load(Ordering::Relaxed);
     println!(
@@ -245,12 +250,12 @@ async fn a_bank_under_kill_9_and_splits() {
         load(&counts.given_up),
         load(&counts.snapshots)
     );
-    assert!(load(&counts.committed) > 0, "nothing was moved: the deaths stopped everything");
-    assert!(load(&counts.snapshots) > 0, "nobody could look");
-    assert!(splits > 0, "no region was cut");
+    assert!(load(&counts.committed) > 0, "no transfer was committed while stores were killed");
+    assert!(load(&counts.snapshots) > 0, "no snapshot could be read");
+    assert!(splits > 0, "no region was split");
 }
 
-/// The names of all receipts with this prefix.
+/// Returns the names of all receipts with this prefix.
 async fn receipts(client: &TransactionClient, prefix: &str) -> BTreeSet<String> {
     until("the receipts", async || {
         let now = client.current_timestamp().await.ok()?;
@@ -273,7 +278,8 @@ async fn receipts(client: &TransactionClient, prefix: &str) -> BTreeSet<String> 
     .await
 }
 
-/// Every kind of transaction over four regions; then what clients leave behind that die; then garbage.
+/// Tests every kind of transaction over four regions, then the locks of dead clients, and then
+/// garbage collection.
 #[tokio::test(flavor = "multi_thread")]
 async fn transactions_over_many_regions() {
     let cluster = Cluster::start().await;
@@ -281,6 +287,7 @@ async fn transactions_over_many_regions() {
     for boundary in ["d", "m", "t"] {
         until("a split", async || cluster.split(boundary).await.then_some(())).await;
     }
+    scans::over_boundaries(&cluster, &client).await;
     for (n, kind) in kinds().iter().enumerate() {
         let keys = ["a", "f", "p", "z"].map(|region| format!("{region}/{n}"));
         let mut txn = begin(&client, kind).await.unwrap();
@@ -300,7 +307,8 @@ async fn transactions_over_many_regions() {
     garbage_is_collected(&cluster, &client).await;
 }
 
-/// A client has prewritten two keys in two regions, has perhaps committed the primary, and is gone.
+/// Simulates a client that dies after it has prewritten two keys in two regions, and perhaps
+/// committed the primary.
 async fn a_client_dies(cluster: &Cluster, client: &TransactionClient, name: &str, committed: bool) {
     let (primary, secondary) = (format!("a/{name}"), format!("z/{name}"));
     let start_version = client.current_timestamp().await.unwrap().version();
@@ -323,7 +331,7 @@ async fn a_client_dies(cluster: &Cluster, client: &TransactionClient, name: &str
                 ..Default::default()
             };
             let answer = store.kv_prewrite(request).await.ok()?.into_inner();
-            assert_eq!(answer.errors, [], "nobody else is there");
+            assert_eq!(answer.errors, [], "there are no other writers");
             answer.region_error.is_none().then_some(())
         })
         .await;
@@ -350,12 +358,15 @@ async fn a_client_dies(cluster: &Cluster, client: &TransactionClient, name: &str
     assert_eq!(read(client, &primary).await.unwrap(), there);
 }
 
-/// Old versions go when the safe point has passed them; the newest stays.
+/// Old versions are collected below the safe point, and the newest one stays. A snapshot from
+/// before the safe point is refused; it must not look empty.
 async fn garbage_is_collected(cluster: &Cluster, client: &TransactionClient) {
+    let mut before = Vec::new();
     for value in ["one", "two", "three"] {
         let mut txn = begin(client, &kinds()[0]).await.unwrap();
         txn.put("f/old".to_owned(), value).await.unwrap();
         txn.commit().await.unwrap();
+        before.push(client.current_timestamp().await.unwrap());
     }
     let safe_point = client.current_timestamp().await.unwrap();
     assert!(client.gc(safe_point).await.unwrap());
@@ -367,4 +378,12 @@ async fn garbage_is_collected(cluster: &Cluster, client: &TransactionClient) {
     })
     .await;
     assert_eq!(read(client, "f/old").await.unwrap(), Some(b"three".to_vec()));
+    let old = || client.snapshot(before[0].clone(), TransactionOptions::new_optimistic());
+    let key = || "f/old".to_owned();
+    let got = old().get(key()).await;
+    assert!(got.is_err(), "a get at a collected timestamp has returned {got:?}");
+    let got = old().batch_get(vec![key()]).await.map(Iterator::count);
+    assert!(got.is_err(), "a batch get at a collected timestamp has returned {got:?} pairs");
+    let got = old().scan(key().., 10).await.map(Iterator::count);
+    assert!(got.is_err(), "a scan at a collected timestamp has returned {got:?} pairs");
 }

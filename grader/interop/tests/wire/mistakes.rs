@@ -1,4 +1,4 @@
-//! The comparisons are no rubber stamps: mistakes made on purpose are found, and named.
+//! Tests the comparisons themselves: they must find deliberate mistakes and name them.
 
 use interop::pair::Pair;
 use interop::{ONLY_OURS, official, ours, schema, trip};
@@ -10,10 +10,10 @@ use prost_reflect::prost_types::{
     MethodDescriptorProto,
 };
 
-/// Each of these mistakes, made in our own description, is found.
+/// Mistakes in our own descriptors are found.
 #[test]
 fn in_a_description() {
-    // What the finding must say, and how to earn it.
+    // The expected text of the finding, and a function that makes the mistake.
     type Mistake = (&'static str, fn(&mut FileDescriptorSet));
     let mistakes: [Mistake; 11] = [
         ("message kvrpcpb.GetRequest, field 40", |set| {
@@ -64,14 +64,14 @@ fn in_a_description() {
     }
 }
 
-/// Two types that are not the same message are told apart by their bytes or, if these are the same,
-/// by the names that they give to them.
+/// If one of our types is paired with another message of TiKV, the comparison notices it. Either
+/// the bytes differ, or the names of the fields do.
 #[test]
 fn in_a_type() {
     use official::{kvrpcpb as k, metapb as m, pdpb as p, raft_serverpb as r};
     use proto::{kvrpcpb, metapb, pdpb, raft_serverpb};
 
-    // The difference, the number of a field that shows it, and the two types.
+    // The difference, the field that shows it, and the two types.
     let pairs = [
         (
             "a field is unknown",
@@ -84,19 +84,19 @@ fn in_a_type() {
             Pair::of::<kvrpcpb::KeyRange, k::TxnInfo>("kvrpcpb.KeyRange"),
         ),
         (
-            "32 bits for 64",
+            "32 bits instead of 64",
             "field 2",
             Pair::of::<pdpb::GetGcSafePointResponse, p::GetGcSafePointV2Request>(
                 "pdpb.GetGCSafePointResponse",
             ),
         ),
         (
-            "text for bytes",
+            "text instead of bytes",
             "field 2",
             Pair::of::<raft_serverpb::KeyValue, m::StoreLabel>("raft_serverpb.KeyValue"),
         ),
         (
-            "one for many",
+            "one value instead of a list",
             "field 2",
             Pair::of::<kvrpcpb::RawBatchGetRequest, k::RawGetRequest>("kvrpcpb.RawBatchGetRequest"),
         ),

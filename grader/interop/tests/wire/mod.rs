@@ -1,16 +1,16 @@
-//! The wire: every message and every method of ours is the official client's.
+//! Checks that all our messages and methods are the same as the official client's.
 
 use interop::pair::PAIRS;
-use interop::{ONLY_OURS, calls, official, ours, schema, trip};
+use interop::{NEWER_FIELDS, ONLY_OURS, calls, official, ours, schema, trip};
 
+mod foreign;
 mod mistakes;
 
 fn none(findings: &[String], what: &str) {
     assert!(findings.is_empty(), "{what}, {} findings:\n{}", findings.len(), findings.join("\n"));
 }
 
-/// Every message is under test, or on the list of those that only we have. A message that nobody
-/// compared is one that may be wrong.
+/// Every message is compared, or listed as one that only we have.
 #[test]
 fn every_message_is_compared() {
     let listed: Vec<&str> = PAIRS.iter().map(|pair| pair.name).chain(ONLY_OURS.to_vec()).collect();
@@ -19,18 +19,29 @@ fn every_message_is_compared() {
     let missing = messages.iter().filter(|message| !listed.contains(&message.full_name()));
     let missing: Vec<String> = missing.map(|message| message.full_name().to_owned()).collect();
     none(&missing, "not compared with anything");
-    assert_eq!(messages.len(), listed.len(), "something is listed that we do not have");
+    assert_eq!(messages.len(), listed.len(), "a listed message does not exist");
 }
 
-/// Names, numbers, types, enum values and methods are those of kvproto, and what we leave out is
-/// reserved.
+/// Names, numbers, types, enum values and methods are the same as in kvproto. The numbers of parts
+/// that we leave out are reserved.
 #[test]
 fn descriptions_agree() {
     none(&schema::compare(&ours(), &official(), ONLY_OURS), "our .proto files differ");
 }
 
-/// Whatever we put into a message, the official type understands and gives back, and the other way
-/// round. Fields that we do not know do us no harm.
+/// A field may be left out of the comparison only while the official client does not have it.
+#[test]
+fn newer_fields_are_unknown_to_the_client() {
+    let pool = official();
+    for (message, field) in NEWER_FIELDS {
+        let theirs = pool.all_messages().find(|theirs| theirs.name() == *message);
+        let theirs = theirs.expect("the official client has the message");
+        assert!(theirs.get_field_by_name(field).is_none(), "compare {message}.{field} again");
+    }
+}
+
+/// The official types decode and return everything that our messages contain, and the other way
+/// round. Unknown fields cause no errors in our types.
 #[test]
 fn bytes_agree() {
     let (ours, official) = (ours(), official());
@@ -43,8 +54,8 @@ fn bytes_agree() {
     none(&findings, "the bytes differ");
 }
 
-/// A call of the official client reaches the method of that name. `Aborted` is our stub's answer;
-/// `Unimplemented` would be tonic's, to a path that our service does not have.
+/// A call of the official client reaches our method with the same name. Our stub answers `Aborted`;
+/// tonic answers `Unimplemented` if our service does not have the path.
 #[tokio::test]
 async fn calls_arrive() {
     let mut findings = Vec::new();
@@ -63,5 +74,5 @@ async fn calls_arrive() {
                 .push(format!("{} cannot be called by the official client", method.full_name()));
         }
     }
-    none(&findings, "calls go astray");
+    none(&findings, "calls do not reach their methods");
 }

@@ -1,6 +1,7 @@
-//! The Raft suite against raft-rs, as a program: `oracle-node grade TEST --seeds 1,2,3`.
+//! Runs the Raft suite against raft-rs: `oracle-node grade TEST --seeds 1,2,3`.
 //!
-//! With `ORACLE_LIE` set, raft-rs behind a lie.
+//! If the environment variable `ORACLE_LIE` names a mistake, such as `forgets-vote`, the node makes
+//! it.
 
 use std::process::ExitCode;
 

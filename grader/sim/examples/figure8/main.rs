@@ -1,9 +1,10 @@
-//! `cargo grade demo`: figure 8 of the Raft paper, broken on purpose.
+//! `cargo grade demo`: figure 8 of the Raft paper, with a deliberate mistake.
 //!
-//! A leader that commits whatever a majority has, also entries of earlier terms, loses acknowledged writes. First
-//! the story, step by step, with five nodes of the simulator's toy Raft and a network in our hands ([`story`]). Then
-//! nobody tells the simulator where to look: it draws faults from seeds until the same mistake shows ([`search`]).
-//! The broken line is a switch of the toy (`Bug::Figure8`), so nothing of yours is touched or needed.
+//! The leader commits every entry that a majority has, even one of an earlier term. So it loses
+//! acknowledged writes. First, [`story`] shows the scenario step by step, with five nodes of the
+//! simulator's toy Raft and a network that the example controls. Then [`search`] finds the same
+//! mistake without knowing the scenario: the simulator draws faults from seeds until a rule breaks.
+//! The mistake is a switch of the toy (`Bug::Figure8`), so the student's code is not needed.
 
 mod search;
 mod story;

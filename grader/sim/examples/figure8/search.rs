@@ -1,4 +1,4 @@
-//! The same mistake, found by seeds: how the failure of a graded test reads.
+//! Finds the mistake of figure 8 with random faults, and shows the failure as a graded test would.
 
 use sim::cluster::faults::Chaos;
 use sim::cluster::plan::Mix;
@@ -12,7 +12,7 @@ use sim::trace::{Event, render};
 
 use crate::toy::{Bug, Toy, dialect, setup};
 
-/// So many seeds are tried.
+/// The number of seeds to try.
 const SEEDS: u64 = 200;
 
 fn scenario(bug: Bug) -> Scenario {
@@ -23,24 +23,25 @@ fn scenario(bug: Bug) -> Scenario {
         .length(15 * SECOND)
 }
 
-/// What a seed finds.
+/// Returns the failure of a seed.
 fn failure(seed: u64, bug: Bug) -> Option<Failure> {
     let launch = InProcess(Toy::default);
     scenario(bug).run(&mut Run::new(seed, "demo", &launch)).err()
 }
 
-/// Shows what the simulator says of the broken leader; whether it found the mistake.
+/// Shows the failure that the simulator finds for the broken leader. Returns false if it finds
+/// none.
 pub fn show(seed: Option<u64>) -> bool {
     println!(
-        "The simulator, which knows nothing of this story, runs the same five nodes with clients, and lets seeds"
+        "Now the simulator runs the same five nodes with clients, without knowing the story. The seed"
     );
-    println!("decide what goes wrong: crashes, power cuts, partitions, lost and late messages.\n");
+    println!("decides the faults: crashes, power cuts, partitions, lost and late messages.\n");
     let is_it = |failure: &Failure| failure.what().contains("figure 8");
     let mut seeds = seed.map_or(1..=SEEDS, |seed| seed..=seed);
     let found = seeds.find(|seed| failure(*seed, Bug::Figure8).is_some_and(|f| is_it(&f)));
     let Some(seed) = found else {
         println!(
-            "With this seed nothing breaks: a bug that needs five steps does not show each time. Leave out --seed."
+            "No failure with this seed: this bug needs five steps, so most runs do not show it. Try without --seed."
         );
         return false;
     };
@@ -51,12 +52,12 @@ pub fn show(seed: Option<u64>) -> bool {
     for fact in failure.facts() {
         println!("  fact    {fact}");
     }
-    println!("  seed    {seed}: the same seed is the same run, to the byte");
+    println!("  seed    {seed}: the same seed always gives exactly the same run");
     println!("  again   cargo grade demo --seed {seed}");
-    println!("  read    docs/src/chapter-2a.md, and section 5.4.2 of the paper\n");
+    println!("  read    docs/src/chapter-2ab.md, and section 5.4.2 of the paper\n");
     let findings = run.findings();
     if let Some(plan) = &findings.shrunk {
-        println!("  It was made shorter: with less than this, nothing breaks.");
+        println!("  The shortest plan found that still fails:");
         plan.lines().for_each(|line| println!("    {line}"));
         println!();
     }
@@ -67,7 +68,7 @@ pub fn show(seed: Option<u64>) -> bool {
         println!("    {}", line.chars().take(140).collect::<String>());
     }
     match self::failure(seed, Bug::None) {
-        None => println!("\nThe same seed with the line repaired: nothing breaks."),
+        None => println!("\nThe same seed with the line repaired: no failure."),
         Some(other) => println!("\nThe same seed with the line repaired: {other}"),
     }
     true

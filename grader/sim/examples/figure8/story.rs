@@ -1,4 +1,5 @@
-//! Figure 8, frame by frame: five nodes, and a network that delivers what the story needs.
+//! Figure 8 step by step: five nodes, and a network that delivers only the messages that the
+//! scenario needs.
 
 use sim::cluster::protocol::Role;
 use sim::history::Op;
@@ -12,13 +13,13 @@ struct Node {
     disk: Vec<Record>,
 }
 
-/// Five nodes; node `n` is at `n - 1`.
+/// Five nodes. Node `n` has the index `n - 1`.
 struct Group {
     nodes: Vec<Node>,
     config: Config,
 }
 
-/// Which messages arrive, and how they look then.
+/// Decides whether a message arrives. May change the message.
 type Network = fn(&mut Message) -> bool;
 
 fn everything(_: &mut Message) -> bool {
@@ -29,8 +30,8 @@ fn votes(m: &mut Message) -> bool {
     matches!(m, Message::RequestVote { .. } | Message::Vote { .. })
 }
 
-/// What is of term 4 does not get through: as if the leader had sent less at a time, and the rest were late. Nor
-/// does anybody hear what is committed.
+/// Removes entries of term 4 and the commit index from messages. This simulates a leader whose
+/// newest entries are still on their way.
 fn nothing_of_term_4(m: &mut Message) -> bool {
     if let Message::Append { entries, commit, .. } = m {
         *commit = 0;
@@ -50,14 +51,15 @@ impl Group {
         &mut self.nodes[usize::try_from(id).unwrap() - 1]
     }
 
-    /// Crashes a node, and starts it from its disk.
+    /// Crashes a node, and starts it again with its disk.
     fn restart(&mut self, id: u64) {
         let config = self.config.clone();
         let node = self.node(id);
         node.raft = Raft::new(id, config, id, node.disk.clone());
     }
 
-    /// Lets time pass at one node that nobody hears, until it runs for this term; then the votes of `voters` come in.
+    /// Lets time pass only on this node until it starts an election for `term`. Then delivers the
+    /// votes of `voters`.
     fn elect(&mut self, id: u64, term: u64, voters: &[u64]) {
         let raft = &mut self.node(id).raft;
         while raft.term < term {
@@ -65,10 +67,11 @@ impl Group {
             raft.tick();
         }
         self.exchange(&[voters, &[id]].concat(), votes);
-        assert_eq!(self.node(id).raft.role, Role::Leader, "the story needs it");
+        assert_eq!(self.node(id).raft.role, Role::Leader, "the scenario needs this leader");
     }
 
-    /// Everybody writes to disk, and these nodes talk to each other for a while.
+    /// All nodes write to their disks, and the nodes in `among` exchange messages until no message
+    /// is left.
     fn exchange(&mut self, among: &[u64], network: Network) {
         for _ in 0..20 {
             let mut sent = Vec::new();
@@ -93,7 +96,7 @@ impl Group {
         }
     }
 
-    /// The leader's next heartbeat goes out, and whatever follows from it.
+    /// The leader sends its next heartbeat, and the nodes handle all messages that follow.
     fn beat(&mut self, leader: u64, among: &[u64], network: Network) {
         for _ in 0..2 {
             self.node(leader).raft.tick();
@@ -121,7 +124,8 @@ impl Group {
     }
 }
 
-/// Plays the story; the answer is whether the write was acknowledged, and whether it is still there at the end.
+/// Plays the scenario. Returns whether the write was acknowledged, and whether a running node still
+/// has it at the end.
 fn play(bug: Bug, tell: bool) -> (bool, bool) {
     let say = |text: &str| {
         if tell {
@@ -145,13 +149,13 @@ fn play(bug: Bug, tell: bool) -> (bool, bool) {
         .propose(Entry { term: 2, command: Some(Op::Put(b"x".to_vec(), b"1".to_vec())) });
     group.beat(1, &[1, 2], everything);
     say(
-        "  (a) n1 leads term 2. A client asks it to write x=1: that is 3@2, the entry with index 3 of term 2.\n      It reaches n2 only.",
+        "  (a) n1 leads term 2. A client asks it to write x=1. This becomes 3@2, the entry with index 3 and\n      term 2. Only n2 receives it.",
     );
     show(&group, &[]);
 
     group.elect(5, 3, &[3, 4]);
     say(
-        "  (b) n1 crashes. n5 is elected for term 3 by n3 and n4, which have never heard of x=1. It writes the\n      first entry of its term, 2@3, and crashes before it can send it.",
+        "  (b) n1 crashes. n5 is elected for term 3 by n3 and n4, which do not know of x=1. It writes the\n      first entry of its term, 2@3, and crashes before it can send it.",
     );
     show(&group, &[1]);
 
@@ -162,11 +166,11 @@ fn play(bug: Bug, tell: bool) -> (bool, bool) {
     }
     let acknowledged = group.node(1).raft.commit >= 3;
     say(
-        "  (c) n1 is back, and is elected for term 4. It sends what it has to n3, so 3@2 is now on n1, n2 and n3:\n      a majority of five. Its own entry of term 4 has reached nobody yet.",
+        "  (c) n1 is back, and is elected for term 4. It sends its log to n3, so 3@2 is now on n1, n2 and\n      n3: a majority of five. No other node has its own entry of term 4 yet.",
     );
     show(&group, &[5]);
     say(if acknowledged {
-        "      n1 counts three copies of 3@2, takes it for committed, and tells the client: x=1 is written."
+        "      n1 counts three copies of 3@2, considers it committed, and tells the client that x=1 is written."
     } else {
         "      n1 counts three copies of 3@2, sees that it is of an earlier term, and waits."
     });
@@ -187,26 +191,26 @@ fn play(bug: Bug, tell: bool) -> (bool, bool) {
     (acknowledged, kept)
 }
 
-/// Tells the story.
+/// Prints the scenario.
 pub fn tell() {
-    println!("Figure 8 of the Raft paper, with a leader that commits whatever a majority has.\n");
+    println!("Figure 8 of the Raft paper, with a leader that commits all entries of a majority.\n");
     let (acknowledged, kept) = play(Bug::Figure8, true);
     assert!(acknowledged && !kept, "the broken leader loses the write");
     println!(
-        "  The client was told that x=1 is written, and no node that is up has it any more. Every step was"
+        "  The client was told that x=1 is written, but no running node has it any longer. Every step was correct"
     );
     println!(
-        "  allowed but one: being on a majority is not enough for an entry of an earlier term, since a log that"
+        "  except for one: a majority is not sufficient for an entry of an earlier term, because a log that ends in"
     );
     println!(
-        "  ends in a later term can still win. Only when an entry of the leader's *own* term is on a majority can"
+        "  a later term can still win an election. When a majority has an entry of the leader's *own* term, no node"
     );
     println!(
-        "  nobody without it be elected; and with it, everything before is committed (section 5.4.2).\n"
+        "  without it can be elected. Then all entries before it are committed, too (section 5.4.2).\n"
     );
     let (acknowledged, _) = play(Bug::None, false);
     assert!(!acknowledged, "a correct leader waits");
     println!(
-        "  The same story with a correct leader: at (c) it says nothing, and so at (d) nobody was lied to.\n"
+        "  The same scenario with a correct leader: it does not answer the client at (c), so (d) breaks no promise.\n"
     );
 }

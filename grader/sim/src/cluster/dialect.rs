@@ -1,73 +1,77 @@
-//! How the world speaks to clients' and stores' code without knowing a single message type.
+//! Lets the world encode and decode messages without knowledge of their types.
 //!
-//! `sim` links no project crate, so it cannot build a `RawPutRequest` or read a `RaftMessage`. A suite, which
-//! links the messages, gives it a [`Dialect`]: encode this operation, decode that answer, describe that message.
-//! The judge trusts it: it is the judge's own code.
+//! `sim` links no project crate. So it cannot create a `RawPutRequest` or read a `RaftMessage`. A
+//! suite links these types, and provides a [`Dialect`] that encodes operations, decodes answers and
+//! describes messages. The judge trusts the dialect, because it is part of the judge.
 
 use super::protocol::{Channel, Micros, NodeId};
 use crate::history::{Op, OpResult};
 use crate::trace::Event;
 
-/// What a response means to a client.
+/// The meaning of a response for a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// The result.
+    /// The operation succeeded with this result.
     Result(OpResult),
-    /// Not here, and surely not done: ask that store, or (`None`) another after a pause.
+    /// The operation was certainly not executed, because the store is not the leader. Contains the
+    /// leader, if known. Otherwise, the client asks another store after a pause.
     NotLeader(Option<NodeId>),
-    /// Surely not done; ask again after a pause.
+    /// The operation was certainly not executed. The client tries again after a pause. Contains the
+    /// reason.
     Retry(String),
-    /// Surely not done, and no use asking again.
+    /// The operation was certainly not executed, and a retry cannot succeed. Contains the reason.
     Refused(String),
-    /// Nobody knows whether it was done.
+    /// It is unknown whether the operation was executed. Contains the reason.
     Unknown(String),
-    /// No correct store answers so. Ends the run as a violation.
+    /// No correct store gives this answer. The run ends with a violation.
     Nonsense(String),
 }
 
 /// A vote that a message grants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Vote {
-    /// In which term.
+    /// The term of the vote.
     pub term: u64,
-    /// To which peer.
+    /// The peer that gets the vote.
     pub candidate: u64,
 }
 
-/// What a message acknowledges as stored durably.
+/// The log position that a message acknowledges as durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Ack {
     /// The sender's term.
     pub term: u64,
-    /// All entries up to this index match the leader's and are durable.
+    /// All entries up to this index match the leader's log and are durable.
     pub index: u64,
 }
 
-/// What a message says, as far as traces and monitors care.
+/// The content of a message, as far as traces and monitors use it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MessageInfo {
-    /// Its type: `Append`, `RequestVote`, ...
+    /// The type of the message: `Append`, `RequestVote`, ...
     pub kind: String,
-    /// The rest in the compact notation: `base=4@1 [5@3] commit=4`.
+    /// The other fields in the compact notation: `base=4@1 [5@3] commit=4`.
     pub text: String,
-    /// The region that it is about; 0: none.
+    /// The region of the message, or 0.
     pub region: u64,
-    /// A *real* vote that it grants (not a PreVote).
+    /// The *real* vote that the message grants. A PreVote does not count.
     pub vote: Option<Vote>,
-    /// A success answer to an append or a snapshot.
+    /// The log position that a successful answer to an append or a snapshot acknowledges.
     pub ack: Option<Ack>,
 }
 
-/// A suite's tongue.
+/// The message formats of a suite.
 pub trait Dialect {
-    /// The RPC for an operation: its name, and the encoded request, as `client` sends it to store `to`.
+    /// Encodes an operation that `client` sends to the store `to`. Returns the name of the RPC and
+    /// the encoded request.
     fn request(&mut self, client: u64, op: &Op, to: NodeId) -> (String, Vec<u8>);
 
-    /// What the response from `from` says.
+    /// Decodes a response from the store `from`.
     fn answer(&mut self, client: u64, op: &Op, from: NodeId, response: &[u8]) -> Answer;
 
-    /// A message has come to somebody who is no store of this world, but whom the suite plays itself (a scheduler). What
-    /// it answers, to whom: each answer travels like any message.
+    /// Handles a message to a node that the suite simulates, such as a scheduler. Returns the
+    /// node's answers, each with its receiver. The answers travel through the network like other
+    /// messages.
     fn hears(
         &mut self,
         now: Micros,
@@ -79,15 +83,16 @@ pub trait Dialect {
         Vec::new()
     }
 
-    /// What a message between stores says. The default knows nothing: then promises in messages are not
-    /// watched, and traces show only sizes.
+    /// Describes a message between stores. The default returns only the channel. Then the monitors
+    /// do not check promises in messages, and traces show only the channel and the size.
     fn message(&mut self, from: NodeId, to: NodeId, channel: Channel, bytes: &[u8]) -> MessageInfo {
         let _ = (from, to, bytes);
         MessageInfo { kind: channel.to_string(), ..MessageInfo::default() }
     }
 
-    /// More about a message, for a trace that is kept: better words in `info`, and what the message tells of its sender
-    /// (locks, records). It is called right after [`Dialect::message`], and must not change what that says later.
+    /// Adds details for a recorded trace: a better text in `info`, and events that the message
+    /// implies about its sender (locks, records). The world calls this right after
+    /// [`Dialect::message`]. `traced` must not influence later results of `message`.
     fn traced(
         &mut self,
         link: (NodeId, NodeId, Channel),

@@ -1,9 +1,11 @@
-//! Digests that all implementations must agree on: of a log entry, and of a region's data.
+//! Digests of log entries and of a region's data. All implementations must produce the same ones.
 //!
-//! They are made by our adapters, not by the code under test, and only compared with each other. A fast mixing
-//! hash is enough: nobody attacks it, it must only be the same on every machine, and cheap without optimisation.
+//! Digests are computed by the adapters that connect an implementation to the simulator, not by the
+//! code under test. They are only compared with each other. So a fast hash without protection
+//! against attacks is sufficient. The hash must be the same on every machine, and fast in debug
+//! builds.
 
-/// A hash that is fed piece by piece; eight bytes a step.
+/// An incremental hash. It processes eight bytes per step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Hasher(u64);
 
@@ -22,7 +24,7 @@ impl Hasher {
         self.0 = (self.0.rotate_left(23) ^ value).wrapping_mul(MULTIPLY);
     }
 
-    /// Adds bytes, and their length, so that `"ab" + "c"` and `"a" + "bc"` differ.
+    /// Adds bytes and their length, so that `"ab" + "c"` and `"a" + "bc"` differ.
     pub fn bytes(&mut self, bytes: &[u8]) {
         let (words, rest) = bytes.as_chunks::<8>();
         for word in words {
@@ -34,14 +36,15 @@ impl Hasher {
         self.number(bytes.len() as u64);
     }
 
-    /// The hash of all that was added.
+    /// Returns the hash of everything that was added.
     pub fn finish(self) -> u64 {
         let mixed = (self.0 ^ (self.0 >> 33)).wrapping_mul(MULTIPLY);
         mixed ^ (mixed >> 29)
     }
 }
 
-/// The digest of a log entry: its type as `eraftpb.EntryType`, and its data (context included, if any).
+/// Returns the digest of a log entry: of its type (an `eraftpb.EntryType`), its data, and its
+/// context if there is one.
 pub fn entry_digest(entry_type: i32, data: &[u8], context: &[u8]) -> u64 {
     let mut hash = Hasher::default();
     hash.number(u64::from(entry_type.unsigned_abs()));
@@ -50,22 +53,22 @@ pub fn entry_digest(entry_type: i32, data: &[u8], context: &[u8]) -> u64 {
     hash.finish()
 }
 
-/// The digest of a region's data: of a set of (column family, key, value), in any order.
+/// The digest of a region's data: a set of (column family, key, value), in any order.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct StateDigest(u64);
 
 impl StateDigest {
-    /// Adds a pair; `key` as it stands in the engine.
+    /// Adds a pair. `key` is the engine key.
     pub fn add(&mut self, cf: &str, key: &[u8], value: &[u8]) {
         self.0 = self.0.wrapping_add(Self::pair(cf, key, value));
     }
 
-    /// Takes a pair out again: for those who keep a digest up to date instead of computing it.
+    /// Removes a pair, for adapters that update a digest instead of computing it again.
     pub fn remove(&mut self, cf: &str, key: &[u8], value: &[u8]) {
         self.0 = self.0.wrapping_sub(Self::pair(cf, key, value));
     }
 
-    /// The digest of all that was added.
+    /// Returns the digest of everything that was added.
     pub fn finish(self) -> u64 {
         self.0
     }

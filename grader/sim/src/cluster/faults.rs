@@ -1,128 +1,133 @@
-//! What goes wrong, as data: a list of timed faults that can be replayed, printed and made shorter.
+//! Faults as data: a list that can be replayed, printed and shortened.
 //!
-//! A [`TimedFault`] holds its own end (the restart, the heal), so that leaving one out of the list leaves the
-//! others whole; that is what shrinking needs.
+//! A [`TimedFault`] includes its own end, such as the restart or the repair. So one fault can be
+//! removed from the list without an effect on the others. This makes it possible to shorten the
+//! list of a failed run.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use super::protocol::{Channel, Micros, NodeId};
-use super::setup::{MS, SECOND, Weather};
+use super::setup::{MS, NetworkModel, SECOND};
 use crate::disk::DiskCall;
 use crate::history::at;
 use crate::rng::Rng;
 
-/// Whom a fault strikes.
+/// The store that a fault affects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Who {
-    /// This store.
+    /// A fixed store.
     Node(NodeId),
-    /// Who leads region 1 (or the lowest region there is) when the fault begins; the lowest living store if nobody does.
+    /// The leader of region 1, or of the lowest existing region, when the fault begins. If there is
+    /// no leader, the running store with the lowest id.
     Leader,
 }
 
-/// What a crash leaves.
+/// The part of a store's files that survives a crash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Cut {
-    /// The process is gone, the machine is not: all that was written is there.
+    /// Only the process ends. All writes survive.
     Kill,
-    /// The power is gone: all that was synced is there, and any part of the rest.
+    /// The power fails. All synced writes survive, and any part of the others.
     Power,
 }
 
-/// A place among the effects of one input.
+/// A point between two effects of an input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Point {
     /// Before a sync takes effect.
     BeforeSync,
-    /// After a sync, before what follows it.
+    /// After a sync, before the next effect.
     AfterSync,
-    /// Before a message leaves.
+    /// Before a message is sent.
     BeforeSend,
-    /// After a message has left, before what follows it.
+    /// After a message is sent, before the next effect.
     AfterSend,
-    /// Before an answer leaves.
+    /// Before an answer is sent.
     BeforeReply,
-    /// After an answer has left.
+    /// After an answer is sent.
     AfterReply,
 }
 
-/// What can go wrong.
+/// The types of faults.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fault {
-    /// The store is down, until the fault ends.
+    /// The store is down until the fault ends.
     Crash(Who, Cut),
-    /// The same, but at the `nth` time (from 1) that it passes this point, whenever that is; then it is down for
-    /// as long as the fault lasts.
+    /// The store crashes when it passes this point for the `nth` time (from 1). Then it is down for
+    /// the duration of the fault.
     CrashAt(Who, Point, u64, Cut),
-    /// Stores in different groups cannot talk; who is in no group is in a last one of its own.
+    /// Stores in different groups cannot communicate. Stores that no group contains form another
+    /// group.
     Partition(Vec<Vec<NodeId>>),
-    /// The store cannot talk to any other, nor they to it.
+    /// The store cannot communicate with any other.
     Isolate(Who),
-    /// One direction of one link is dead.
+    /// Messages from the first store to the second are lost.
     OneWay(NodeId, NodeId),
-    /// The store hears others, but is not heard (true), or is heard and does not hear (false).
+    /// If true, all messages from the store are lost. If false, all messages to it.
     Half(Who, bool),
-    /// The network is so.
-    Weather(Weather),
-    /// What goes from the first store to the second takes so much longer.
+    /// Replaces the behaviour of the network.
+    Network(NetworkModel),
+    /// Messages from the first store to the second take this much longer.
     SlowLink(NodeId, NodeId, Micros),
-    /// The next so many messages from the first store to the second on this channel are lost.
+    /// The next messages from the first store to the second on this channel are lost. The last
+    /// field is the number of these messages.
     DropNext(NodeId, NodeId, Channel, u32),
-    /// The store's disks and threads take so many times as long.
+    /// The store's disks and threads are slower by this factor.
     SlowDisk(Who, u32),
-    /// The `nth` call of this kind fails on this file (empty: on each). The store must stop; a second later it is
-    /// started again, on a new disk with what was synced. At its end an error that did not come is called off.
+    /// The `nth` call of this type on this file fails. An empty name means every file. The store
+    /// must stop. One second later, it starts again on a new disk with all synced data. If the
+    /// error has not occurred when the fault ends, it is cancelled.
     DiskError(Who, String, DiskCall, u64),
-    /// The store gets no processor time.
+    /// The store does not run.
     Pause(Who),
-    /// The store's clock runs fast (or slow) by so many millionths.
+    /// The store's clock is fast or slow by this many parts per million.
     Drift(Who, i32),
 }
 
-/// A fault with its time.
+/// A fault with its time and duration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimedFault {
-    /// When it begins.
+    /// The time when it begins.
     pub at: Micros,
-    /// How long it lasts; then it is mended.
+    /// Its duration. Then the world repairs it.
     pub lasts: Micros,
-    /// What it is.
+    /// The fault.
     pub fault: Fault,
 }
 
-/// How often each kind of fault comes, against the others; 0: never. Random schedules are drawn from it.
+/// The relative frequency of each type of fault, for random schedules. 0 disables a type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Chaos {
-    /// Crashes, half of them of the leader.
+    /// Crashes. Half of them affect the leader.
     pub crashes: u32,
     /// Crashes at a point between two effects.
     pub crash_points: u32,
-    /// Partitions, in groups or of one store.
+    /// Partitions into groups, or of a single store.
     pub partitions: u32,
-    /// Links and stores that are cut in one direction.
+    /// Links and stores that lose messages in one direction.
     pub one_way: u32,
-    /// Storms.
+    /// Periods with [`NetworkModel::STORM`].
     pub storms: u32,
     /// Slow links and slow disks.
     pub slow: u32,
-    /// Stores without processor time.
+    /// Pauses of stores.
     pub pauses: u32,
-    /// Clocks that run fast or slow, by at most `drift_ppm`.
+    /// Clocks that are fast or slow by at most `drift_ppm`.
     pub drifts: u32,
-    /// Disks that fail.
+    /// Disk errors.
     pub disk_errors: u32,
-    /// See `drifts`.
+    /// The largest error of a clock for `drifts`, in parts per million.
     pub drift_ppm: i32,
-    /// Between the beginnings of two faults, on average.
+    /// The average time between the beginnings of two faults.
     pub every: Micros,
-    /// The longest that one lasts.
+    /// The longest duration of a fault.
     pub lasts: Micros,
 }
 
 impl Chaos {
-    /// Nothing goes wrong.
+    /// No faults.
     pub const NONE: Chaos = Chaos {
         crashes: 0,
         crash_points: 0,
@@ -137,12 +142,12 @@ impl Chaos {
         every: SECOND,
         lasts: 3 * SECOND,
     };
-    /// Only the network.
+    /// Only network faults.
     pub const NETWORK: Chaos =
         Chaos { partitions: 4, one_way: 2, storms: 2, slow: 1, ..Chaos::NONE };
     /// Only crashes.
     pub const CRASHES: Chaos = Chaos { crashes: 3, crash_points: 3, ..Chaos::NONE };
-    /// Everything, clocks within 500 ppm.
+    /// All types of faults. Clocks are off by at most 500 ppm.
     pub const ALL: Chaos = Chaos {
         crashes: 4,
         crash_points: 4,
@@ -158,7 +163,7 @@ impl Chaos {
         lasts: 3 * SECOND,
     };
 
-    /// A schedule for these stores from `from` to `until`.
+    /// Draws a schedule of faults for these stores, from `from` to `until`.
     pub fn schedule(
         &self,
         rng: &mut Rng,
@@ -225,7 +230,7 @@ impl Chaos {
             }
             3 if rng.chance(50) => Fault::Half(who, rng.chance(50)),
             3 => Fault::OneWay(a, b),
-            4 => Fault::Weather(Weather::STORM),
+            4 => Fault::Network(NetworkModel::STORM),
             5 if rng.chance(50) => Fault::SlowLink(a, b, between(rng, (10 * MS, SECOND))),
             5 => Fault::SlowDisk(who, 10 + u32::try_from(rng.below(90)).unwrap_or_default()),
             6 => Fault::Pause(who),
@@ -242,7 +247,7 @@ impl Chaos {
     }
 }
 
-/// A time drawn between two, both included.
+/// Draws a time between `low` and `high`, both included.
 pub(crate) fn between(rng: &mut Rng, (low, high): (Micros, Micros)) -> Micros {
     let span = high.saturating_sub(low);
     low + rng.below(usize::try_from(span).unwrap_or(usize::MAX - 1) + 1) as u64
@@ -291,11 +296,11 @@ impl fmt::Display for Fault {
             }
             Fault::Isolate(who) => write!(f, "{who} is isolated"),
             Fault::OneWay(from, to) => write!(f, "n{from} -> n{to} is cut"),
-            Fault::Half(who, true) => write!(f, "{who} is not heard"),
-            Fault::Half(who, false) => write!(f, "{who} does not hear"),
-            Fault::Weather(w) => write!(
+            Fault::Half(who, true) => write!(f, "messages from {who} are lost"),
+            Fault::Half(who, false) => write!(f, "messages to {who} are lost"),
+            Fault::Network(w) => write!(
                 f,
-                "weather: {}% lost, {}% twice, {}% up to {} ms late",
+                "network: {}% lost, {}% twice, {}% up to {} ms late",
                 w.loss,
                 w.duplicate,
                 w.reorder,

@@ -1,10 +1,12 @@
-//! Clusters of stores: the vocabulary, and the plain data that a world is made from.
+//! Clusters of stores: the protocol of a store, and the data that describes a world.
 //!
 //! - [`protocol`]: inputs and effects of one store process.
-//! - [`recorder`]: the subject's journal, so that the order of writes, syncs and sends is the true one.
-//! - [`digest`]: digests of entries and data that all implementations agree on.
-//! - [`dialect`]: what a suite tells the world about its messages.
-//! - [`setup`], [`faults`], [`plan`]: the stores and their surroundings, what goes wrong, who asks for what.
+//! - [`recorder`]: records the subject's writes, syncs and messages in the order in which they
+//!   happened.
+//! - [`digest`]: digests of entries and data that are equal on all implementations.
+//! - [`dialect`]: tells the world how to encode and decode a suite's messages.
+//! - [`setup`], [`faults`], [`plan`]: the stores and their environment, the faults, and the
+//!   clients' operations.
 
 pub mod dialect;
 pub mod digest;

@@ -1,4 +1,5 @@
-//! A whole run as data: what goes wrong when, and who asks for what. Drawn from a seed, replayed, made shorter.
+//! A complete run as data: its faults and its operations. A plan is drawn from a seed. It can be
+//! replayed and shortened.
 
 use std::fmt::Write as _;
 
@@ -10,55 +11,56 @@ use super::setup::{MS, SECOND, Setup};
 use crate::history::{Micro, Op};
 use crate::rng::Rng;
 
-/// One operation of one client.
+/// An operation of a client.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedOp {
-    /// Who.
+    /// The client.
     pub client: u64,
-    /// How long it waits after its last operation was over.
+    /// The pause after the client's previous operation.
     pub think: Micros,
-    /// What.
+    /// The operation.
     pub op: Op,
 }
 
-/// A run before it begins.
+/// The faults and operations of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
-    /// What goes wrong.
+    /// The faults.
     pub faults: Vec<TimedFault>,
-    /// What clients do, each its own in this order.
+    /// The operations. Each client executes its own operations in this order.
     pub ops: Vec<PlannedOp>,
-    /// When the faults are over and recovery begins; operations may still be open then.
+    /// The time when the faults end and recovery begins. Some operations may still be open then.
     pub length: Micros,
 }
 
-/// How often each operation comes, against the others, and on what.
+/// The relative frequency of each operation, and the properties of keys and values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mix {
-    /// Reads of a key.
+    /// Reads of one key.
     pub gets: u32,
-    /// Writes of a key.
+    /// Writes of one key.
     pub puts: u32,
-    /// Removals.
+    /// Deletions of one key.
     pub deletes: u32,
-    /// Compare-and-swaps; half of them expect a value that may be there.
+    /// Compare-and-swaps. Most of them expect one of the client's own earlier values, and the
+    /// others expect that the key is absent.
     pub cas: u32,
-    /// Appends (no raw API has them).
+    /// Appends. The raw API does not have this operation.
     pub appends: u32,
     /// Reads of a range.
     pub scans: u32,
-    /// Transactions that read lists, and append to them.
+    /// Transactions that read lists and append to them.
     pub lists: u32,
-    /// Transactions that move money between two accounts, or look at all of them.
+    /// Transactions that transfer money between two accounts, or read all accounts.
     pub transfers: u32,
-    /// How many keys the clients share. Few keys, many conflicts.
+    /// The number of keys that the clients share. Fewer keys cause more conflicts.
     pub keys: usize,
-    /// Bytes of a value, at least: values are unique, and padded up to here.
+    /// The smallest size of a value in bytes. Values are unique, and padded to this size.
     pub value: usize,
 }
 
 impl Mix {
-    /// Gets and puts, some deletes and compare-and-swaps, on eight keys.
+    /// Gets and puts, with some deletes and compare-and-swaps, on eight keys.
     pub const KV: Mix = Mix { gets: 8, puts: 8, deletes: 1, cas: 3, ..Mix::NOTHING };
     /// Transactions on five lists.
     pub const LISTS: Mix = Mix { lists: 1, keys: 5, ..Mix::NOTHING };
@@ -77,7 +79,8 @@ impl Mix {
         value: 0,
     };
 
-    /// Draws one operation. `number` makes its value unique: an answer then tells which write it saw.
+    /// Draws one operation. `number` makes its value unique, so that a read value identifies its
+    /// write.
     pub fn draw(&self, rng: &mut Rng, client: u64, number: usize) -> Op {
         let weights = [
             self.gets,
@@ -109,7 +112,8 @@ impl Mix {
             1 => Op::Put(key, padded),
             2 => Op::Delete(key),
             3 => {
-                // A client's own earlier value is the likeliest guess that needs no look.
+                // One of the client's own earlier values. This guess is often right, and needs no
+                // read.
                 let guess = format!("{client}.{}", number.saturating_sub(1 + rng.below(3)));
                 let guess = format!("{guess:.<width$}", width = self.value.max(guess.len()));
                 let expected = rng.chance(70).then(|| guess.into_bytes());
@@ -126,7 +130,8 @@ impl Mix {
 }
 
 impl Mix {
-    // One to four steps. An element names its transaction and its step, so that it is written once.
+    // One to four steps. An element contains the numbers of its transaction and its step, so it is
+    // unique.
     fn list(&self, rng: &mut Rng, client: u64, number: usize) -> Op {
         let steps = (0..=rng.below(4)).map(|step| {
             let key = key(rng.below(self.keys));
@@ -139,7 +144,7 @@ impl Mix {
         Op::Txn(steps.collect())
     }
 
-    // What one account loses, another gets: the sum of all is always 0.
+    // One account loses the amount that the other gets. So the sum of all accounts is always 0.
     fn transfer(&self, rng: &mut Rng) -> Op {
         if rng.chance(30) {
             return Op::Txn((0..self.keys).map(|n| Micro::Read(key(n))).collect());
@@ -156,7 +161,8 @@ fn key(number: usize) -> Vec<u8> {
 }
 
 impl Plan {
-    /// Draws a plan: `clients` with `ops` operations each, spread over about `length`, and faults from `chaos`.
+    /// Draws a plan: `clients` with `ops` operations each, spread over about `length`, and faults
+    /// according to `chaos`.
     pub fn draw(
         seed: u64,
         setup: &Setup,
@@ -167,7 +173,7 @@ impl Plan {
         length: Micros,
     ) -> Plan {
         let mut rng = Rng::fork(seed, "faults");
-        // The first leader is elected in peace.
+        // There are no faults during the first election.
         let faults = chaos.schedule(&mut rng, &setup.ids(), 2 * SECOND, length);
         let mut rng = Rng::fork(seed, "operations");
         let mut planned = Vec::new();
@@ -175,7 +181,7 @@ impl Plan {
         for number in 0..ops {
             for client in 1..=clients {
                 let think = between(&mut rng, (0, 2 * pause));
-                // Now and then in a burst.
+                // Some operations follow each other immediately.
                 let think = if rng.chance(30) { think.min(MS) } else { think };
                 planned.push(PlannedOp { client, think, op: mix.draw(&mut rng, client, number) });
             }
@@ -183,7 +189,8 @@ impl Plan {
         Plan { faults, ops: planned, length }
     }
 
-    /// The faults and the number of operations, for people.
+    /// Returns the text form of the plan: the faults and the number of operations. Short plans also
+    /// list the operations.
     pub fn text(&self) -> String {
         let clients: std::collections::BTreeSet<u64> =
             self.ops.iter().map(|op| op.client).collect();

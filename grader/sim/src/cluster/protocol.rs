@@ -1,58 +1,63 @@
-//! What the world says to one store of a cluster, and what the store says back.
+//! The messages between the world and one store of a cluster.
 //!
-//! One subject is one *life* of one store process: from [`Event::Open`] to a crash, or to [`Effect::Stopped`].
-//! It has no clock, no socket, no thread and no file of its own. The world hands it one [`Input`] at a time; it
-//! does all that can be done now, in the calling thread, and returns what it did as a list of [`Effect`]s **in
-//! the order in which it happened**. What would take time in a real process (an fsync by the log writer, a
-//! snapshot scan by the region worker) it asks for as a job, and carries it out when the world says so.
+//! One subject is one *life* of one store process: from [`Event::Open`] to a crash, or to
+//! [`Effect::Stopped`]. It has no clock, socket, thread or file of its own. The world sends one
+//! [`Input`] at a time. The store does everything that is possible now, in the calling thread, and
+//! returns a list of [`Effect`]s **in the order in which they happened**. Some work takes time in a
+//! real process, such as an fsync by the log writer, or a snapshot scan by the region worker. The
+//! store requests this work as a job, and executes it when the world says so.
 //!
 //! # One input
 //!
 //! | event | the store | must answer |
 //! |---|---|---|
 //! | `Open` (first, once) | opens its files, recovers, is ready | nothing, or `Stopped` |
-//! | `Tick` | timers: Raft ticks, deadlines, flushes, log GC | |
-//! | `Message`, `Unreachable` | what its transport would hand to it | |
-//! | `Request` | begins a client's RPC | now or later exactly one `Reply` |
-//! | `RunJob` | does the work behind an earlier `Effect::Job`, to its end, and goes on from there | |
-//! | `FailDisk` | orders its disk to fail a call (`Recorder` does it) | |
-//! | `Look` | nothing: the world only wants [`Input::look`] | `Inspected` |
+//! | `Tick` | handles timers: Raft ticks, deadlines, flushes, log GC | |
+//! | `Message`, `Unreachable` | handles these as if they came from its transport | |
+//! | `Request` | starts a client's RPC | now or later exactly one `Reply` |
+//! | `RunJob` | does all work of an earlier `Effect::Job`, and continues from there | |
+//! | `FailDisk` | makes calls of its disk fail (`Recorder` does this) | |
+//! | `Look` | does nothing: the world only needs [`Input::look`] | `Inspected` |
 //!
-//! # What is durable when
+//! # Durability
 //!
-//! The disk is a set of named files (`raft.redb`, `kv.redb`, whatever the store likes). A write is durable once a
-//! [`DiskOp::Sync`](crate::disk::DiskOp) of the same file stands *after* it in the effects; nothing else makes
-//! it so, and no order between two files is kept but the one that syncs make.
-//! A promise (a vote, an acknowledgement, a reply) is only as good as the syncs before it. So
-//! `[write, sync, send]` is safe and `[send, write, sync]` is not, and the difference must be visible: a subject
-//! whose disk and outbox are separate records both in one journal, [`Recorder`](super::recorder::Recorder).
+//! The disk is a set of named files (`raft.redb`, `kv.redb`, or any others). A write becomes
+//! durable with a [`DiskOp::Sync`](crate::disk::DiskOp) of the same file that comes *after* it in
+//! the effects. There is no other way. Between two files, only syncs guarantee an order. A vote, an
+//! acknowledgement or a reply is a promise, and depends on the syncs before it. So
+//! `[write, sync, send]` is safe, and `[send, write, sync]` is not. The effects must show this. A
+//! subject that records its disk and its outbox separately must combine both in one journal:
+//! [`Recorder`](super::recorder::Recorder).
 //!
-//! # What a crash is
+//! # Crashes
 //!
-//! The subject is dropped (or killed); nothing is said to it. Of the effects of its last inputs some first part
-//! happened, and the rest never did: the world releases effects one by one, a sync takes time, and a crash may
-//! fall between any two. Pending jobs are gone. Then a new subject is started from the files as a power cut may
-//! have left them: all that was synced, and of what was not any part ([`DiskImage`](crate::disk::DiskImage)).
-//! It learns nothing else about its last life: not its requests, not its jobs.
+//! In a crash, the subject is dropped or killed without notice. The world releases the effects of
+//! an input one by one, and a sync takes time. So a crash may happen between any two effects: the
+//! earlier ones have happened, and the later ones never do. Pending jobs are lost. Then a new
+//! subject starts with the files that a power cut could have left: all synced bytes, and any part
+//! of the others ([`DiskImage`](crate::disk::DiskImage)). It gets no other information about its
+//! earlier life, neither requests nor jobs.
 //!
-//! # Replies, exactly once
+//! # Replies
 //!
-//! Each [`Event::Request`] is answered by exactly one [`Effect::Reply`] of the same life, at the latest at the
-//! first tick after its deadline. Nobody waits for an answer after a crash, and none may come.
-//! [`Status::definite`] is the difference that the checker lives on: *definite* says that the request has not
-//! happened and never will; *indefinite* says that nobody knows. To say definite and apply it later is a lie, and
-//! is reported as one.
+//! Each [`Event::Request`] has exactly one [`Effect::Reply`] in the same life, at the latest at the
+//! first tick after its deadline. After a crash, no client waits for the answer, and the store must
+//! not send one. [`Status::definite`] is essential for the linearizability checker. *Definite*
+//! means that the request has not taken effect and never will. *Indefinite* means that this is
+//! unknown. A store that reports a definite error and executes the request later has made a false
+//! statement, and the run fails.
 //!
 //! # Lanes
 //!
-//! A job has a [`Lane`], which stands for a thread: the world lets jobs of one lane run one after the other in
-//! the order in which they were asked for, each after a latency, and lanes beside each other and beside all other
-//! events. So a log write that is one `Job(LogWrite)` runs as by a log-writer thread while the loop goes on;
-//! a store without such a thread simply writes and syncs before it returns, and is *busy* for as long as its
-//! syncs take. Both are right.
+//! The [`Lane`] of a job stands for a thread. The world runs the jobs of one lane in the order of
+//! their requests, each after some time. Different lanes run concurrently with each other and with
+//! all other events. So a log write as one `Job(LogWrite)` runs as if on a log-writer thread, while
+//! the store's loop continues. A store without such a thread writes and syncs before it returns,
+//! and is *busy* for the duration of its syncs. Both are correct.
 //!
-//! Nothing here is believed for a verdict that the world can know by itself: disks, messages, requests and time
-//! are the world's. [`Inspected`] is what a store says about its insides, and serves the monitors.
+//! For a verdict, the world uses its own knowledge where possible: it controls disks, messages,
+//! requests and time. [`Inspected`] is the store's own description of its state, and only the
+//! monitors use it.
 
 use std::fmt;
 
@@ -62,7 +67,7 @@ use serde_bytes::ByteBuf;
 use crate::disk::{DiskCall, DiskOp};
 use crate::seam::Protocol;
 
-/// The vocabulary of every cluster suite.
+/// The protocol of every cluster suite.
 pub struct Cluster;
 
 impl Protocol for Cluster {
@@ -70,115 +75,121 @@ impl Protocol for Cluster {
     type Effect = Effect;
 }
 
-/// A store's id, never 0. Schedulers and other helpers are nodes of the world, too.
+/// The id of a store, never 0. Schedulers and other helpers are nodes of the world, too.
 pub type NodeId = u64;
 
-/// A time or a span in microseconds. What a store is given is its own clock: it starts anywhere, may run a
-/// little fast or slow, and never falls within a life.
+/// A time or a duration in microseconds. A store only sees its own clock. This clock starts at any
+/// value, may be a little fast or slow, and never goes back within a life.
 pub type Micros = u64;
 
-/// One thing that happens to a store.
+/// An event of a store, with its time.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Input {
-    /// The store's clock. Never lower than in the input before.
+    /// The store's clock. It is never lower than in the previous input.
     pub now: Micros,
-    /// What happens.
+    /// The event.
     pub event: Event,
-    /// With `Some`, the last effect of the answer is one [`Effect::Inspected`]: the state after the event.
+    /// If this is `Some`, the answer ends with one [`Effect::Inspected`], which shows the state
+    /// after the event.
     pub look: Option<Look>,
 }
 
-/// What can happen to a store.
+/// The events of a store.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Event {
-    /// A life begins. The first event, and only the first.
+    /// A life begins. This is always the first event, and never a later one.
     Open(Box<Open>),
-    /// Time has passed. Comes every [`Open::tick`] of the store's clock (later while it is busy or paused;
-    /// missed ticks do not pile up).
+    /// Time has passed. Comes every [`Open::tick`] by the store's clock, or later while the store
+    /// is busy or paused. Missed ticks are not repeated.
     Tick,
-    /// A message arrived, unchanged. Messages may be lost, come twice, late, in any order, and from an earlier
-    /// life of the sender (or to an earlier life of this store).
+    /// A message has arrived, unchanged. Messages may be lost, duplicated, late or in any order.
+    /// They may also come from an earlier life of the sender, or be meant for an earlier life of
+    /// this store.
     Message {
-        /// Who sent it. Never forged by the world.
+        /// The sender. The world guarantees that this field is correct.
         from: NodeId,
-        /// What it came on.
+        /// The channel of the message.
         channel: Channel,
-        /// What was sent.
+        /// The encoded message.
         bytes: ByteBuf,
     },
-    /// The transport could not deliver something to this store. A hint and no more: it may come late or never.
+    /// The transport could not deliver a message from this store. This is only a hint: it may come
+    /// late or never.
     Unreachable {
-        /// The destination.
+        /// The receiver of the message.
         to: NodeId,
-        /// What it was sent on.
+        /// The channel of the message.
         channel: Channel,
     },
-    /// A client calls.
+    /// A client sends a request.
     Request {
-        /// Names the request in the reply; unique over all lives of all stores.
+        /// The id for the reply. It is unique over all lives of all stores.
         id: u64,
-        /// The RPC: `RawPut`, `RawGet`, ..., or a method that only a suite has (`admin/...`).
+        /// The RPC: `RawPut`, `RawGet`, ..., or a method that only this suite has (`admin/...`).
         method: String,
         /// The encoded request.
         bytes: ByteBuf,
-        /// By the store's clock: an answer after this is of no use to the client. By then, at the next tick at
-        /// the latest, the store has answered (indefinite, if nothing better is known).
+        /// A time on the store's clock. The client does not use later answers. The store must
+        /// answer by the first tick after this time, with an indefinite status if the outcome is
+        /// unknown.
         deadline: Micros,
     },
-    /// The job with this id, asked for by an [`Effect::Job`] of this life, is carried out now: the store does
-    /// the work (writes, syncs, scans) and then what follows from its completion (`on_persisted`, sends,
-    /// replies), all in this input.
+    /// Executes the job with this id, which an [`Effect::Job`] of this life has requested. In this
+    /// input, the store does the work (writes, syncs, scans) and everything that follows from its
+    /// completion (`on_persisted`, messages, replies).
     RunJob {
-        /// The job.
+        /// The id of the job.
         id: u64,
     },
-    /// The `nth` call (1 is the next one) of this kind on this file fails with EIO, and so does every later
-    /// write and sync on it in this life. A store that sees it makes no further promise that rests on this
-    /// file, and ends with [`Effect::Stopped`] by its next tick.
+    /// The `nth` call (1 is the next one) of this type on this file fails with EIO. Every later
+    /// write and sync of the file in this life fails, too. After the failure, the store must make
+    /// no promise that depends on this file, and must end with [`Effect::Stopped`] by its next
+    /// tick.
     FailDisk {
-        /// The file's name; one that the store does not have yet is a file that it will open.
+        /// The name of the file. It may be a file that the store has not opened yet.
         file: String,
-        /// Which calls are counted.
+        /// The type of the calls that are counted.
         call: DiskCall,
-        /// Which of them is the first to fail.
+        /// The number of the first call that fails.
         nth: u64,
     },
-    /// Nothing happens.
+    /// Nothing happens. The world only inspects the store.
     Look,
 }
 
-/// What a store finds when it starts.
+/// The environment of a store at its start.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Open {
-    /// Who it is.
+    /// The id of the store.
     pub node: NodeId,
-    /// Where its random numbers come from in this life.
+    /// The seed for the store's random numbers in this life.
     pub seed: u64,
-    /// How often [`Event::Tick`] comes.
+    /// The time between two [`Event::Tick`]s.
     pub tick: Micros,
-    /// Its files: what an earlier life left; none at the first start.
+    /// The files that an earlier life has left; none at the first start.
     pub files: Vec<(String, ByteBuf)>,
-    /// How it is set up (members, features, sizes): between the suite and its subject, opaque to the world.
+    /// The configuration (members, features, sizes). Only the suite and its subject can read it.
     pub config: ByteBuf,
 }
 
-/// On what a message travels. Each is a connection of its own: a long snapshot does not hold up heartbeats.
+/// The channel of a message. Each channel is a separate connection, so a long snapshot does not
+/// delay heartbeats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Channel {
     /// Raft messages: `Raft`, `BatchRaft`.
     Raft,
-    /// Chunks of snapshots and what answers them.
+    /// Chunks of snapshots and their answers.
     Snapshot,
-    /// To and from a scheduler.
+    /// Messages to and from a scheduler.
     Scheduler,
-    /// Between a client that is a node of the world itself, and the stores.
+    /// Messages between the stores and a client that is itself a node of the world.
     Client,
 }
 
-/// Which thread of a real store would do a job.
+/// The thread that would execute a job in a real store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Lane {
-    /// The log writer: one commit and one fsync of the Raft log.
+    /// The log writer. A job is one commit and one fsync of the Raft log.
     LogWrite,
     /// The apply system.
     Apply,
@@ -186,82 +197,83 @@ pub enum Lane {
     Region,
 }
 
-/// What a store did. The order in the list is the order in which it happened.
+/// An action of a store. The order in the list is the order in which the actions happened.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Effect {
-    /// It did this to one of its files. The first mention of a name creates the file.
+    /// The store has changed one of its files. The first operation creates the file.
     Disk {
-        /// The file.
+        /// The name of the file.
         file: String,
-        /// What was done to it.
+        /// The operation.
         op: DiskOp,
     },
-    /// It removed a file. Durable at once (a shortcut: a removed file never comes back after a crash).
+    /// The store has removed a file. This is durable at once. As a simplification, a removed file
+    /// never returns after a crash.
     Remove {
-        /// The file.
+        /// The name of the file.
         file: String,
     },
-    /// It sent a message. What becomes of it is the network's affair.
+    /// The store has sent a message.
     Send {
-        /// To whom. To itself or to nobody that exists: dropped.
+        /// The receiver. Messages to the store itself or to unknown nodes are dropped.
         to: NodeId,
-        /// On what.
+        /// The channel of the message.
         channel: Channel,
         /// The encoded message.
         bytes: ByteBuf,
     },
-    /// The answer to a request.
+    /// The store has answered a request.
     Reply {
         /// The request's id.
         id: u64,
         /// The encoded response, or a status.
         result: Result<ByteBuf, Status>,
     },
-    /// It wants [`Event::RunJob`] with this id once `lane` gets to it.
+    /// The store requests an [`Event::RunJob`] with this id, when `lane` is free.
     Job {
-        /// Unique within this life.
+        /// The id of the job. It is unique within this life.
         id: u64,
-        /// Where it runs.
+        /// The lane that executes the job.
         lane: Lane,
     },
     /// The answer to [`Input::look`].
     Inspected(Box<Inspected>),
-    /// It has stopped by itself: its disk failed, or its files cannot be used. Nothing comes after it. Open
-    /// requests are lost to their clients as in a crash.
+    /// The store has stopped by itself, because its disk failed or its files cannot be used. No
+    /// more effects follow. The clients of open requests get no answer, as in a crash.
     Stopped {
-        /// Why, for people.
+        /// The reason, as readable text.
         why: String,
     },
 }
 
-/// An answer that is no response: what a gRPC status would say.
+/// An error instead of a response, as in a gRPC status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
-    /// True: the request has not happened and never will. False: it may have, or may yet.
+    /// True if the request has not taken effect and never will. False if this is unknown.
     pub definite: bool,
-    /// For people.
+    /// The error, as readable text.
     pub text: String,
 }
 
-/// What the world wants to see.
+/// The parts of the state that the world wants to see.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Look {
-    /// Every region; else those suffice in which something may have changed since the last look of this life
-    /// (telling too many is never wrong).
+    /// If true, show all regions. If false, the store may omit regions that have not changed since
+    /// the last look of this life.
     pub all: bool,
-    /// From which index on to show the log of a region; one that is not listed, or whose log begins later,
-    /// is shown from its first index.
+    /// The first index of the log to show, by region. Other regions, and those whose log begins
+    /// later, show their whole log.
     pub logs: Vec<(u64, u64)>,
     /// Compute [`RegionView::digest`].
     pub digest: bool,
 }
 
-/// What a store says about its insides: as Raft sees them after the event, durable or not.
+/// A store's description of its state after the event, as Raft sees it, durable or not.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inspected {
-    /// One view for each region that has a peer here, uninitialised ones too.
+    /// One view for each region with a peer on this store, including uninitialised ones.
     pub regions: Vec<RegionView>,
-    /// Regions whose peer was destroyed here since the last look of this life.
+    /// The regions whose peer on this store was destroyed since the last look of this life.
     pub removed: Vec<u64>,
 }
 
@@ -270,81 +282,86 @@ pub struct Inspected {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 pub enum Role {
-    /// Follows a leader, or waits for one. Learners are followers here.
+    /// Follows a leader, or waits for one. Learners also have this role.
     #[default]
     Follower,
-    /// Asks whether it would win (PreVote).
+    /// Asks the others whether it would win an election (PreVote).
     PreCandidate,
     /// Asks for votes.
     Candidate,
-    /// Leads its term.
+    /// Leads the region in its term.
     Leader,
 }
 
-/// A member of a group: its peer id (Raft's id) and the store that it lives on.
+/// A member of a group: its peer id, which is also its Raft id, and its store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Member {
-    /// The peer.
+    /// The id of the peer.
     pub peer: u64,
-    /// Its store.
+    /// The id of its store.
     pub store: NodeId,
 }
 
-/// One entry of a log. [`entry_digest`](super::digest::entry_digest) makes the digest.
+/// An entry of a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct EntryView {
-    /// Its index.
+    /// The index of the entry.
     pub index: u64,
-    /// Its term.
+    /// The term of the entry.
     pub term: u64,
-    /// Of its type and data: equal on all implementations for equal entries.
+    /// The [`entry_digest`](super::digest::entry_digest) of its type and data. Equal entries have
+    /// equal digests on all implementations.
     pub digest: u64,
 }
 
-/// One peer, as it is after an event. Invariants that each correct store keeps are on the fields; the monitors
-/// ask for them after every event.
+/// The state of one peer after an event. The fields document the invariants of a correct store. The
+/// monitors check them after every event.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegionView {
-    /// The region.
+    /// The id of the region.
     pub region: u64,
-    /// This store's peer in it.
+    /// The id of this store's peer in the region.
     pub peer: u64,
-    /// Its role.
+    /// The role of the peer.
     pub role: Role,
-    /// Its term. Never falls in a life.
+    /// The current term. It never decreases in a life.
     pub term: u64,
-    /// The peer it voted for in this term; 0: none. Within a term and a life it is set once.
+    /// The peer that got the vote in this term, or 0. It is set at most once per term and life.
     pub vote: u64,
-    /// The peer it takes for the leader; 0: none.
+    /// The known leader's peer id, or 0.
     pub leader: u64,
-    /// `commit <= last`. Never falls in a life.
+    /// The commit index. `commit <= last`. It never decreases in a life.
     pub commit: u64,
-    /// `applied <= commit`, `applied <= persisted` (R1). Never falls in a life: what a reader of this store
-    /// would see has all entries up to here.
+    /// The applied index. `applied <= commit` and `applied <= persisted` (R1). It never decreases
+    /// in a life. A read on this store sees the effects of all entries up to this index.
     pub applied: u64,
-    /// Up to here the log is known to be durable in this store. Counts a snapshot whose install is durable.
+    /// The last index that is known to be durable on this store. An installed snapshot counts when
+    /// the installation is durable.
     pub persisted: u64,
-    /// Index and term of the last entry that is no longer in the log. (0, 0): the log is whole.
-    /// `truncated.0 <= applied`.
+    /// Index and term of the last entry that was removed from the front of the log. (0, 0) if the
+    /// log is complete. `truncated.0 <= applied`.
     pub truncated: (u64, u64),
-    /// The last index of the log, durable or not; `truncated.0` when the log is empty.
+    /// The last index of the log, durable or not. Equal to `truncated.0` if the log is empty.
     pub last: u64,
-    /// The log from `max(truncated.0 + 1, asked)` to `last`, without a gap.
+    /// The entries up to `last`, without a gap. The first index is `truncated.0 + 1`, or the one in
+    /// [`Look::logs`] if that is higher.
     pub entries: Vec<EntryView>,
-    /// The term of the entry before the first of `entries` (or of entry `last`, if there is none); 0 for index 0.
+    /// The term of the entry before the first one in `entries`. If `entries` is empty, the term of
+    /// the entry `last`. 0 for index 0.
     pub before: u64,
-    /// The region's range `[start, end)`, an empty end meaning no end; `None` while the peer is uninitialised.
+    /// The range of the region, `[start, end)`. An empty end means no upper bound. `None` while the
+    /// peer is uninitialised.
     pub range: Option<(ByteBuf, ByteBuf)>,
-    /// The region's epoch: `(conf_ver, version)`.
+    /// The epoch of the region: `(conf_ver, version)`.
     pub epoch: (u64, u64),
-    /// The voters that Raft counts now.
+    /// The voters of the current configuration.
     pub voters: Vec<Member>,
-    /// The voters of the old configuration, in a joint one; else empty.
+    /// The voters of the old configuration during a joint one; otherwise empty.
     pub outgoing: Vec<Member>,
-    /// The learners.
+    /// The learners of the current configuration.
     pub learners: Vec<Member>,
-    /// With [`Look::digest`]: the data of the region at `applied`, made by
-    /// [`StateDigest`](super::digest::StateDigest): equal on all replicas at equal `applied`.
+    /// With [`Look::digest`], the [`StateDigest`](super::digest::StateDigest) of the region's data
+    /// at `applied`. It is equal on all replicas with an equal `applied`.
     pub digest: Option<u64>,
 }
 

@@ -1,12 +1,15 @@
-//! The subject's journal: disks, messages, replies and jobs, noted in the order in which they happen.
+//! The subject's journal. It records disk operations, messages, replies and jobs in the order in
+//! which they happen.
 //!
-//! A store under test writes to its disk in one place and leaves messages in an outbox in another. If its adapter
-//! handed out "all disk operations, then all messages", a message sent too early would look as if it had waited
-//! for the fsync, and no crash could show the mistake. So both go into one [`Recorder`]: [`Recorder::disk`] gives
-//! the `redb::StorageBackend` of a file, [`Recorder::note`] takes every other effect *at the moment it leaves the
-//! store's hands* (drain the outbox before each call that may write, and after it).
+//! A store writes to its disk in one place, and puts messages into an outbox in another. Suppose
+//! that its adapter returned all disk operations first, and then all messages. Then a message that
+//! was sent too early would seem to have waited for the fsync, and no crash could reveal the
+//! mistake. So both go into one [`Recorder`]. [`Recorder::disk`] returns the `redb::StorageBackend`
+//! of a file. [`Recorder::note`] records every other effect *at the moment when it leaves the
+//! store*. An adapter must therefore drain the outbox before and after each call that may write.
 //!
-//! Clones share the journal. A lock because redb wants its backends `Sync`; one thread uses it.
+//! Clones share the journal. The lock is needed because redb requires `Sync`; only one thread uses
+//! it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,7 +19,8 @@ use serde_bytes::ByteBuf;
 use super::protocol::Effect;
 use crate::disk::{DiskCall, RecordingDisk};
 
-/// A journal of effects, and the files of one life.
+/// A journal of effects, with the files of one store. It covers one run of the store, from a start
+/// to a stop or a crash.
 #[derive(Debug, Clone, Default)]
 pub struct Recorder(Arc<Mutex<Journal>>);
 
@@ -27,7 +31,7 @@ struct Journal {
 }
 
 impl Recorder {
-    /// A journal over the files of [`Open`](super::protocol::Open).
+    /// Creates a journal with the files of [`Open`](super::protocol::Open).
     pub fn new(files: impl IntoIterator<Item = (String, ByteBuf)>) -> Self {
         let recorder = Recorder::default();
         for (name, bytes) in files {
@@ -37,7 +41,7 @@ impl Recorder {
         recorder
     }
 
-    /// The file with this name, empty if there was none.
+    /// Returns the file with this name. Creates it if it does not exist.
     pub fn disk(&self, name: &str) -> RecordingDisk {
         if let Some(disk) = self.lock().files.get(name) {
             return disk.clone();
@@ -47,7 +51,7 @@ impl Recorder {
         disk
     }
 
-    /// The names of the files that exist.
+    /// Returns the names of all files.
     pub fn files(&self) -> Vec<String> {
         self.lock().files.keys().cloned().collect()
     }
@@ -60,23 +64,23 @@ impl Recorder {
         }
     }
 
-    /// Carries out [`Event::FailDisk`](super::protocol::Event::FailDisk).
+    /// Executes [`Event::FailDisk`](super::protocol::Event::FailDisk).
     pub fn fail(&self, name: &str, call: DiskCall, nth: u64) {
         self.disk(name).fail(call, nth);
     }
 
-    /// Notes an effect that is happening now.
+    /// Records an effect that happens now.
     pub fn note(&self, effect: Effect) {
         self.lock().effects.push(effect);
     }
 
-    /// What happened since the last call.
+    /// Returns the effects since the last call.
     pub fn take(&self) -> Vec<Effect> {
         std::mem::take(&mut self.lock().effects)
     }
 
     fn journalled(&self, name: &str, bytes: Vec<u8>) -> RecordingDisk {
-        // Weak: the journal owns the disks, not the other way round.
+        // A weak reference, because the journal owns the disks.
         let (journal, file) = (Arc::downgrade(&self.0), name.to_owned());
         RecordingDisk::watched(bytes, move |op| {
             if let Some(journal) = journal.upgrade() {

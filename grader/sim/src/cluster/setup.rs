@@ -1,4 +1,4 @@
-//! How a world is made: its stores, its network, its clocks, its limits. Plain data.
+//! The configuration of a world: its stores, network, clocks and limits. Plain data.
 
 use std::collections::BTreeMap;
 
@@ -11,40 +11,47 @@ pub const MS: Micros = 1_000;
 /// A second in virtual time.
 pub const SECOND: Micros = 1_000_000;
 
-/// What the network does to messages between stores.
+/// The behaviour of the network between stores.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Weather {
-    /// The shortest and the longest time that a message takes.
+pub struct NetworkModel {
+    /// The shortest and the longest transmission time of a message.
     pub latency: (Micros, Micros),
-    /// Of 100 messages so many are lost.
+    /// The percentage of messages that are lost.
     pub loss: u32,
-    /// Of 100 messages so many come twice.
+    /// The percentage of messages that arrive twice.
     pub duplicate: u32,
-    /// Of 100 messages so many are overtaken: they take up to `late` longer, and others do not wait for them.
+    /// The percentage of messages that take up to `late` longer, so that later messages may
+    /// overtake them.
     pub reorder: u32,
-    /// See `reorder`. Beyond an election timeout old messages meet new terms.
+    /// The longest additional time for `reorder`. If it exceeds an election timeout, old messages
+    /// arrive in new terms.
     pub late: Micros,
 }
 
-impl Weather {
-    /// A local network on a good day: 0.2 to 2 ms, in order, nothing lost.
-    pub const CALM: Weather =
-        Weather { latency: (200, 2_000), loss: 0, duplicate: 0, reorder: 0, late: 0 };
-    /// Messages are lost, come twice, and seconds late.
-    pub const STORM: Weather =
-        Weather { latency: (200, 20_000), loss: 10, duplicate: 5, reorder: 10, late: 3 * SECOND };
+impl NetworkModel {
+    /// A good local network: 0.2 to 2 ms, in order, without losses.
+    pub const CALM: NetworkModel =
+        NetworkModel { latency: (200, 2_000), loss: 0, duplicate: 0, reorder: 0, late: 0 };
+    /// Messages are lost, arrive twice, or are seconds late.
+    pub const STORM: NetworkModel = NetworkModel {
+        latency: (200, 20_000),
+        loss: 10,
+        duplicate: 5,
+        reorder: 10,
+        late: 3 * SECOND,
+    };
 }
 
-/// How long disks and worker threads take.
+/// The duration of disk operations and background jobs, as the shortest and the longest time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Times {
-    /// A sync inside an input: the store is busy meanwhile.
+    /// A sync while the store handles an input. The store does nothing else during this time.
     pub sync: (Micros, Micros),
-    /// From a job for the log writer to its end.
+    /// A job of the log writer.
     pub log_write: (Micros, Micros),
-    /// From a job for the apply system to its end.
+    /// A job of the apply system.
     pub apply: (Micros, Micros),
-    /// From a job for the region worker to its end.
+    /// A job of the region worker.
     pub region: (Micros, Micros),
 }
 
@@ -59,23 +66,26 @@ impl Default for Times {
     }
 }
 
-/// How clients behave: the official clients' rules, in simple form.
+/// The behaviour of clients: a simple form of the official clients' rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientRules {
-    /// Between a client and a store, one way.
+    /// The transmission time between a client and a store, in one direction.
     pub latency: (Micros, Micros),
-    /// Of 100 requests, and of 100 responses, so many are lost.
+    /// The percentage of requests that are lost. The same percentage of responses is lost.
     pub loss: u32,
-    /// How long a client waits for an answer before it is indefinite.
+    /// The time after which a client gives up an attempt. Its outcome is then unknown.
     pub timeout: Micros,
-    /// The deadline that a request carries, after its arrival: before the client's patience is over, so that a store
-    /// that gives up can say so.
+    /// The deadline of a request, counted from its arrival at the store. It is before the client's
+    /// timeout, so that a store that gives up can still answer.
     pub deadline: Micros,
-    /// How often one operation is tried before the client gives up. A hint costs one, too.
+    /// The maximum number of attempts for one operation. An attempt that only returns the leader's
+    /// id counts, too.
     pub attempts: u32,
-    /// The first pause after "not leader, and nobody knows who" or "try again"; it doubles up to the second.
+    /// The first and the longest pause after "try again", or after "not leader" without a hint. The
+    /// pause doubles each time.
     pub backoff: (Micros, Micros),
-    /// Of 100 indefinite operations so many are tried again: as a new attempt, since the first may yet happen.
+    /// The percentage of operations with an unknown outcome that are tried again. This is a new
+    /// attempt, because the first one may still take effect.
     pub retry_unknown: u32,
 }
 
@@ -93,17 +103,17 @@ impl Default for ClientRules {
     }
 }
 
-/// What ends a run that would not end. All are counted, none is wall-clock time.
+/// Limits that end a run. All are counts or virtual time, never wall-clock time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {
-    /// Inputs of all stores together.
+    /// The largest number of inputs to all stores together.
     pub inputs: u64,
-    /// Messages that one store may send in one virtual second.
+    /// The number of messages that one store may send in one virtual second.
     pub messages_per_second: u64,
-    /// A request is answered at the latest at the first tick after its deadline; this much later its store is
-    /// told that it never answers. `None`: not watched.
+    /// A store must answer each request by the first tick after the request's deadline. The run
+    /// fails if there is still no answer this long after the deadline. `None` disables the check.
     pub answer_grace: Option<Micros>,
-    /// After the faults, everything must be well again within this.
+    /// The time for recovery after the faults.
     pub recovery: Micros,
 }
 
@@ -118,37 +128,40 @@ impl Default for Limits {
     }
 }
 
-/// A world before it begins.
+/// The initial state of a world.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Setup {
-    /// The stores, and how each is set up (opaque: between the suite and its subject).
+    /// The stores and the configuration of each. Only the suite and its subject can read the
+    /// configuration.
     pub nodes: BTreeMap<NodeId, Vec<u8>>,
-    /// To whom clients speak; empty: to every store. (Some of the nodes may be no stores.)
-    pub doors: Vec<NodeId>,
-    /// How often a store's timers are looked at.
+    /// The nodes that clients send their requests to; all nodes if empty. Some nodes may not be
+    /// stores.
+    pub entry_nodes: Vec<NodeId>,
+    /// The time between two ticks of a store.
     pub tick: Micros,
-    /// The network, when no fault changes it.
-    pub weather: Weather,
-    /// Disks and threads.
+    /// The behaviour of the network without faults.
+    pub network: NetworkModel,
+    /// The duration of disk operations and jobs.
     pub times: Times,
-    /// Clients.
+    /// The behaviour of clients.
     pub clients: ClientRules,
-    /// Each store's clock starts this far from zero at most.
+    /// The largest initial value of a store's clock.
     pub skew: Micros,
-    /// Each store's clock is wrong by so many millionths at most, fast or slow.
+    /// The largest error of a store's clock, fast or slow, in parts per million.
     pub drift_ppm: u32,
-    /// What ends a run.
+    /// The limits of the run.
     pub limits: Limits,
 }
 
 impl Setup {
-    /// Stores 1 to `count`, in calm weather, with a tick of 50 ms; `config` makes each one's configuration.
+    /// Creates a setup with stores 1 to `count`, a good network and a tick of 50 ms. `config`
+    /// returns the configuration of each store.
     pub fn new(count: u64, config: impl Fn(NodeId) -> Vec<u8>) -> Self {
         Setup {
             nodes: (1..=count).map(|node| (node, config(node))).collect(),
-            doors: Vec::new(),
+            entry_nodes: Vec::new(),
             tick: 50 * MS,
-            weather: Weather::CALM,
+            network: NetworkModel::CALM,
             times: Times::default(),
             clients: ClientRules::default(),
             skew: 1_000 * SECOND,
@@ -157,13 +170,13 @@ impl Setup {
         }
     }
 
-    /// The ids of the stores.
+    /// Returns the ids of the stores.
     pub fn ids(&self) -> Vec<NodeId> {
         self.nodes.keys().copied().collect()
     }
 
-    /// To whom clients speak.
-    pub fn doors(&self) -> Vec<NodeId> {
-        if self.doors.is_empty() { self.ids() } else { self.doors.clone() }
+    /// Returns the nodes that clients send their requests to.
+    pub fn entry_nodes(&self) -> Vec<NodeId> {
+        if self.entry_nodes.is_empty() { self.ids() } else { self.entry_nodes.clone() }
     }
 }

@@ -1,4 +1,5 @@
-//! The command line of the test programs and the judge. Machines speak it, so it is small and strict.
+//! The command line of the test programs and the judge. Other programs call it, so it has few
+//! options, and an unknown one is an error.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -8,23 +9,23 @@ pub(super) enum Command {
         test: String,
         seeds: Vec<u64>,
         subject: Option<PathBuf>,
-        /// Throw away what the subject answers.
+        /// Discard the subject's answers.
         mute: bool,
         show: Show,
     },
     List,
-    /// Of which suite, if it is said.
+    /// The name of the suite, if there is one.
     Subject(Option<String>),
     Libtest,
     Bad(String),
 }
 
-/// How a failure is to be shown.
+/// Options for the presentation of a failure.
 #[derive(Debug, Default)]
 pub struct Show {
-    /// Where the last run's trace goes.
+    /// The file for the trace of the last run.
     pub trace: Option<PathBuf>,
-    /// No second run: not whether it repeats, not shorter.
+    /// Do not repeat a failed run to check whether it is deterministic, or to shorten it.
     pub brief: bool,
 }
 
@@ -35,17 +36,17 @@ pub(super) fn parse(args: impl Iterator<Item = String>) -> Command {
             Command::Subject(args.get(1).filter(|of| !of.is_empty()).cloned())
         }
         Some("tests") if args.len() == 1 => Command::List,
-        Some("grade") => grade(&whispered(&args[1..])).unwrap_or_else(Command::Bad),
+        Some("grade") => grade(&secret_args(&args[1..])).unwrap_or_else(Command::Bad),
         _ => Command::Libtest,
     }
 }
 
-/// A variable with more of the command line, for what other users of the machine must not read: seeds that are hidden,
-/// and that this is a trap.
-pub const WHISPERED: &str = "TINYKV_JUDGE";
+/// The environment variable with additional arguments that other users of the machine must not see:
+/// hidden seeds, and `--mute`.
+pub const SECRET_ARGS: &str = "TINYKV_JUDGE";
 
-fn whispered(args: &[String]) -> Vec<String> {
-    let more = std::env::var(WHISPERED).unwrap_or_default();
+fn secret_args(args: &[String]) -> Vec<String> {
+    let more = std::env::var(SECRET_ARGS).unwrap_or_default();
     args.iter().cloned().chain(more.split_whitespace().map(str::to_owned)).collect()
 }
 
@@ -63,7 +64,7 @@ fn grade(args: &[String]) -> Result<Command, String> {
             "--trace" => show.trace = Some(PathBuf::from(value()?)),
             "--brief" => show.brief = true,
             "--mute" => mute = true,
-            _ => return Err(format!("what is {option:?}?")),
+            _ => return Err(format!("unknown option {option:?}")),
         }
     }
     Ok(Command::Grade { test: test.clone(), seeds, subject, mute, show })

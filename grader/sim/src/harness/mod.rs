@@ -1,26 +1,28 @@
-//! The programs: what `cargo test`, `cargo grade` and the judge all call.
+//! The command line that `cargo test`, `cargo grade` and the judge share.
 //!
-//! A suite is a list of [`Test`]s. Its two programs are one line each: the test program of the
-//! student's crate calls [`run_tests`] with a function that makes a subject, the judge calls
-//! [`run_judge`]. Both understand:
+//! A suite is a list of [`Test`]s, with two programs of one line each. The test program of the
+//! student's crate calls [`run_tests`] with a function that creates a subject. The judge calls
+//! [`run_judge`]. Both have these commands:
 //!
-//! - `grade TEST --seeds 1,2 [--subject PATH] [--trace FILE] [--brief]`: run one test, print the verdict as a line of JSON
-//!   (`report`), exit with 0 (pass), 1 (fail), 2 (undecided) or 3 (bad usage). A seed that fails in a
-//!   simulated world is run again: does it fail the same way, and can the plan be shorter (not with
-//!   `--brief`)? With `--trace` the last run's trace is written;
-//! - `tests`: list the tests with their rules, as JSON lines;
-//! - `subject [STAGE]` (test program only): answer the judge's questions, in the vocabulary of that stage;
-//! - anything else (test program only): what `cargo test` passes on, by way of `libtest-mimic`.
+//! - `grade TEST --seeds 1,2 [--subject PATH] [--trace FILE] [--brief]` runs one test and prints
+//!   the verdict as a line of JSON (`report`). The exit code is 0 (pass), 1 (fail), 2 (undecided)
+//!   or 3 (wrong usage). If a seed fails in a simulated world, it runs again to check that the
+//!   failure repeats, and to shorten the plan. `--brief` disables this. `--trace` writes the trace
+//!   of the last run.
+//! - `tests` lists the tests with their rules, as JSON lines.
+//! - `subject [STAGE]` (test program only) answers the judge's inputs, with the protocol of this
+//!   stage.
+//! - All other arguments (test program only) are those that `cargo test` passes on. `libtest-mimic`
+//!   handles them.
 //!
-//! A test's doc comment is the long form of its failure text. It stands once, above the function;
-//! [`tests!`](crate::tests) reads it out of the source file, so that the text which a student sees is
-//! the text which the author wrote beside the code.
+//! A test's doc comment is the long form of its failure message. [`tests!`](crate::tests) reads it
+//! from the source file. So students see exactly the text that the author wrote above the function.
 
 mod args;
+mod exchange_trace;
 pub mod panics;
 mod report;
 mod run;
-mod spoken;
 
 use std::process::ExitCode;
 
@@ -29,30 +31,31 @@ use crate::link::{InProcess, Launch, Process, serve};
 use crate::seam::{Protocol, Subject};
 use crate::trace::first_difference;
 use args::Command;
-pub use args::{Show, WHISPERED};
+pub use args::{SECRET_ARGS, Show};
 pub use run::{Findings, Run};
 
-/// One graded test: a rule, and a function that checks it through the seam.
+/// A graded test: a rule, and a function that checks it through the seam.
 pub struct Test<P: Protocol> {
-    /// `stage1::raw_get::an_absent_key_is_not_found`: the path of the function without its crate.
+    /// The path of the function without its crate, such as
+    /// `stage1::raw_get::an_absent_key_is_not_found`.
     pub name: String,
-    /// The source file that the function is in.
+    /// The text of the source file with the function.
     pub source: &'static str,
-    /// The check itself.
+    /// The function that runs the test.
     pub run: fn(&mut Run<'_, P>) -> Outcome,
 }
 
 impl<P: Protocol> Test<P> {
-    /// What must hold, why, the section, a hint: the doc comment of the function.
+    /// Returns the doc comment of the function: the rule, the reason, and perhaps a hint.
     pub fn doc(&self) -> String {
-        // Looked for when somebody asks: subjects start thousands of times, and nobody asks them.
+        // Read only on request, because subjects start thousands of times and never need it.
         doc_of(self.source, self.name.rsplit("::").next().unwrap_or_default())
     }
 }
 
 /// Lists the tests of a file: `tests!("raw_get.rs": name, name, ...)`.
 ///
-/// The file name is the one that holds the invocation; the doc comments are read from it.
+/// The file name must be that of the file with this call. The doc comments are read from it.
 #[macro_export]
 macro_rules! tests {
     ($file:literal: $($name:ident),+ $(,)?) => {
@@ -64,7 +67,8 @@ macro_rules! tests {
     };
 }
 
-/// `some_suite::stage1::raw_get` and `name` make `stage1::raw_get::name`.
+/// Returns the name of a test: `some_suite::stage1::raw_get` and `name` become
+/// `stage1::raw_get::name`.
 pub fn test_name(module: &str, name: &str) -> String {
     match module.split_once("::") {
         Some((_, path)) => format!("{path}::{name}"),
@@ -72,7 +76,7 @@ pub fn test_name(module: &str, name: &str) -> String {
     }
 }
 
-/// The doc comment above `fn name(` in a source file; empty if there is none.
+/// Returns the doc comment above `fn name(` in a source file, or an empty string.
 pub fn doc_of(source: &str, name: &str) -> String {
     let lines: Vec<&str> = source.lines().collect();
     let head = format!("fn {name}(");
@@ -89,7 +93,7 @@ pub fn doc_of(source: &str, name: &str) -> String {
     doc.join("\n")
 }
 
-/// The test program: runs a suite against subjects in this process.
+/// The main function of the test program: runs a suite with subjects in this process.
 pub fn run_tests<P: Protocol, S: Subject<P> + 'static>(
     tests: Vec<Test<P>>,
     make: fn() -> S,
@@ -97,7 +101,7 @@ pub fn run_tests<P: Protocol, S: Subject<P> + 'static>(
     run_suites(vec![suite(tests, make)])
 }
 
-/// The test program of a crate whose stages speak to their subjects in different vocabularies.
+/// Like [`run_tests`], for a crate whose stages have different protocols.
 pub fn run_suites(suites: Vec<Box<dyn Suite>>) -> ExitCode {
     match args::parse(std::env::args().skip(1)) {
         Command::Subject(of) => subject(&suites, of.as_deref()),
@@ -117,12 +121,13 @@ pub fn run_suites(suites: Vec<Box<dyn Suite>>) -> ExitCode {
     }
 }
 
-/// The judge: runs a suite against subjects behind a pipe. Links no student code.
+/// The main function of the judge: runs a suite with subjects behind a pipe. It links no student
+/// code.
 pub fn run_judge<P: Protocol>(tests: Vec<Test<P>>) -> ExitCode {
     run_judges(&[judged(tests)])
 }
 
-/// The judge of a crate whose stages speak to their subjects in different vocabularies.
+/// Like [`run_judge`], for a crate whose stages have different protocols.
 pub fn run_judges(suites: &[Box<dyn Judged>]) -> ExitCode {
     match args::parse(std::env::args().skip(1)) {
         Command::List => list(suites.iter().flat_map(|suite| suite.rules())),
@@ -140,16 +145,16 @@ pub fn run_judges(suites: &[Box<dyn Judged>]) -> ExitCode {
     }
 }
 
-// The suite that a judge asks for by its name; whoever asks without one means the first.
+// Runs the subject of the suite that the judge names, or else of the first suite.
 fn subject(suites: &[Box<dyn Suite>], of: Option<&str>) -> ExitCode {
     let asked = suites.iter().find(|suite| of.is_none_or(|of| suite.has(of)));
     let Some(suite) = asked else {
-        return args::usage(&format!("there is no suite {:?} here", of.unwrap_or_default()));
+        return args::usage(&format!("this program has no suite {:?}", of.unwrap_or_default()));
     };
     match suite.serve() {
         Ok(()) => ExitCode::SUCCESS,
         Err(e) => {
-            eprintln!("the subject lost its judge: {e}");
+            eprintln!("the subject lost its connection to the judge: {e}");
             ExitCode::FAILURE
         }
     }
@@ -165,22 +170,23 @@ fn first(mut verdicts: impl Iterator<Item = Option<ExitCode>>, test: &str) -> Ex
     verdicts.find_map(|verdict| verdict).unwrap_or_else(unknown)
 }
 
-/// The subject of a judge.
+/// The program of a subject behind a pipe.
 #[derive(Debug, Clone, Copy)]
 pub struct Program<'a> {
-    /// Its program.
+    /// The path of the program.
     pub path: &'a std::path::Path,
-    /// Its answers are thrown away (see [`Process::mute`]).
+    /// Discard its answers (see [`Process::mute`]).
     pub mute: bool,
 }
 
-/// The tests of one vocabulary, as a judge holds them.
+/// The tests of one protocol, without a subject.
 pub trait Judged {
-    /// Each test's name.
+    /// Returns the name of each test.
     fn names(&self) -> Vec<&str>;
-    /// Each test's name and rule.
+    /// Returns the name and the rule of each test.
     fn rules(&self) -> Vec<(&str, String)>;
-    /// Runs a test against the subject at `program`, or in this process; `None` if the test is not here.
+    /// Runs a test with the subject at `program`, or with one in this process. Returns `None` if
+    /// there is no such test.
     fn grade(
         &self,
         test: &str,
@@ -188,24 +194,24 @@ pub trait Judged {
         program: Option<Program<'_>>,
         show: &Show,
     ) -> Option<ExitCode>;
-    /// Whether the tests of `module` (`stage3a`) are here.
+    /// Returns true if there are tests of `module`, such as `stage3a`.
     fn has(&self, module: &str) -> bool {
         self.names().iter().any(|name| suite_of(name) == module)
     }
 }
 
-/// The tests of one vocabulary, bound to whoever answers them.
+/// The tests of one protocol, with a subject.
 pub trait Suite: Judged {
     /// Answers a judge on standard input and output.
     ///
     /// # Errors
-    /// The pipe broke.
+    /// If the pipe breaks.
     fn serve(&self) -> std::io::Result<()>;
-    /// For `cargo test`.
+    /// Returns the tests for `cargo test`.
     fn trials(self: Box<Self>) -> Vec<libtest_mimic::Trial>;
 }
 
-/// A suite and its subject, for [`run_suites`].
+/// Combines tests with a subject, for [`run_suites`].
 pub fn suite<P: Protocol, S: Subject<P> + 'static>(
     tests: Vec<Test<P>>,
     make: fn() -> S,
@@ -213,7 +219,7 @@ pub fn suite<P: Protocol, S: Subject<P> + 'static>(
     Box::new(Bound { tests, make })
 }
 
-/// A suite without a subject, for [`run_judges`].
+/// Wraps tests without a subject, for [`run_judges`].
 pub fn judged<P: Protocol>(tests: Vec<Test<P>>) -> Box<dyn Judged> {
     Box::new(Unbound { tests })
 }
@@ -287,7 +293,7 @@ fn rules<P: Protocol>(tests: &[Test<P>]) -> Vec<(&str, String)> {
     tests.iter().map(|test| (test.name.as_str(), test.doc())).collect()
 }
 
-// `stage3a::transfer::x` is of the suite `stage3a`.
+// Returns the suite of a test: `stage3a::transfer::x` belongs to `stage3a`.
 fn suite_of(test: &str) -> &str {
     test.split("::").next().unwrap_or_default()
 }
@@ -314,12 +320,12 @@ fn grade<P: Protocol>(
     Some(report::verdict(name, &total, &ended, written))
 }
 
-/// A seed's verdict, with what is known about it.
+/// The verdict of a seed, with details for the report.
 struct Ended {
     seed: u64,
     outcome: Outcome,
     findings: Findings,
-    /// Where a second run of the same seed went another way.
+    /// The first difference from a second run of the same seed, if there is one.
     differs: Option<String>,
 }
 
@@ -329,7 +335,7 @@ impl Default for Ended {
     }
 }
 
-// Runs a seed; if it fails in a simulated world, once more with a trace and made shorter, to be shown.
+// Runs a seed. If it fails in a simulated world, runs it again with a trace, and shortens the plan.
 fn run_to_the_end<P: Protocol>(
     test: &Test<P>,
     seed: u64,
@@ -337,7 +343,7 @@ fn run_to_the_end<P: Protocol>(
     show: &Show,
 ) -> Ended {
     let (outcome, findings) = run_once(test, seed, launch, show.trace.is_some(), false);
-    // A hole that is not written is no failure to look into.
+    // An unwritten hole needs no investigation.
     let looks = |failure: &Failure| {
         !matches!(failure, Failure::Undecided { .. }) && failure.hole().is_none()
     };
@@ -369,8 +375,8 @@ fn run_once<P: Protocol>(
 ) -> (Outcome, Findings) {
     let mut run = Run::new(seed, &test.name, launch);
     (run.record, run.shrink) = (record, shrink);
-    // A panic here is the suite's own fault (the subject's are caught at the link), and the grader's
-    // own fault is never the student's.
+    // The link catches panics of the subject. So this panic is the suite's own fault, and must not
+    // count against the student.
     let outcome = panics::catch(|| (test.run)(&mut run)).unwrap_or_else(|panic| {
         Err(Failure::Undecided {
             why: format!("the test itself panicked at {}: {}", panic.at, panic.message),
@@ -380,7 +386,7 @@ fn run_once<P: Protocol>(
     (outcome, findings)
 }
 
-/// Seeds that plain `cargo test` runs; `course.toml` says how many `cargo grade` runs.
+/// The seeds that plain `cargo test` runs. `course.toml` defines the number for `cargo grade`.
 const LIBTEST_SEEDS: std::ops::RangeInclusive<u64> = 1..=2;
 
 fn trials<P: Protocol, S: Subject<P> + 'static>(

@@ -1,29 +1,29 @@
-//! Catches a panic together with its message and place, without printing it.
+//! Catches a panic with its message and place, without printing it.
 //!
-//! The message goes into the failure text, once; a test program that also dumped it on the terminal
-//! would bury the first failure under the noise of the others.
+//! The message becomes a part of the failure text. If the program also printed it, the output of
+//! many tests would hide the first failure.
 
 use std::cell::RefCell;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
-/// A panic that was caught.
+/// A caught panic.
 #[derive(Debug, Clone, Default)]
 pub struct Panic {
-    /// Its message.
+    /// The message of the panic.
     pub message: String,
-    /// `file:line`, or empty.
+    /// The place as `file:line`, or empty.
     pub at: String,
 }
 
 thread_local! {
-    // Some(_) while `catch` is on the stack of this thread.
+    // `Some` while `catch` is running on this thread.
     static CAUGHT: RefCell<Option<Panic>> = const { RefCell::new(None) };
 }
 
 static HOOK: Once = Once::new();
 
-/// Runs `f`; a panic in it comes back as an error instead of text on the terminal.
+/// Runs `f`. If it panics, returns the panic as an error and prints nothing.
 ///
 /// # Errors
 /// The panic, if there was one.
@@ -43,13 +43,13 @@ pub fn catch<T>(f: impl FnOnce() -> T) -> Result<T, Panic> {
         }));
     });
     let outer = CAUGHT.replace(Some(Panic::default()));
-    // The subject is dropped after a panic, the test's own state is not looked at again.
+    // The subject is dropped after a panic, and the test's own state is not used again.
     let result = panic::catch_unwind(AssertUnwindSafe(f));
     let caught = CAUGHT.replace(outer);
     result.map_err(|payload| {
         let mut panic = caught.unwrap_or_default();
         if panic.message.is_empty() {
-            // The hook was replaced, or the panic was resumed from another thread.
+            // Another panic hook is active, or the panic was resumed from another thread.
             panic.message = text(&*payload);
         }
         panic

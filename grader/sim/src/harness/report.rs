@@ -1,4 +1,4 @@
-//! What the programs print: one line of JSON for the grader, one paragraph for `cargo test`.
+//! The output of the programs: a line of JSON for the grader, and text for `cargo test`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -21,7 +21,7 @@ struct Listed<'a> {
 
 #[derive(Serialize)]
 struct Line<'a> {
-    /// The format's version, and how a reader tells this line from what student code printed.
+    /// The version of the format. It also distinguishes this line from the output of student code.
     tinykv_verdict: u32,
     test: &'a str,
     verdict: &'a str,
@@ -32,21 +32,21 @@ struct Line<'a> {
     hole: Option<&'a str>,
     inputs: u64,
     virtual_ms: u64,
-    /// What all seeds together exercised.
+    /// The coverage counters of all seeds together.
     coverage: BTreeMap<&'a str, u64>,
-    /// Of a failed seed: whether a second run was the same. A warning, no verdict.
+    /// For a failed seed: true if a second run was identical. False is only a warning.
     deterministic: Option<bool>,
-    /// Where the second run differed.
+    /// The first difference from the second run.
     differs: Option<&'a str>,
-    /// The shortest plan that still fails.
+    /// The shortest plan found that still fails.
     schedule: Option<&'a str>,
-    /// Where the last seed's trace was written.
+    /// The path of the last seed's trace.
     trace: Option<PathBuf>,
-    /// Of a failed seed: the last lines of its trace that matter.
+    /// For a failed seed: the last important lines of its trace.
     last: Vec<String>,
 }
 
-/// Sums over the seeds of a test.
+/// The totals over all seeds of a test.
 #[derive(Default)]
 pub(super) struct Total {
     seeds: usize,
@@ -102,8 +102,8 @@ pub(super) fn verdict(
     ExitCode::from(code)
 }
 
-/// The last twenty lines of a trace that tell the story: who changed, who said what, what broke. Without the arrivals
-/// and the work of other threads, of which there are many.
+/// Returns the last twenty lines of a trace, without deliveries, syncs and work of other threads,
+/// because there are many of these.
 fn last_lines(trace: &Trace) -> Vec<String> {
     const LINES: usize = 20;
     const WIDTH: usize = 160;
@@ -119,7 +119,7 @@ fn last_lines(trace: &Trace) -> Vec<String> {
     last.iter().map(|line| line.chars().take(WIDTH).collect()).collect()
 }
 
-/// Writes a trace; `None` when there is none, or it cannot be written.
+/// Writes a trace. Returns `None` if it is empty or cannot be written.
 pub(super) fn write_trace(path: &Path, trace: &Trace) -> Option<PathBuf> {
     if trace.lines().is_empty() {
         return None;
@@ -150,8 +150,8 @@ pub(super) fn text<P: Protocol>(
     )
 }
 
-// Standard output may be a closed pipe; a verdict that nobody reads is no reason to panic. The
-// leading line break ends a line that student code may have left open.
+// Standard output may be closed; this must not cause a panic. The first line break ends a line that
+// student code may have left open.
 fn print_line(value: &impl Serialize) {
     use std::io::Write;
     let json = serde_json::to_string(value).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! One run of one test: its seed, its subjects, and what is found out on the way.
+//! One run of a test: its seed, its subjects and its findings.
 
 use crate::cluster::digest::Hasher;
 use crate::cluster::protocol::Micros;
@@ -9,44 +9,45 @@ use crate::rng::Rng;
 use crate::seam::Protocol;
 use crate::trace::Trace;
 
-use super::spoken::Spoken;
+use super::exchange_trace::ExchangeTrace;
 
-/// What a test gets: its seed, a generator, and a way to start subjects.
+/// The environment of a test: its seed, a random number generator, and a function that starts
+/// subjects.
 pub struct Run<'a, P: Protocol> {
     /// The name of the test.
     pub test: String,
     /// The seed of this run.
     pub seed: u64,
-    /// The generator of this run.
+    /// The random number generator of this run.
     pub rng: Rng,
     launch: &'a dyn Launch<P>,
     pub(super) record: bool,
     pub(super) shrink: bool,
     findings: Findings,
-    /// What subjects were told and did, while traces are kept.
-    spoken: Option<Spoken>,
+    /// The inputs and effects of all subjects, if traces are recorded.
+    exchanges: Option<ExchangeTrace>,
     lives: u64,
 }
 
-/// What a run found out besides its verdict.
+/// The results of a run other than its verdict.
 #[derive(Debug, Clone, Default)]
 pub struct Findings {
-    /// Inputs that subjects had, over all worlds of the test.
+    /// The number of inputs to subjects, over all worlds of the test.
     pub inputs: u64,
-    /// Virtual time, over all worlds of the test.
+    /// The virtual time in microseconds, over all worlds of the test.
     pub virtual_us: Micros,
     /// The trace of the last world.
     pub trace: Trace,
-    /// A hash over all worlds.
+    /// The combined hash of all worlds.
     pub hash: Option<u64>,
-    /// What was exercised.
+    /// The coverage counters.
     pub coverage: Coverage,
-    /// The shortest plan that still fails, for people.
+    /// The shortest plan found that still fails, as text.
     pub shrunk: Option<String>,
 }
 
 impl<'a, P: Protocol> Run<'a, P> {
-    /// A run outside the test programs: for tests of the simulator, examples and tools.
+    /// Creates a run outside the test programs: for tests of the simulator, examples and tools.
     pub fn new(seed: u64, name: &str, launch: &'a dyn Launch<P>) -> Self {
         let rng = Rng::fork(seed, name);
         Run {
@@ -57,24 +58,25 @@ impl<'a, P: Protocol> Run<'a, P> {
             record: false,
             shrink: false,
             findings: Findings::default(),
-            spoken: None,
+            exchanges: None,
             lives: 0,
         }
     }
 
-    /// Keeps traces, and makes failing plans shorter before they are shown.
+    /// Records traces, and shortens failing plans.
     #[must_use]
     pub fn thorough(mut self) -> Self {
         (self.record, self.shrink) = (true, true);
         self
     }
 
-    /// Whether a failing plan is to be made shorter.
+    /// Returns true if a failing plan should be shortened.
     pub fn shrinking(&self) -> bool {
         self.shrink
     }
 
-    /// Does something that leaves no trace in the findings but the inputs that it took: a run beside this one.
+    /// Executes `work` as a separate run, and returns its findings. Only the number of inputs is
+    /// also added to this run.
     pub fn aside<T>(&mut self, record: bool, work: impl FnOnce(&mut Self) -> T) -> (T, Findings) {
         let kept = (std::mem::take(&mut self.findings), self.record, self.rng.clone());
         self.record = record;
@@ -85,15 +87,15 @@ impl<'a, P: Protocol> Run<'a, P> {
         (result, found)
     }
 
-    /// Notes the shortest plan that still fails, and what its run found: that run is told, so its inputs count, not those of
-    /// all the runs that it took to find it.
+    /// Records the shortest failing plan and the findings of its run. The report describes only
+    /// that run, so its inputs and its virtual time replace the totals of the search.
     pub fn shrunk(&mut self, plan: String, found: Findings) {
         self.findings.shrunk = Some(plan);
         self.findings.trace = found.trace;
         (self.findings.inputs, self.findings.virtual_us) = (found.inputs, found.virtual_us);
     }
 
-    /// Starts a fresh subject. Starting another after dropping the first is a restart.
+    /// Starts a new subject. To restart a subject, drop the old one first.
     ///
     /// # Errors
     /// As [`Launch::launch`].
@@ -103,21 +105,21 @@ impl<'a, P: Protocol> Run<'a, P> {
             return Ok(link);
         }
         self.lives += 1;
-        let spoken = self.spoken.get_or_insert_with(|| Spoken::new(self.seed));
-        Ok(spoken.listen(link, self.lives))
+        let exchanges = self.exchanges.get_or_insert_with(|| ExchangeTrace::new(self.seed));
+        Ok(exchanges.record(link, self.lives))
     }
 
-    /// Counts one input; worlds call it for each, reports print the sum.
+    /// Counts one input. Worlds call this for each input, and reports print the sum.
     pub fn count_input(&mut self) {
         self.findings.inputs += 1;
     }
 
-    /// Whether worlds are to keep their traces, not only hashes.
+    /// Returns true if worlds should record their traces, not only hashes.
     pub fn recording(&self) -> bool {
         self.record
     }
 
-    /// A world ends: its virtual time, its trace, and what it exercised.
+    /// Adds the results of a world that has ended: its virtual time, its trace and its coverage.
     pub fn deposit(&mut self, virtual_us: Micros, trace: Trace, coverage: &Coverage) {
         let mut hash = Hasher::default();
         hash.number(self.findings.hash.unwrap_or_default());
@@ -128,17 +130,17 @@ impl<'a, P: Protocol> Run<'a, P> {
         self.findings.trace = trace;
     }
 
-    /// What was found so far.
+    /// Returns the findings so far.
     pub fn findings(&self) -> &Findings {
         &self.findings
     }
 
     pub(super) fn into_findings(mut self, failure: Option<&Failure>) -> Findings {
-        // A world's own trace says more than its conversations.
+        // A world's own trace has more information than the list of inputs and effects.
         if self.findings.trace.lines().is_empty()
-            && let Some(spoken) = self.spoken.take()
+            && let Some(exchanges) = self.exchanges.take()
         {
-            self.findings.trace = spoken.into_trace();
+            self.findings.trace = exchanges.into_trace();
         }
         if let Some(failure) = failure {
             self.findings.trace.close(failure);

@@ -1,7 +1,7 @@
-//! From a circle to two sentences.
+//! Explains a violation in two sentences.
 
 use super::graph::{Fact, Pair, Why};
-use super::lists::{Fate, Txn};
+use super::lists::{Txn, TxnOutcome};
 use crate::failure::Failure;
 use crate::history::{Bytes, End, at, plain};
 use crate::linear::Violation;
@@ -17,7 +17,7 @@ fn broke(
     Violation { failure: Failure::broke(what, fact, contradiction), ops }
 }
 
-// "T7 (client 3, t=12ms to t=30ms)".
+// Describes a transaction: "T7 (client 3, t=12ms to t=30ms)".
 fn who(txn: &Txn) -> String {
     let end = match &txn.op.end {
         End::Returned(time, _) => format!("to {}", at(*time)),
@@ -40,12 +40,12 @@ fn told(txn: &Txn, key: &[u8], seen: &[impl AsRef<[u8]>]) -> String {
     format!("{} read {}={}", who(txn), plain(key), list(seen))
 }
 
-/// A transaction contradicts itself.
+/// Reports a transaction whose own results contradict each other.
 pub(super) fn inside(txn: &Txn) -> Violation {
     let (key, expected, seen): &(Bytes, Vec<Bytes>, Vec<Bytes>) =
         txn.inside.as_ref().unwrap_or(&EMPTY);
     let own = format!(
-        "{}: by what it did before, {} ends with or is {}",
+        "{}: according to its earlier steps, {} must be, or end with, {}",
         who(txn),
         plain(key),
         list(expected)
@@ -66,8 +66,13 @@ pub(super) fn twice(txn: &Txn, key: &[u8], element: &[u8], seen: &[&[u8]]) -> Vi
 }
 
 pub(super) fn from_nowhere(txn: &Txn, key: &[u8], element: &[u8], seen: &[&[u8]]) -> Violation {
-    let nobody = format!("nobody ever appended {} to {}", plain(element), plain(key));
-    broke("a value from nowhere", &[txn], told(txn, key, seen), nobody)
+    let nobody = format!("no transaction ever appended {} to {}", plain(element), plain(key));
+    broke(
+        "a transaction read a value that no transaction has written",
+        &[txn],
+        told(txn, key, seen),
+        nobody,
+    )
 }
 
 pub(super) fn aborted_read(
@@ -82,11 +87,11 @@ pub(super) fn aborted_read(
         _ => String::new(),
     };
     broke(
-        "a transaction that was aborted was seen (aborted read, G1a)",
+        "the write of an aborted transaction was read (aborted read, G1a)",
         &[txn, writer],
         told(txn, key, seen),
         format!(
-            "{} appended {}, and was told that it never happens ({why})",
+            "{} appended {}, but the transaction was reported as aborted ({why})",
             who(writer),
             plain(element)
         ),
@@ -95,10 +100,10 @@ pub(super) fn aborted_read(
 
 pub(super) fn middle(txn: &Txn, writer: &Txn, key: &[u8], seen: &[&[u8]]) -> Violation {
     broke(
-        "a transaction was seen half done (intermediate read, G1b)",
+        "only a part of a transaction was read (intermediate read, G1b)",
         &[txn, writer],
         told(txn, key, seen),
-        format!("{} appended {} to it, at one moment", who(writer), list(&writer.appends[key])),
+        format!("{} appended {} to it in one transaction", who(writer), list(&writer.appends[key])),
     )
 }
 
@@ -110,14 +115,14 @@ pub(super) fn two_orders(
     second: &[&[u8]],
 ) -> Violation {
     broke(
-        "a list had two orders: a write was lost, or undone",
+        "two reads disagree about the order of a list: a write was lost or undone",
         &[one, other],
         told(one, key, first),
         told(other, key, second),
     )
 }
 
-/// The facts go round in a circle.
+/// Reports a cycle of facts.
 pub(super) fn circle(txns: &[Txn], facts: &[Fact]) -> Violation {
     let facts: Vec<&Fact> = facts.iter().filter(|fact| fact.why != Why::Own).collect();
     let mut met: Vec<&Txn> = Vec::new();
@@ -148,23 +153,23 @@ fn sentence(txns: &[Txn], fact: &Fact) -> String {
             plain(key)
         ),
         Why::Behind { key, first, second } => format!(
-            "{b} appended {} to {} behind {a}'s {}, so {a} committed before {b} started",
+            "{b} appended {} to {} after {a}'s {}, so {a} committed before {b} started",
             plain(second),
             plain(key),
             plain(first)
         ),
         Why::Time => {
-            let told = match txns[fact.a].fate {
-                Fate::Committed(time) => at(time),
+            let told = match txns[fact.a].outcome {
+                TxnOutcome::Committed(time) => at(time),
                 _ => String::new(),
             };
             let asked = at(txns[fact.b].op.invoked);
-            format!("{a} was answered at {told}, before {b} was asked for at {asked}")
+            format!("{a} was answered at {told}, before {b} was requested at {asked}")
         }
     }
 }
 
-// Adya's name for a circle, by what it is made of.
+// Returns Adya's name for a cycle. It depends on the kinds of facts in the cycle.
 fn anomaly(facts: &[&Fact]) -> String {
     let count = |kind: fn(&Why) -> bool| facts.iter().filter(|fact| kind(&fact.why)).count();
     let missed = count(|why| matches!(why, Why::Missed { .. }));
@@ -174,15 +179,15 @@ fn anomaly(facts: &[&Fact]) -> String {
     let name = match (missed, saw, behind) {
         (0, 0, _) => "writes in a circle (G0)",
         (0, ..) => "information in a circle (G1c)",
-        (1, 0, 0) => "a stale read: it missed what was committed before it began",
-        (1, 0, _) => "a lost update (G-single): it wrote over what it had not seen",
+        (1, 0, 0) => "a stale read: it missed a write that was committed before it began",
+        (1, 0, _) => "a lost update (G-single): it overwrote a value that it had not seen",
         (1, ..) => "a torn snapshot (read skew, G-single): one part was seen, another was not",
         _ => "snapshots that contradict each other (long fork, G-SI)",
     };
     if time > 0 && missed != 1 { format!("{name}, against the order of time") } else { name.into() }
 }
 
-/// Some appends can stand in no order at all.
+/// Reports appends that have no possible order.
 pub(super) fn no_order(txns: &[Txn], pairs: &[Pair]) -> Violation {
     let mut met: Vec<&Txn> = Vec::new();
     for txn in pairs.iter().flat_map(|pair| [pair.first.1, pair.second.1]).map(|n| &txns[n]) {
@@ -196,10 +201,10 @@ pub(super) fn no_order(txns: &[Txn], pairs: &[Pair]) -> Violation {
         "writers of one key overlap (a lost update)",
         &met,
         format!(
-            "{} have committed appends that nobody saw, to {}",
+            "{} have committed appends that no transaction read, to {}",
             whos.join(", "),
             keys.join(", ")
         ),
-        "in whatever order one puts them, one of them did not see another that had committed before it started",
+        "in every possible order, one of them did not see another that had committed before it started",
     )
 }

@@ -1,23 +1,23 @@
-//! Moments, and which of them must come before which.
+//! The start and commit moments of transactions, and the facts about their order.
 
-use super::lists::{Fate, List, Lists, Txn};
+use super::lists::{List, Lists, Txn, TxnOutcome};
 
-/// Why one moment comes before another. The numbers are transactions.
+/// The reason why one moment comes before another. A and B are the transactions of the [`Fact`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Why {
     /// A transaction starts before it commits.
     Own,
-    /// B read an element of A's.
+    /// B read an element of A.
     Saw { key: Vec<u8>, element: Vec<u8> },
-    /// A did not read an element of B's.
+    /// A did not read an element of B.
     Missed { key: Vec<u8>, element: Vec<u8> },
-    /// B's element stands behind A's.
+    /// B's element follows A's in the list.
     Behind { key: Vec<u8>, first: Vec<u8>, second: Vec<u8> },
-    /// A was answered before B was asked for.
+    /// A was answered before B was requested.
     Time,
 }
 
-/// A must, so that B may: one fact of a circle.
+/// A moment of transaction `a` comes before a moment of transaction `b`.
 #[derive(Debug, Clone)]
 pub(super) struct Fact {
     pub a: usize,
@@ -25,7 +25,7 @@ pub(super) struct Fact {
     pub why: Why,
 }
 
-/// Two appends to one list whose order nobody has seen.
+/// Two appends to one list whose order is unknown, because no read shows it.
 #[derive(Debug, Clone)]
 pub(super) struct Pair {
     pub key: Vec<u8>,
@@ -33,7 +33,7 @@ pub(super) struct Pair {
     pub second: (Vec<u8>, usize),
 }
 
-/// The moments: `2 n` is the start of transaction n, `2 n + 1` its commit.
+/// The graph of moments. Node `2 n` is the start of transaction n, and `2 n + 1` its commit.
 pub(super) struct Graph {
     edges: Vec<Vec<(usize, Fact)>>,
 }
@@ -47,7 +47,7 @@ const fn commit(txn: usize) -> usize {
 }
 
 impl Graph {
-    /// All facts, and the pairs of appends that stand in no order yet.
+    /// Creates the graph with all facts, and returns the pairs of appends with an unknown order.
     pub fn of(txns: &[Txn], lists: &Lists) -> (Graph, Vec<Pair>) {
         let mut graph = Graph { edges: vec![Vec::new(); 2 * txns.len()] };
         let mut undecided = Vec::new();
@@ -69,9 +69,9 @@ impl Graph {
             }
         }
         for (a, txn) in txns.iter().enumerate() {
-            let Fate::Committed(at) = txn.fate else { continue };
+            let TxnOutcome::Committed(at) = txn.outcome else { continue };
             for (b, other) in txns.iter().enumerate() {
-                if at < other.op.invoked && other.fate != Fate::Refused {
+                if at < other.op.invoked && other.outcome != TxnOutcome::Refused {
                     graph.add(commit(a), start(b), a, b, Why::Time);
                 }
             }
@@ -99,7 +99,8 @@ impl Graph {
         for pair in list.order.windows(2) {
             behind(&pair[0], &pair[1]);
         }
-        // What somebody has seen, without the others, was committed before them; and two writers of a key never overlap.
+        // Two transactions that write the same key never overlap. So the writer of the last seen
+        // element committed before the writers of unseen ones started.
         if let Some(last) = list.order.last() {
             list.unseen.iter().for_each(|unseen| behind(last, unseen));
         }
@@ -122,7 +123,7 @@ impl Graph {
         }
     }
 
-    /// The shortest circle, if there is one: its facts, in their order.
+    /// Returns the facts of the shortest cycle, in order, or `None` if there is no cycle.
     pub fn circle(&self) -> Option<Vec<Fact>> {
         if self.is_open() {
             return None;
@@ -130,7 +131,8 @@ impl Graph {
         (0..self.edges.len()).filter_map(|from| self.shortest(from)).min_by_key(Vec::len)
     }
 
-    // Whether all moments can be put into an order: takes away, again and again, what nothing comes before.
+    // Returns true if all moments can be ordered. Repeatedly removes the moments without a
+    // predecessor.
     fn is_open(&self) -> bool {
         let mut before = vec![0_usize; self.edges.len()];
         for (to, _) in self.edges.iter().flatten() {
@@ -150,7 +152,7 @@ impl Graph {
         taken == self.edges.len()
     }
 
-    // The shortest way from a moment back to itself.
+    // Returns the shortest path from a moment back to itself.
     fn shortest(&self, from: usize) -> Option<Vec<Fact>> {
         let mut came: Vec<Option<(usize, &Fact)>> = vec![None; self.edges.len()];
         let mut queue = std::collections::VecDeque::from([from]);
@@ -178,7 +180,8 @@ impl Graph {
         None
     }
 
-    /// Whether the pairs can be put into an order that closes no circle; `None` when the budget is used up.
+    /// Returns true if there is an order of the pairs that creates no cycle, or `None` if the
+    /// search reached its limit.
     pub fn orient(&mut self, pairs: &[Pair], budget: &mut u64) -> Option<bool> {
         let Some((pair, rest)) = pairs.split_first() else { return Some(true) };
         for (one, other) in [(&pair.first, &pair.second), (&pair.second, &pair.first)] {

@@ -1,4 +1,5 @@
-//! What the transactions say about the lists: who appended what, in which order, and who saw how much of it.
+//! Reconstructs the lists from the transactions: the writer of each element, the order of the
+//! elements, and the part that each transaction has read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,14 +9,14 @@ use crate::failure::Failure;
 use crate::history::{Bytes, End, History, Micro, Op, OpResult, Operation, elements};
 use crate::linear::Violation;
 
-/// How a transaction ended.
+/// The outcome of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Fate {
-    /// It has committed; its client was told at this time.
+pub(super) enum TxnOutcome {
+    /// It has committed. The value is the time of the answer to its client.
     Committed(Micros),
-    /// Nobody knows.
+    /// The outcome is unknown.
     Open,
-    /// It never happened.
+    /// It was aborted.
     Refused,
 }
 
@@ -23,17 +24,19 @@ pub(super) enum Fate {
 #[derive(Debug)]
 pub(super) struct Txn<'h> {
     pub op: &'h Operation,
-    pub fate: Fate,
-    /// What it appended, key by key, in its order.
+    pub outcome: TxnOutcome,
+    /// The elements that it appended to each list, in order.
     pub appends: BTreeMap<&'h [u8], Vec<&'h [u8]>>,
-    /// What it saw of each list that others had appended.
+    /// The part of each list that it read, without its own appends.
     pub reads: BTreeMap<&'h [u8], Vec<&'h [u8]>>,
-    /// A read that contradicts an earlier one of the same transaction, or its own append: key, expected, seen.
+    /// A read that contradicts an earlier step of the same transaction: the key, the expected list
+    /// and the list that was read.
     pub inside: Option<(Bytes, Vec<Bytes>, Vec<Bytes>)>,
 }
 
 impl<'h> Txn<'h> {
-    /// All of a history. Keys that somebody adds numbers to are no lists.
+    /// Returns all transactions of a history. A key is not a list if any transaction adds a number
+    /// to it.
     pub fn all(history: &'h History) -> Vec<Txn<'h>> {
         let steps = history.ops().iter().filter_map(|op| match &op.op {
             Op::Txn(steps) => Some(steps),
@@ -46,13 +49,15 @@ impl<'h> Txn<'h> {
 
     fn of(op: &'h Operation, numbers: &BTreeSet<&[u8]>) -> Option<Txn<'h>> {
         let Op::Txn(steps) = &op.op else { return None };
-        let (fate, results) = match &op.end {
-            End::Returned(at, OpResult::Txn(results)) => (Fate::Committed(*at), Some(results)),
-            End::Returned(..) | End::Open => (Fate::Open, None),
-            End::NeverHappened(..) => (Fate::Refused, None),
+        let (outcome, results) = match &op.end {
+            End::Returned(at, OpResult::Txn(results)) => {
+                (TxnOutcome::Committed(*at), Some(results))
+            }
+            End::Returned(..) | End::Open => (TxnOutcome::Open, None),
+            End::NeverHappened(..) => (TxnOutcome::Refused, None),
         };
         let (appends, reads) = (BTreeMap::new(), BTreeMap::new());
-        let mut txn = Txn { op, fate, appends, reads, inside: None };
+        let mut txn = Txn { op, outcome, appends, reads, inside: None };
         for (at, step) in steps.iter().enumerate() {
             if numbers.contains(step.key()) {
                 continue;
@@ -89,12 +94,13 @@ impl<'h> Txn<'h> {
     }
 }
 
-/// One list.
+/// A list.
 #[derive(Debug, Default)]
 pub(super) struct List<'h> {
-    /// Its elements as far as somebody has seen them, and who appended each.
+    /// The elements that any transaction has read, in order, each with the index of its writer.
     pub order: Vec<(&'h [u8], usize)>,
-    /// Who has committed an append that nobody has seen, and the append.
+    /// The appends of committed transactions that no transaction has read. Contains only the first
+    /// one of each writer, with the writer's index.
     pub unseen: Vec<(&'h [u8], usize)>,
 }
 
@@ -103,12 +109,15 @@ pub(super) struct List<'h> {
 pub(super) struct Lists<'h>(pub BTreeMap<&'h [u8], List<'h>>);
 
 impl<'h> Lists<'h> {
-    /// The order of each list.
+    /// Reconstructs the order of each list.
     ///
     /// # Errors
-    /// What can be said without looking at more than one list: a transaction that contradicts itself; an element that nobody
-    /// appended, or that is there twice; reads of what never happened (G1a), or of the middle of a transaction
-    /// (G1b); two orders of one list.
+    /// Violations that a single list shows:
+    ///
+    /// - a transaction that contradicts itself;
+    /// - an element that was never appended, or that occurs twice;
+    /// - a read of an aborted transaction (G1a), or of a part of a transaction (G1b);
+    /// - two different orders of one list.
     pub fn of(txns: &[Txn<'h>]) -> Result<Self, Violation> {
         if let Some(txn) = txns.iter().find(|txn| txn.inside.is_some()) {
             return Err(explain::inside(txn));
@@ -138,8 +147,8 @@ impl<'h> Lists<'h> {
             lists.insert(key, list);
         }
         for (writer, txn) in txns.iter().enumerate() {
-            // An open one that nobody has seen may as well never have happened.
-            if !matches!(txn.fate, Fate::Committed(_)) && !happened.contains(&writer) {
+            // Ignore a transaction that may not have committed, if no read shows its appends.
+            if !matches!(txn.outcome, TxnOutcome::Committed(_)) && !happened.contains(&writer) {
                 continue;
             }
             for (key, appended) in &txn.appends {
@@ -156,17 +165,18 @@ impl<'h> Lists<'h> {
 
 type Writers<'h> = BTreeMap<(&'h [u8], &'h [u8]), usize>;
 
-// Who appended an element. Of several attempts, the one that may have happened; if none may, any of them.
+// Returns the writer of each element. If several attempts have appended the same element, its
+// writer is the one that was not aborted. If all were aborted, it is the last one.
 fn writers<'h>(txns: &[Txn<'h>]) -> Result<Writers<'h>, Violation> {
     let mut writers = Writers::new();
     for (number, txn) in txns.iter().enumerate() {
         for (key, appended) in &txn.appends {
             for element in appended {
-                let refused = |n: usize| txns[n].fate == Fate::Refused;
+                let refused = |n: usize| txns[n].outcome == TxnOutcome::Refused;
                 match writers.get(&(*key, *element)).copied() {
                     Some(other) if !refused(other) && !refused(number) => {
                         let why = format!(
-                            "two transactions append {} to {}: the checker needs elements that are written once",
+                            "two transactions append {} to {}: the checker needs unique elements",
                             element.escape_ascii(),
                             key.escape_ascii()
                         );
@@ -201,10 +211,11 @@ fn check_read<'h>(
             return Err(explain::from_nowhere(me, key, element, seen));
         };
         let other = &txns[writer];
-        if other.fate == Fate::Refused {
+        if other.outcome == TxnOutcome::Refused {
             return Err(explain::aborted_read(me, other, key, element, seen));
         }
-        // What one transaction appended is there as a whole, in its order, side by side.
+        // The appends of one transaction must all be there, in order and without others between
+        // them.
         let all = &other.appends[key];
         let place = all.iter().position(|own| own == element).unwrap_or_default();
         let from = at.checked_sub(place);

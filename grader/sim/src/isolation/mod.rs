@@ -1,27 +1,32 @@
-//! Is there a snapshot for every transaction that explains what its client was told?
+//! Checks whether snapshots explain the results of all transactions.
 //!
-//! Under *snapshot isolation* a transaction reads one moment of the database, its start, and takes effect at another, its
-//! commit; of two that write the same key, one has committed before the other starts. So a history is fine if every
-//! transaction can be given these two moments such that all answers come out. A list that is only ever appended to, with
-//! elements that are written once, shows almost everything about them: whoever reads `[1,2]` has seen the writers of 1 and 2,
-//! in this order, and nobody else's (Kingsbury and Alvaro: "Elle", 2020). Four kinds of facts follow, each "this moment before
-//! that":
+//! Under *snapshot isolation*, a transaction reads the database as of one moment, its start, and
+//! takes effect at another, its commit. If two transactions write the same key, one commits before
+//! the other starts. So a history is correct if every transaction can have two such moments that
+//! explain all results. The checker uses lists that only grow, with elements that are written once.
+//! A read of such a list shows which transactions wrote it, and in which order. A transaction that
+//! reads `[1,2]` has seen the writers of 1 and 2 in this order, and no others (Kingsbury and
+//! Alvaro: "Elle", 2020). There are four kinds of facts, named after reads (r), writes (w) and real
+//! time (rt). Each states that one moment is before another:
 //!
-//! | | what was seen | so |
+//! | | observation | conclusion |
 //! |---|---|---|
-//! | wr | B read an element of A's | A committed before B started |
-//! | ww | B's element stands behind A's | A committed before B started |
-//! | rw | A did not read an element of B's | A started before B committed |
-//! | rt | A was answered before B was asked for | A committed before B started |
+//! | wr | B read an element of A | A committed before B started |
+//! | ww | B's element follows A's | A committed before B started |
+//! | rw | A did not read an element of B | A started before B committed |
+//! | rt | A was answered before B was requested | A committed before B started |
 //!
-//! together with: each starts before it commits. If these facts go round in a circle, no moments exist; if they do not, any
-//! order of them is an answer. Adya's names for the circles ("Weak Consistency", 1999) follow from what they are made of. A
-//! circle of two rw and nothing else, each over other keys, does not close here: that is *write skew*, and allowed.
+//! In addition, each transaction starts before it commits. If these facts form a cycle, the history
+//! is not correct. Otherwise, every order of the moments that respects the facts explains the
+//! results. The type of the cycle has a name in Adya's "Weak Consistency" (1999). Two rw facts over
+//! different keys do not form a cycle here. That is *write skew*, which snapshot isolation allows.
 //!
-//! Appends that no later read has seen have no place in their list yet. They come behind all that was seen; among themselves
-//! both orders are tried. That search is bounded: beyond its budget the verdict is *unknown*, which is no pass.
+//! If no later read has seen an append, its place in the list is unknown. It must follow all seen
+//! elements. For two such appends, the checker tries both orders. This search has a limit. If it
+//! reaches the limit, the verdict is *unknown*, which does not count as a pass.
 //!
-//! Left out: predicates and ranges (a phantom is not seen), and lists that shrink.
+//! The checker does not support predicates and ranges, so it cannot find phantoms. Lists must not
+//! shrink.
 
 mod explain;
 mod graph;
@@ -33,13 +38,15 @@ use crate::linear::Violation;
 use graph::Graph;
 use lists::{Lists, Txn};
 
-/// Orders that one check may try.
+/// The largest number of orders that one check tries.
 pub const BUDGET: u64 = 10_000;
 
-/// Checks the transactions of a history, as far as they read lists and append to them; numbers are passed over.
+/// Checks the transactions of a history, as far as they read lists and append to them. It ignores
+/// keys that contain numbers.
 ///
 /// # Errors
-/// A [`Violation`] that names the transactions; its failure is [`Failure::Undecided`] when the budget ran out.
+/// A [`Violation`] with the transactions. Its failure is [`Failure::Undecided`] if the search
+/// reached its limit.
 pub fn check(history: &History, budget: u64) -> Result<(), Violation> {
     let txns = Txn::all(history);
     let lists = Lists::of(&txns)?;
@@ -52,16 +59,16 @@ pub fn check(history: &History, budget: u64) -> Result<(), Violation> {
         Some(true) => Ok(()),
         Some(false) => Err(explain::no_order(&txns, &undecided)),
         None => {
-            let why = format!("the checker of snapshot isolation gave up after {budget} orders");
+            let why = format!("the isolation checker reached its limit of {budget} orders");
             Err(Violation { failure: Failure::Undecided { why }, ops: Vec::new() })
         }
     }
 }
 
-/// The same as an [`Outcome`], for suites.
+/// Like [`check`], but returns an [`Outcome`], for suites.
 ///
 /// # Errors
-/// As [`check`].
+/// The same as for [`check`].
 pub fn expect_snapshot_isolation(history: &History) -> Outcome {
     check(history, BUDGET).map_err(|violation| violation.failure)
 }

@@ -1,16 +1,17 @@
-//! From "there is no order" to two sentences.
+//! Explains a violation in two sentences.
 //!
-//! First the shortest history that is already impossible: cut off what returned later, by bisection over the
-//! returns. Its last return is the operation that cannot be. Then the operation that forbids it is looked for, in
-//! the order in which people find it obvious: nobody wrote that value; a newer value was acknowledged, or read,
-//! before. What none of these explains is listed whole.
+//! This module first finds the shortest part of the history that is already impossible, with a
+//! binary search over the return times. The last operation of this part has the impossible result.
+//! Then it looks for an operation that contradicts this result. It tries the most obvious reason
+//! first: the value was never written, or a newer value was acknowledged or read before. If no
+//! reason fits, the failure lists the last operations.
 
 use super::{KeyHistory, Verdict, Violation, model};
 use crate::cluster::protocol::Micros;
 use crate::failure::Failure;
 use crate::history::{Bytes, End, History, Op, OpResult, Operation, UNSENT, at, pair, plain};
 
-/// Explains why one key's operations have no order.
+/// Explains why the operations of one key have no order.
 pub(super) fn key(history: &History, key: &[u8], ops: &[Operation], budget: u64) -> Violation {
     let ops = shortest(ops, |ops| KeyHistory::new(ops).verdict(&mut { budget }));
     let Some(culprit) = last_returned(&ops) else {
@@ -20,7 +21,8 @@ pub(super) fn key(history: &History, key: &[u8], ops: &[Operation], budget: u64)
     let Some(seen) = observed(culprit) else { return whole(key, &ops, culprit) };
     let wrote: Vec<&Operation> = ops.iter().filter(|op| writes(op, seen.0.as_ref())).collect();
     if wrote.is_empty() {
-        // Of several refused attempts, the one that was refused after the longest wait: it got furthest.
+        // Of several refused attempts, the one with the longest time until its refusal is the most
+        // likely source.
         let refused = |op: &&Operation| match &op.end {
             End::NeverHappened(at, why) => (why != UNSENT).then(|| at - op.invoked),
             _ => None,
@@ -28,15 +30,15 @@ pub(super) fn key(history: &History, key: &[u8], ops: &[Operation], budget: u64)
         let suspect = |op: &&Operation| {
             op.invoked < culprit_end && op.op.key() == Some(key) && writes(op, seen.0.as_ref())
         };
-        let lie = history
+        let refused_write = history
             .ops()
             .iter()
             .filter(suspect)
             .filter(|op| refused(op).is_some())
             .max_by_key(refused);
-        if let Some(lie) = lie {
-            let why = format!("{lie}: a refusal is a promise that it never happens");
-            return broke(key, vec![culprit.id, lie.id], fact, why);
+        if let Some(refused_write) = refused_write {
+            let why = format!("{refused_write}: a refused write must never take effect");
+            return broke(key, vec![culprit.id, refused_write.id], fact, why);
         }
         if let Some(value) = &seen.0 {
             if ops.iter().any(|op| matches!(op.op, Op::Append(..))) {
@@ -46,7 +48,7 @@ pub(super) fn key(history: &History, key: &[u8], ops: &[Operation], budget: u64)
                 key,
                 vec![culprit.id],
                 fact,
-                format!("nobody ever wrote {}", pair(key, Some(value))),
+                format!("no client ever wrote {}", pair(key, Some(value))),
             );
         }
     }
@@ -54,8 +56,8 @@ pub(super) fn key(history: &History, key: &[u8], ops: &[Operation], budget: u64)
         [source] if source.id != culprit.id => format!("{fact}; {}", wrote_it(source)),
         _ => fact,
     };
-    // A write or a read that was over before the culprit began, and whose value is another, newer one: every
-    // write of what the culprit saw had returned before it began.
+    // Look for a read or write that ended before the culprit began and has a newer value. Its value
+    // is newer if it began after all writes of the culprit's value had returned.
     let newest_source = wrote.iter().map(|op| returned_at(op)).max().unwrap_or(Some(0));
     let before = |op: &&Operation| {
         op.id != culprit.id && returned_at(op).is_some_and(|at| at < culprit.invoked)
@@ -69,7 +71,7 @@ pub(super) fn key(history: &History, key: &[u8], ops: &[Operation], budget: u64)
     if let Some(newer) = newer {
         return broke(key, vec![culprit.id, newer.id], fact, told(newer));
     }
-    // The newer write may have been open; then a read tells that it was seen.
+    // The newer write may still be open. Then a read shows that it took effect.
     let reader = ops
         .iter()
         .filter(before)
@@ -83,7 +85,7 @@ pub(super) fn key(history: &History, key: &[u8], ops: &[Operation], budget: u64)
     }
 }
 
-/// Explains a history that is in order key by key, but not as a whole: some scan is torn.
+/// Explains a history that is linearizable for each key, but not as a whole, because of its scans.
 pub(super) fn scan(ops: &[Operation], budget: u64) -> Violation {
     let ops = shortest(ops, |ops| model::whole_verdict(ops, &mut { budget }));
     let scans: Vec<&Operation> = ops
@@ -93,18 +95,18 @@ pub(super) fn scan(ops: &[Operation], budget: u64) -> Violation {
     let facts: Vec<String> = scans.iter().rev().take(2).map(|op| told(op)).collect();
     let [first, second] = <[String; 2]>::try_from(facts).unwrap_or_else(|facts| {
         let only = facts.into_iter().next().unwrap_or_default();
-        [only, "no moment exists at which the range held just these pairs".into()]
+        [only, "there was no moment at which the range had exactly these pairs".into()]
     });
     let failure = Failure::broke(
-        "a scan returned a mixture of two moments: each pair was there at some time, but never all together",
+        "a scan returned a mixture of two moments: each pair existed at some time, but never all together",
         first,
         second,
     );
     Violation { failure, ops: scans.iter().map(|op| op.id).collect() }
 }
 
-// The shortest impossible history, cut at a return. More history never makes an impossible one possible, so
-// bisection is right.
+// Returns the shortest impossible history that ends with a return. More operations never make an
+// impossible history possible, so a binary search is correct.
 fn shortest(ops: &[Operation], verdict: impl Fn(&[Operation]) -> Verdict) -> Vec<Operation> {
     let mut returns: Vec<Micros> = ops.iter().filter_map(returned_at).collect();
     returns.sort_unstable();
@@ -141,11 +143,11 @@ fn returned_at(op: &Operation) -> Option<Micros> {
     }
 }
 
-// What a key holds, if anything.
+// The value of a key, if it has one.
 #[derive(PartialEq, Eq)]
 struct Content(Option<Bytes>);
 
-// The value that an operation's answer tells it found.
+// Returns the value that the result of an operation shows.
 fn observed(op: &Operation) -> Option<Content> {
     match &op.end {
         End::Returned(_, OpResult::Value(value)) => Some(Content(value.clone())),
@@ -154,7 +156,7 @@ fn observed(op: &Operation) -> Option<Content> {
     }
 }
 
-// The value that is there, for all its client knows, when it returns.
+// Returns the value that the key has when the operation returns, as far as its client knows.
 fn leaves(op: &Operation) -> Option<Content> {
     match (&op.op, &op.end) {
         (Op::Cas { new, .. }, End::Returned(_, OpResult::Swapped { swapped: true, .. })) => {
@@ -183,7 +185,7 @@ fn writes(op: &Operation, value: Option<&Bytes>) -> bool {
 fn wrote_it(op: &Operation) -> String {
     let value = match &op.op {
         Op::Put(_, value) | Op::Cas { new: value, .. } => plain(value),
-        _ => "that".into(),
+        _ => "this value".into(),
     };
     match returned_at(op) {
         Some(end) => format!("client {} wrote {value}, acked at {}", op.client, at(end)),
@@ -193,7 +195,7 @@ fn wrote_it(op: &Operation) -> String {
     }
 }
 
-// "client 3 read x=1 at t=812ms".
+// Describes an operation: "client 3 read x=1 at t=812ms".
 fn told(op: &Operation) -> String {
     let (client, when) = (op.client, at(returned_at(op).unwrap_or(op.invoked)));
     let since = at(op.invoked);
@@ -243,7 +245,7 @@ fn whole(key: &[u8], ops: &[Operation], culprit: &Operation) -> Violation {
         .collect();
     let ids = ops.iter().rev().take(SHOWN + 1).map(|op| op.id).collect();
     let why = format!(
-        "no order of it and the operations before it explains that; the latest are:{}",
+        "no order of the operations explains this result; the last ones before it are:{}",
         lines.concat()
     );
     broke(key, ids, told(culprit), why)
@@ -251,7 +253,7 @@ fn whole(key: &[u8], ops: &[Operation], culprit: &Operation) -> Violation {
 
 fn broke(key: &[u8], ops: Vec<usize>, fact: String, contradiction: String) -> Violation {
     let what = format!(
-        "the cluster did not behave like one copy of the data: what clients were told about {} contradicts itself",
+        "the cluster did not behave like one copy of the data: the answers about {} contradict each other",
         plain(key)
     );
     Violation { failure: Failure::broke(what, fact, contradiction), ops }

@@ -1,22 +1,25 @@
-//! Is there an order of all operations, one at a time, that explains what every client was told?
+//! Checks whether one order of all operations explains every result that clients got.
 //!
-//! A history is *linearizable* if each operation can be given one moment between its call and its return such
-//! that a single copy of the data, changed at these moments, would have given every answer. A replicated store
-//! promises just that: it behaves as if there were one copy.
+//! A history is *linearizable* if each operation can take effect at one moment between its call and
+//! its return. In the order of these moments, a single copy of the data must give the same results.
+//! This is the promise of a replicated store: it behaves like one copy.
 //!
-//! Three things make the question answerable. **Locality** (Herlihy and Wing): a history is linearizable if that
-//! of each key is, so [`check`] asks key by key. **Memory** (`search`): the same set of operations done, in the
-//! same state, is tried once. And **pruning** of open writes that nobody ever saw: they may be taken as never
-//! having happened. The search is bounded; beyond its budget the verdict is *unknown*, which is no pass.
+//! Three ideas make the check feasible. **Locality** (Herlihy and Wing): a history is linearizable
+//! if the history of each key is. So [`check`] handles each key separately. **Memory** (`search`):
+//! the same set of executed operations with the same state is tried only once. **Pruning**: an open
+//! write whose value was never read can be ignored. The search has a limit. If it reaches the
+//! limit, the verdict is *unknown*, which does not count as a pass.
 //!
-//! A scan reads many keys. [`check`] takes it as one read of every key that it covered, each at a moment of its
-//! own: what it calls broken is broken, but it misses a scan that is torn between two writes. [`check_whole`]
-//! does not: it searches over the whole map at once, for short histories.
+//! A scan reads many keys. [`check`] treats it as a separate read of each key, each at its own
+//! moment. Every violation that it reports is real. But it misses a scan that returns a mixture of
+//! old and new values that never existed at one moment. [`check_whole`] finds these, too. It
+//! searches over the whole map, and is only suitable for short histories.
 //!
-//! A violation names operations (`explain`): the one that cannot be, and the one that forbids it.
+//! A violation names two operations (`explain`): the one with the impossible result, and the one
+//! that contradicts it.
 //!
-//! Left out: weaker models (sequential, stale reads), and transactions, which have a checker of their own:
-//! [`isolation`](crate::isolation).
+//! This module does not support weaker models (sequential consistency, stale reads). Transactions
+//! have a checker of their own: [`isolation`](crate::isolation).
 
 mod explain;
 mod model;
@@ -31,22 +34,24 @@ use crate::history::{Bytes, End, History, Op, OpResult, Operation, plain};
 use model::{Interner, Step};
 use search::{Interval, search};
 
-/// Steps that one check may take: a few seconds at worst, a few milliseconds as a rule.
+/// The largest number of steps for one check. This takes a few seconds at most, and usually a few
+/// milliseconds.
 pub const BUDGET: u64 = 4_000_000;
 
-/// A violation, with the attempts that contradict each other (ids in the history).
+/// A violation, with the attempts that contradict each other.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// What broke, and the two facts.
+    /// The broken rule and the two facts.
     pub failure: Failure,
-    /// The operations that the facts name.
+    /// The ids of the operations in the facts.
     pub ops: Vec<usize>,
 }
 
-/// Checks a history key by key.
+/// Checks a history, each key separately.
 ///
 /// # Errors
-/// A [`Violation`] that names the operations; its failure is [`Failure::Undecided`] when the budget ran out.
+/// A [`Violation`] with the operations. Its failure is [`Failure::Undecided`] if the search reached
+/// its limit.
 pub fn check(history: &History, budget: u64) -> Result<(), Violation> {
     let mut left = budget;
     for (key, ops) in by_key(history) {
@@ -60,7 +65,7 @@ pub fn check(history: &History, budget: u64) -> Result<(), Violation> {
     Ok(())
 }
 
-/// The same as an [`Outcome`], for suites.
+/// Like [`check`], but returns an [`Outcome`], for suites.
 ///
 /// # Errors
 /// As [`check`].
@@ -68,12 +73,13 @@ pub fn expect_linearizable(history: &History) -> Outcome {
     check(history, BUDGET).map_err(|violation| violation.failure)
 }
 
-/// Checks the whole map at once: scans, too, are read at one moment. For some hundred operations at most.
+/// Checks the whole map together, so that a scan reads all keys at one moment. Suitable for a few
+/// hundred operations.
 ///
 /// # Errors
 /// As [`check`].
 pub fn check_whole(history: &History, budget: u64) -> Result<(), Violation> {
-    // What is wrong by key is explained better by key.
+    // If a single key already shows the violation, `check` explains it better.
     check(history, budget)?;
     let ops: Vec<Operation> = history.ops().iter().filter(|op| counts(op)).cloned().collect();
     let mut left = budget;
@@ -85,14 +91,14 @@ pub fn check_whole(history: &History, budget: u64) -> Result<(), Violation> {
 }
 
 fn gave_up(what: &str, budget: u64) -> Violation {
-    let why = format!("the linearizability checker gave up on {what} after {budget} steps");
+    let why = format!("the linearizability checker reached its limit of {budget} steps for {what}");
     Violation { failure: Failure::Undecided { why }, ops: Vec::new() }
 }
 
-// What can matter: it returned, or it may yet have had an effect.
+// Returns true if the operation returned a result or may have taken effect.
 fn counts(op: &Operation) -> bool {
     match op.end {
-        // Has a checker of its own.
+        // Transactions have a checker of their own.
         _ if matches!(op.op, Op::Txn(_)) => false,
         End::Returned(..) => true,
         End::Open => !op.op.is_read(),
@@ -100,7 +106,7 @@ fn counts(op: &Operation) -> bool {
     }
 }
 
-// Each key's operations, scans as one read of each key that they covered.
+// Returns the operations of each key. A scan becomes one read of each key in its range.
 fn by_key(history: &History) -> BTreeMap<Bytes, Vec<Operation>> {
     let mut keys: BTreeSet<&[u8]> = BTreeSet::new();
     for op in history.ops() {
@@ -140,7 +146,7 @@ fn by_key(history: &History) -> BTreeMap<Bytes, Vec<Operation>> {
     parts
 }
 
-// One key's operations, ready for the search.
+// The operations of one key, prepared for the search.
 struct KeyHistory {
     steps: Vec<Step>,
     intervals: Vec<Interval>,

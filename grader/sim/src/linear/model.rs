@@ -1,16 +1,17 @@
-//! What one key, or a whole map, does under an operation. Values are numbers here: equal bytes, equal number.
+//! The effect of operations on one key, and on a whole map. Values are numbers here: equal bytes
+//! have equal numbers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::search::{Interval, Verdict, search};
 use crate::history::{Bytes, End, Op, OpResult, Operation};
 
-/// A value as a number; [`ABSENT`] is none.
+/// The number of a value, or [`ABSENT`].
 pub(super) type Value = u32;
-/// The key is not there.
+/// The key has no value.
 pub(super) const ABSENT: Value = 0;
 
-/// Numbers for values.
+/// Assigns numbers to values.
 #[derive(Debug, Default)]
 pub(super) struct Interner {
     numbers: BTreeMap<Bytes, Value>,
@@ -42,15 +43,16 @@ impl Interner {
     }
 }
 
-/// One operation on one key, with what its client saw.
+/// An operation on one key, with its result.
 #[derive(Debug)]
 pub(super) enum Step {
     Read(Value),
     Write(Value),
-    // `seen`: swapped, and what was there; `None` when no answer came.
+    // `seen` is the answer, if there was one: true if the value was replaced, and the previous
+    // value.
     Cas { expected: Value, new: Value, seen: Option<(bool, Value)> },
     Append(Bytes),
-    // An answer that does not fit its question: no state explains it.
+    // The result does not fit the operation, so it is impossible in every state.
     Never,
 }
 
@@ -82,7 +84,7 @@ impl Step {
         }
     }
 
-    /// The state afterwards; `None` when the client could not have seen what it saw.
+    /// Returns the state after the operation, or `None` if its result is impossible in this state.
     pub(super) fn apply(&self, state: Value, values: &mut Interner) -> Option<Value> {
         match self {
             Step::Read(value) => (state == *value).then_some(state),
@@ -100,13 +102,13 @@ impl Step {
     }
 }
 
-/// Which values of a key somebody saw, or asked for.
+/// The values of a key that clients have read or expected.
 pub(super) struct Seen<'a> {
     values: BTreeSet<Option<&'a Bytes>>,
     appends: bool,
 }
 
-/// Collects what was seen in one key's history.
+/// Collects the read and expected values from the history of one key.
 pub(super) fn seen_values(ops: &[Operation]) -> Seen<'_> {
     let mut seen = Seen { values: BTreeSet::new(), appends: false };
     for op in ops {
@@ -131,8 +133,8 @@ pub(super) fn seen_values(ops: &[Operation]) -> Seen<'_> {
 }
 
 impl Seen<'_> {
-    /// An open put or delete whose value nobody saw may be taken as never having happened: take it out of any
-    /// order that explains the history, and the order still explains it.
+    /// Returns false for an open put or delete whose value was never read. Such an operation can be
+    /// ignored: without it, an order that explains the history is still valid.
     pub(super) fn matters(&self, op: &Operation) -> bool {
         match (&op.end, &op.op) {
             (End::Open, Op::Put(_, value)) => self.appends || self.values.contains(&Some(value)),
@@ -143,7 +145,7 @@ impl Seen<'_> {
     }
 }
 
-/// The verdict over the whole map: every operation, scans included, at one moment.
+/// Checks the whole map: every operation, including each scan, takes effect at one moment.
 pub(super) fn whole_verdict(ops: &[Operation], budget: &mut u64) -> Verdict {
     let mut keys: BTreeMap<&[u8], usize> = BTreeMap::new();
     for op in ops {
@@ -162,7 +164,8 @@ pub(super) fn whole_verdict(ops: &[Operation], budget: &mut u64) -> Verdict {
 
 enum Whole {
     One(usize, Step),
-    // Keys from the first number to before the second; what was seen, and the most that was asked for.
+    // A scan of the keys from the first number up to, but not including, the second; its pairs; and
+    // its limit.
     Scan(usize, usize, Vec<(usize, Value)>, usize),
 }
 

@@ -1,30 +1,32 @@
-//! The search for an order: Wing and Gong's algorithm, with Lowe's memory of what was tried.
+//! The search for an order: the algorithm of Wing and Gong, with Lowe's memory of earlier attempts.
 //!
-//! All calls and returns stand in one list by time. The search takes calls from its front, as long as it meets no
-//! return of an operation that it has not taken yet: such a return says "this one must come before all that is
-//! called later". Each taken call moves the state on; one that its result contradicts is skipped; when nothing
-//! is left to take, it goes back. (set of taken operations, state) is remembered: reached again by another path,
-//! it fails again. An operation without a return may stay untaken.
+//! A list has all calls and returns, ordered by time. The search executes calls from the front of
+//! the list, up to the first return of an operation that is not executed yet. This operation must
+//! come before all later calls. Each executed call changes the state. If an operation's result is
+//! impossible in the current state, the search skips it. If no operation is left, the search goes
+//! back one step. It remembers each pair of executed operations and state, because the same pair
+//! fails again on another path. Operations without a return may remain unexecuted.
 //!
-//! Wing, Gong: "Testing and Verifying Concurrent Objects" (1993); Lowe: "Testing for Linearizability" (2017).
+//! Wing, Gong: "Testing and Verifying Concurrent Objects" (1993); Lowe: "Testing for
+//! Linearizability" (2017).
 
 use std::collections::HashSet;
 use std::hash::Hash;
 
 use crate::cluster::protocol::Micros;
 
-/// What a search found.
+/// The result of a search.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// There is an order that explains all results.
+    /// An order explains all results.
     Linearizable,
-    /// There is none.
+    /// No order explains all results.
     Impossible,
-    /// The budget ran out. Never to be read as "linearizable".
+    /// The search reached its limit. This does not mean that the history is linearizable.
     Unknown,
 }
 
-/// When an operation was called, and when it returned (`None`: it is open).
+/// The times of an operation's call and return. The return is `None` for an open operation.
 pub(super) type Interval = (Micros, Option<Micros>);
 
 const NONE: usize = usize::MAX;
@@ -36,7 +38,7 @@ struct Node {
     next: usize,
 }
 
-// Node 0 is the head. Operation i's call and return are found by `calls[i]` and `returns[i]`.
+// Node 0 is the head of the list. `calls[i]` and `returns[i]` are the nodes of operation i.
 struct List {
     nodes: Vec<Node>,
     calls: Vec<usize>,
@@ -50,8 +52,8 @@ impl List {
             points.push((*called, 0, op));
             points.extend(returned.map(|at| (at, 1, op)));
         }
-        // At one time calls come first: what touches counts as concurrent, so that only what is certainly
-        // wrong is reported.
+        // At equal times, calls come before returns. So operations that touch count as concurrent,
+        // and every reported violation is real.
         points.sort_unstable();
         let mut list = List {
             nodes: vec![Node { op: NONE, call: false, prev: NONE, next: NONE }],
@@ -90,7 +92,7 @@ impl List {
         }
     }
 
-    // In the opposite order of `lift`, or the links of neighbours come out wrong.
+    // Must reverse the order of `lift`. Otherwise, the links between neighbours are wrong.
     fn unlift(&mut self, op: usize) {
         if self.returns[op] != NONE {
             self.relink(self.returns[op]);
@@ -99,8 +101,8 @@ impl List {
     }
 }
 
-/// Looks for an order of `intervals` in which `step` accepts each operation. `budget` counts steps of the search
-/// and goes down.
+/// Searches for an order of `intervals` in which `step` accepts each operation. Reduces `budget` by
+/// one for each step of the search.
 pub(super) fn search<S: Clone + Eq + Hash>(
     intervals: &[Interval],
     initial: S,

@@ -1,4 +1,4 @@
-//! One group of replicas: Figure 3 of the paper, over everything that was ever seen.
+//! One group of replicas: the properties of the paper's Figure 3, checked over the whole run.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -25,11 +25,12 @@ struct Committed {
     digest: u64,
     node: NodeId,
     at: Micros,
-    // The term in which somebody knew it to be committed; leaders of later terms must have it.
+    // The lowest term in which a peer knew that the entry is committed. Leaders of later terms must
+    // have it.
     in_term: u64,
 }
 
-/// Where a region lies, and its epoch.
+/// The range and the epoch of a region.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Shape {
     range: (ByteBuf, ByteBuf),
@@ -43,7 +44,7 @@ struct Applied {
     at: Micros,
 }
 
-/// What is known of a group.
+/// The known history of a group.
 #[derive(Debug, Default)]
 pub(super) struct Group {
     leaders: BTreeMap<u64, (NodeId, Micros)>,
@@ -52,12 +53,12 @@ pub(super) struct Group {
     states: BTreeMap<u64, Applied>,
     shapes: BTreeMap<u64, (NodeId, Shape)>,
     last_leader: NodeId,
-    // A leader has just moved its commit index: where its majority is to be looked for.
+    // The new commit index of a leader, until its majority is checked.
     counted: Option<u64>,
 }
 
 impl Group {
-    /// Election Safety (5.2), and Leader Completeness (5.4) for who has just been elected.
+    /// Checks Election Safety (5.2), and Leader Completeness (5.4) for a new leader.
     pub fn elects(
         &mut self,
         node: NodeId,
@@ -124,7 +125,7 @@ impl Group {
         Ok(())
     }
 
-    /// Leader Append-Only (5.3).
+    /// Checks Leader Append-Only (5.3).
     pub fn leader_appends_only(node: NodeId, old: &Peer, view: &RegionView) -> Outcome {
         let leads = old.known
             && old.view.role == Role::Leader
@@ -156,7 +157,7 @@ impl Group {
         )
     }
 
-    /// Log Matching (5.3): an index and a term name one entry, with one predecessor.
+    /// Checks Log Matching (5.3): an index and a term identify one entry and one predecessor.
     pub fn matches(&mut self, node: NodeId, at: Micros, view: &RegionView) -> Outcome {
         let mut before = view.before;
         for e in &view.entries {
@@ -177,15 +178,15 @@ impl Group {
             if known.before != before {
                 let previous = |term| entry(e.index - 1, term);
                 return broke(
-                    "Log Matching: two logs hold the same entry after different ones (5.3)",
+                    "Log Matching: the same entry has different predecessors in two logs (5.3)",
                     format!(
-                        "region {}: on n{} {} stands after {}",
+                        "region {}: on n{}, {} follows {}",
                         view.region,
                         known.node,
                         entry(e.index, e.term),
                         previous(known.before)
                     ),
-                    format!("on n{node} it stands after {}, at {}", previous(before), when(at)),
+                    format!("on n{node}, it follows {}, at {}", previous(before), when(at)),
                 );
             }
             before = e.term;
@@ -193,7 +194,7 @@ impl Group {
         Ok(())
     }
 
-    /// State Machine Safety (5.4.3): what is committed at an index is committed there for ever and everywhere.
+    /// Checks State Machine Safety (5.4.3): all replicas commit the same entry at an index.
     pub fn commits(
         &mut self,
         node: NodeId,
@@ -203,7 +204,8 @@ impl Group {
     ) -> Outcome {
         let view = &new.view;
         let from = old.filter(|old| old.known).map_or(0, |old| old.commit);
-        // What lies below was compared when the index rose; a whole look compares everything again.
+        // Entries up to `from` were compared when the commit index reached them. If the old view is
+        // not `known`, all entries are compared again.
         for (&index, &(term, digest)) in
             new.log.range(from + 1..).take_while(|(index, _)| **index <= view.commit)
         {
@@ -261,7 +263,7 @@ impl Group {
         )
     }
 
-    /// When a leader commits an entry, it is durable on a majority (5.3).
+    /// Checks that a newly committed entry is durable on a majority (5.3).
     pub fn is_on_a_majority(
         &mut self,
         node: NodeId,
@@ -278,12 +280,13 @@ impl Group {
         };
         let holds = |member: &&Member| {
             let here = peers.get(&(member.store, region));
-            // One whose last effects were cut off by a crash may hold more than it showed: benefit of doubt.
+            // After a crash between two effects, a peer may have stored more than its last view
+            // shows. Until there is a new view, it counts as a copy.
             if let Some(peer) = here.filter(|peer| !peer.known || peer.view.peer == member.peer) {
                 return !peer.known || has(peer, peer.view.persisted);
             }
-            // One that was removed and has gone counts for a leader that does not know yet, with what it had: whoever led
-            // the group when it was removed has the entry, too (5.4).
+            // The leader may not know yet that a peer was removed and destroyed. Then the peer
+            // counts with the log that it had. The leader that removed it has the entry, too (5.4).
             let gone = dead.get(&(member.store, region, member.peer));
             gone.is_some_and(|peer| {
                 has(peer, if peer.known { peer.view.persisted } else { peer.view.last })
@@ -291,7 +294,8 @@ impl Group {
         };
         for voters in [&leader.view.voters, &leader.view.outgoing] {
             let count = voters.iter().filter(holds).count();
-            // The event may have committed it and then changed the members: it was counted by those before.
+            // The event may have committed the entry before it changed the members. Then the
+            // majority of the previous members counts.
             let enough = before.iter().filter(holds).count() > before.len() / 2;
             if !voters.is_empty() && count <= voters.len() / 2 && !enough {
                 let names: Vec<String> =
@@ -315,7 +319,7 @@ impl Group {
         Ok(())
     }
 
-    /// Equal applied index, equal data, range, epoch and members.
+    /// Checks that replicas with an equal applied index have equal data, ranges and epochs.
     pub fn applies(
         &mut self,
         node: NodeId,

@@ -1,26 +1,32 @@
-//! What must hold after every event, whatever clients saw.
+//! The rules that must hold after every event.
 //!
-//! A client notices a broken cluster late: the wrong value must be written, survive and be read. The monitors look
-//! at the stores themselves. After each input the world asks the store that moved (and no other) what changed
-//! ([`Inspected`]), and [`Monitors::observe`] compares it with all that was ever seen:
+//! A client notices a broken cluster late: a wrong value must first be written, survive and be
+//! read. The monitors inspect the stores directly. After each input, the world asks the store that
+//! handled it for its changes ([`Inspected`]). [`Monitors::observe`] compares these with the whole
+//! history of the run:
 //!
-//! - **on one peer** (`peer`): `truncated <= applied <= commit <= last`, `applied <= persisted`; term, commit and
-//!   applied never fall in a life; one vote a term; what was reported as durable is there after a crash;
-//! - **the five properties of the paper's Figure 3** (`group`): Election Safety, Leader Append-Only, Log Matching,
-//!   Leader Completeness, State Machine Safety, and two that make failures of these visible early: an entry
-//!   is on a majority's disks when a leader commits it, and a leader commits by counting only in its own term;
-//! - **promises in messages** (`promises`): one vote a term and node even over restarts; what was acknowledged is
-//!   still there after a crash;
-//! - **regions** (`regions`): on one store ranges do not overlap, nor do they in one version of the map anywhere; the newest
-//!   regions leave no gap, and at the end leaders cover all keys. A peer that was destroyed never lives again,
-//!   but for one whose death a crash has undone: it has all that it had, or it is gone.
+//! - **On one peer** (`peer`): `truncated <= applied <= commit <= last`, and
+//!   `applied <= persisted`. Term, commit and applied index never decrease in a life. There is one
+//!   vote per term. Entries that were reported as durable survive a crash.
+//! - **The five properties of the paper's Figure 3** (`group`): Election Safety, Leader
+//!   Append-Only, Log Matching, Leader Completeness and State Machine Safety. Two more rules reveal
+//!   violations early. When a leader commits an entry, the entry is on the disks of a majority. A
+//!   leader counts copies only for entries of its own term.
+//! - **Promises in messages** (`promises`): a node gives one vote per term, also across restarts.
+//!   Acknowledged entries survive a crash.
+//! - **Regions** (`regions`): ranges do not overlap on one store, nor in one version of the map.
+//!   The newest regions leave no gap, and at the end, the leaders' regions cover all keys. A
+//!   destroyed peer never returns, with one exception: a crash may undo its destruction. Then the
+//!   peer must have all of its earlier data, or be gone.
 //!
-//! To look is cheap: a peer shows its log from the last entry that we know, with the term before it. If that still
-//! fits, Log Matching (checked entry by entry: an index and a term name one entry and one predecessor) says that
-//! all before it fits, too. If not, or now and then anyway, we ask for the whole log.
+//! These checks are cheap. A peer shows its log only from the last known entry on, with the term of
+//! the entry before. If this part matches the known log, everything before it matches, too. This is
+//! Log Matching: an index and a term identify one entry and one predecessor. The monitors check
+//! this rule itself for each entry. If the part does not match, and also from time to time, the
+//! monitors ask for the whole log.
 //!
-//! Nothing here knows how a store is built. Synthetic [`Inspected`] data can be fed just as well, and is in this
-//! crate's own tests.
+//! The monitors do not depend on the implementation of a store. The tests of this crate also use
+//! them with artificial [`Inspected`] data.
 
 mod group;
 mod peer;
@@ -37,30 +43,31 @@ use group::Group;
 use peer::Peer;
 use promises::Promises;
 
-/// Every so many looks at a node the whole log is asked for.
+/// The number of looks at a node after which the monitors ask for the whole log.
 const WHOLE_EVERY: u32 = 512;
 
-/// Digests are compared where the applied index is a multiple of this, so that replicas that pass it at different
-/// times can be compared.
+/// The monitors compare digests when the applied index is a multiple of this number. Replicas reach
+/// such an index at different times, and can still be compared.
 const DIGEST_STRIDE: u64 = 8;
 
-/// What a look led to.
+/// The result of [`Monitors::observe`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Seen {
-    /// The log did not fit what was known: look again, at everything ([`Monitors::whole`]).
+    /// The log does not match the known one. The world must inspect the store again, completely
+    /// ([`Monitors::whole`]).
     pub again: bool,
-    /// A digest is wanted now: look again, with [`Look::digest`].
+    /// A digest is needed now. The world must inspect the store again with [`Look::digest`].
     pub digest: bool,
-    /// What changed, for the trace.
+    /// The changes, for the trace.
     pub changes: Vec<Change>,
 }
 
-/// A peer that looks different from before.
+/// A change of a peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
-    /// The peer now; its entries are those that are new.
+    /// The current state of the peer. `entries` has only the new ones.
     pub view: RegionView,
-    /// What of the old log remains, up to this index.
+    /// The last index of the old log that is unchanged.
     pub kept: u64,
 }
 
@@ -71,23 +78,25 @@ pub struct Monitors {
     peers: BTreeMap<(NodeId, u64), Peer>,
     looks: BTreeMap<NodeId, u32>,
     promises: Promises,
-    /// Peers that were destroyed, as they were: by node, region and peer.
+    /// The last state of destroyed peers, by node, region and peer id.
     dead: BTreeMap<(NodeId, u64, u64), Peer>,
-    /// Those of them that died in the life that their node leads.
+    /// The destroyed peers whose node is still in the same life.
     fresh: BTreeSet<(NodeId, u64, u64)>,
-    /// Those of them that died in its last life, which may have ended before that was durable. Its next look tells.
+    /// The peers that were destroyed in the node's previous life. The next look at the node shows
+    /// whether the crash has undone the destruction.
     doubted: BTreeSet<(NodeId, u64, u64)>,
     map: regions::Newest,
 }
 
 impl Monitors {
-    /// A life of the node began: what is known of it is to be compared with what it finds on its disk.
+    /// Begins a life of the node. The next look compares the known state with the node's disk.
     pub fn opened(&mut self, node: NodeId) {
         self.of(node).for_each(|peer| peer.known = false);
         self.doubted.append(&mut take(&mut self.fresh, node));
     }
 
-    /// The node's life ended. Effects that were not released never happened, so its last view may be wrong.
+    /// Ends the node's life. Effects that were not released never happened, so its last view may be
+    /// wrong.
     pub fn crashed(&mut self, node: NodeId) {
         self.of(node).for_each(|peer| (peer.known, peer.alive) = (false, false));
     }
@@ -96,7 +105,7 @@ impl Monitors {
         self.peers.range_mut((node, 0)..=(node, u64::MAX)).map(|(_, peer)| peer)
     }
 
-    /// How to look at this node next.
+    /// Returns the parts of this node's state that the monitors need next.
     pub fn want(&mut self, node: NodeId) -> Look {
         let looks = self.looks.entry(node).or_default();
         *looks += 1;
@@ -109,15 +118,15 @@ impl Monitors {
         Look { all: false, logs, digest: false }
     }
 
-    /// A look at everything.
+    /// Returns a request for the complete state.
     pub fn whole(&self) -> Look {
         Look { all: true, logs: Vec::new(), digest: false }
     }
 
-    /// Tests what a node shows of itself. `asked` is the look that it answers.
+    /// Checks the state that a node shows. `asked` is the request that it answers.
     ///
     /// # Errors
-    /// The first rule that is broken.
+    /// The first broken rule.
     pub fn observe(
         &mut self,
         node: NodeId,
@@ -162,8 +171,8 @@ impl Monitors {
         Ok(seen)
     }
 
-    // The first look at a life: who died in the last one is gone for ever, or it is here as if nothing had been, since its
-    // death was not durable. Then it must have all that it had.
+    // At the first look of a life, restores the peers whose destruction was not durable. Such a
+    // peer must then have all of its earlier data. The others are gone for good.
     fn comes_back(&mut self, node: NodeId, shown: &Inspected) {
         for name in take(&mut self.doubted, node) {
             let (_, region, peer) = name;
@@ -174,13 +183,13 @@ impl Monitors {
         }
     }
 
-    // A peer that was destroyed has forgotten what it promised: it may not come back under its old name.
+    // A destroyed peer has lost its votes and promises. So it must not return with the same id.
     fn is_alive(&self, node: NodeId, view: &RegionView) -> Outcome {
         if self.dead.contains_key(&(node, view.region, view.peer)) {
             return broke(
-                "a removed peer lives again",
+                "a removed peer exists again",
                 format!("n{node} destroyed peer {} of region {}", view.peer, view.region),
-                format!("it has it again, in term {} with vote {}", view.term, view.vote),
+                format!("the peer exists again, in term {} with vote {}", view.term, view.vote),
             );
         }
         Ok(())
@@ -194,7 +203,8 @@ impl Monitors {
         coverage: &mut Coverage,
     ) -> Outcome<Option<Change>> {
         let group = self.groups.entry(view.region).or_default();
-        // Taken out, not cloned: a log may be long. After a violation nobody looks at it again.
+        // Takes the peer out of the map instead of cloning it, because its log may be long. After a
+        // violation, it is not needed again.
         let old = self.peers.remove(&(node, view.region));
         let before = old.as_ref().map(Peer::standing);
         let voters = old.as_ref().map(|old| old.view.voters.clone()).unwrap_or_default();
@@ -215,16 +225,16 @@ impl Monitors {
         Ok(change)
     }
 
-    /// A node sent this message.
+    /// Checks a message that a node has sent.
     ///
     /// # Errors
-    /// When it breaks a promise that it made in an earlier one.
+    /// If it breaks a promise of an earlier message.
     pub fn sent(&mut self, node: NodeId, at: Micros, message: &MessageInfo) -> Outcome {
         let peer = self.peers.get(&(node, message.region)).map_or(0, |peer| peer.view.peer);
         self.promises.made(node, peer, at, message)
     }
 
-    /// The leader of a region with the highest term, among nodes that live.
+    /// Returns the leader of a region: the one with the highest term among the running nodes.
     pub fn leader(&self, region: u64) -> Option<NodeId> {
         self.views()
             .filter(|(_, view)| view.region == region && view.role == Role::Leader)
@@ -232,20 +242,20 @@ impl Monitors {
             .map(|(node, _)| node)
     }
 
-    /// The last view of each peer whose node lives, by node and region.
+    /// Returns the last view of each peer on a running node, by node and region.
     pub fn views(&self) -> impl Iterator<Item = (NodeId, &RegionView)> {
         self.peers.iter().filter(|(_, p)| p.alive && p.known).map(|((node, _), p)| (*node, &p.view))
     }
 
-    /// The regions that were seen.
+    /// Returns all known regions.
     pub fn regions(&self) -> Vec<u64> {
         self.groups.keys().copied().collect()
     }
 
-    /// Once all is quiet: leaders' regions cover every key, without gap or overlap.
+    /// Checks that the leaders' regions cover every key exactly once. Call this after recovery.
     ///
     /// # Errors
-    /// With the gap or the two regions.
+    /// If there is a gap or an overlap.
     pub fn covers_all_keys(&self) -> Outcome {
         let leaders: Vec<(NodeId, &RegionView)> =
             self.views().filter(|(_, view)| view.role == Role::Leader).collect();
@@ -253,14 +263,14 @@ impl Monitors {
     }
 }
 
-/// The names of a node's peers, out of these.
+/// Removes the peers of a node from `names`, and returns them.
 fn take(names: &mut BTreeSet<(NodeId, u64, u64)>, node: NodeId) -> BTreeSet<(NodeId, u64, u64)> {
     let mut taken = names.split_off(&(node, 0, 0));
     names.append(&mut taken.split_off(&(node + 1, 0, 0)));
     taken
 }
 
-/// `5@3`: the entry with index 5 of term 3.
+/// Returns the text form of an entry: `5@3` has index 5 and term 3.
 pub(crate) fn entry(index: u64, term: u64) -> String {
     format!("{index}@{term}")
 }

@@ -1,4 +1,4 @@
-//! One peer: what it showed last, and what must hold from one view of it to the next.
+//! One peer: its last state, and the rules for two consecutive states.
 
 use std::collections::BTreeMap;
 
@@ -7,21 +7,22 @@ use crate::cluster::protocol::{Look, NodeId, RegionView, Role};
 use crate::coverage::{self, Coverage};
 use crate::failure::Outcome;
 
-/// What is known of a peer.
+/// The known state of a peer.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Peer {
-    /// Its last view, without entries.
+    /// The last view, without entries.
     pub view: RegionView,
-    /// Its log: index to (term, digest), from `view.truncated.0 + 1` to `view.last`.
+    /// The log: (term, digest) by index, from `view.truncated.0 + 1` to `view.last`.
     pub log: BTreeMap<u64, (u64, u64)>,
-    /// The view is of this life, and the last thing that happened in it.
+    /// True if the view is up to date and comes from the store's current *life*, the time since its
+    /// last start.
     pub known: bool,
-    /// Its node is up.
+    /// True if the node is running.
     pub alive: bool,
 }
 
 impl Peer {
-    /// The term of the entry at `index`, if the log, or what it starts after, tells.
+    /// Returns the term of the entry at `index`, if it is in the log or the last truncated one.
     pub fn term_at(&self, index: u64) -> Option<u64> {
         if index == self.view.truncated.0 {
             return Some(self.view.truncated.1);
@@ -29,8 +30,8 @@ impl Peer {
         self.log.get(&index).map(|(term, _)| *term)
     }
 
-    /// Whether a view that shows only the end of the log continues what is known: its first entry follows one
-    /// that we have, and the last one that we had is unchanged.
+    /// Returns true if a view with only the end of the log matches the known log. Its first entry
+    /// must follow a known one, and no known entry may have changed.
     pub fn fits(&self, view: &RegionView) -> bool {
         let before = view.entries.first().map_or(view.last, |first| first.index - 1);
         let anchored = before < view.truncated.0 || self.term_at(before) == Some(view.before);
@@ -41,11 +42,11 @@ impl Peer {
         anchored && overlap && view.last >= self.view.last
     }
 
-    /// Tests what must hold from the last view of this peer to this one.
+    /// Checks the rules between the last view of this peer and the new one.
     pub fn goes_on(&self, node: NodeId, view: &RegionView) -> Outcome {
         let old = &self.view;
         if old.peer != view.peer {
-            return Ok(()); // destroyed and born again, under another id
+            return Ok(()); // A new peer with another id.
         }
         if !self.known {
             return self.survived(node, view);
@@ -58,7 +59,7 @@ impl Peer {
         ] {
             if now < before {
                 return broke(
-                    format!("the {name} of n{node} fell; it may only rise"),
+                    format!("the {name} of n{node} decreased; it must never do so"),
                     format!("region {}: it was {before}", view.region),
                     format!("after its next event it is {now}"),
                 );
@@ -87,17 +88,18 @@ impl Peer {
                     "region {}: in term {} it had voted for peer {}",
                     view.region, old.term, old.vote
                 ),
-                format!("still in term {} its vote is for {}", view.term, view.vote),
+                format!("still in term {}, its vote is for {}", view.term, view.vote),
             );
         }
         Ok(())
     }
 
-    // After a crash: what was reported as durable is there, but for what a later leader overwrote.
+    // Checks that the log still has all entries that were reported as durable before a crash.
+    // Entries that a later leader has replaced may be missing.
     fn survived(&self, node: NodeId, view: &RegionView) -> Outcome {
         let now = |index: u64| {
             if index <= view.truncated.0 {
-                return None; // below a snapshot or a compaction
+                return None; // Before the first index of the log.
             }
             view.entries.iter().find(|e| e.index == index).map(|e| e.term)
         };
@@ -106,7 +108,7 @@ impl Peer {
             if index <= view.truncated.0 || now(index) == Some(term) {
                 continue;
             }
-            // A newer leader's entry may stand there, or at the end of a log that it cut.
+            // A newer leader may have replaced the entry, or cut the log before it.
             let replaced = now(index).or_else(|| now(view.last)).unwrap_or(view.before);
             if replaced > term {
                 return Ok(());
@@ -129,7 +131,8 @@ impl Peer {
         Ok(())
     }
 
-    /// What others want to know of it once it has gone on.
+    /// Returns the current properties. Other checks compare them with the peer after its next
+    /// update.
     pub fn standing(&self) -> Standing {
         Standing {
             known: self.known,
@@ -138,7 +141,7 @@ impl Peer {
         }
     }
 
-    /// What is known after this view, and what changed.
+    /// Returns the known state after this view, and the change for the trace.
     pub fn next(
         old: Option<Peer>,
         view: &RegionView,
@@ -175,7 +178,7 @@ impl Peer {
         }
         let fresh: Vec<_> = view.entries.iter().filter(|e| e.index >= differs).copied().collect();
         let bare = RegionView { entries: Vec::new(), ..view.clone() };
-        // Shown differently, but no other peer.
+        // These fields depend on the request. A difference is not a change of the peer.
         (peer.view.before, peer.view.digest) = (view.before, view.digest);
         let same = peer.known && peer.view == bare && fresh.is_empty() && !cut;
         let change =
@@ -185,16 +188,16 @@ impl Peer {
     }
 }
 
-/// What a peer was before it went on.
+/// Properties of a peer before an update.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Standing {
     pub known: bool,
     pub commit: u64,
-    /// The term that it led.
+    /// The term in which it was the leader.
     pub leads: Option<u64>,
 }
 
-/// What must hold in any view by itself.
+/// Checks the rules for a single view.
 pub(super) fn sane(node: NodeId, view: &RegionView, asked: &Look) -> Outcome {
     let order = [
         ("truncated", view.truncated.0, "applied", view.applied),
@@ -206,7 +209,7 @@ pub(super) fn sane(node: NodeId, view: &RegionView, asked: &Look) -> Outcome {
     for (low, low_is, high, high_is) in order {
         if low_is > high_is {
             return broke(
-                format!("n{node} has gone beyond itself: {low} <= {high} must always hold"),
+                format!("the indexes of n{node} are wrong: {low} <= {high} must always hold"),
                 format!("region {}: {low} is {low_is}", view.region),
                 format!("{high} is {high_is}"),
             );
@@ -229,7 +232,7 @@ pub(super) fn sane(node: NodeId, view: &RegionView, asked: &Look) -> Outcome {
     for e in &view.entries {
         if e.term < before {
             return broke(
-                format!("the terms in the log of n{node} fall (5.3)"),
+                format!("the terms in the log of n{node} decrease (5.3)"),
                 format!("region {}: the entry before {} is of term {before}", view.region, e.index),
                 format!("then comes {}", entry(e.index, e.term)),
             );
@@ -239,7 +242,7 @@ pub(super) fn sane(node: NodeId, view: &RegionView, asked: &Look) -> Outcome {
     if before > view.term {
         return broke(
             format!(
-                "n{node} has entries of a term that it does not know: its term was not saved (5.1)"
+                "n{node} has log entries of a term above its own: its new term was not saved (5.1)"
             ),
             format!("region {}: its log ends with {}", view.region, entry(view.last, before)),
             format!("its term is {}", view.term),

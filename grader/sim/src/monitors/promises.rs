@@ -1,4 +1,5 @@
-//! What a node said in messages binds it, over restarts too: a vote, and an acknowledgement.
+//! The promises that a node makes in messages: votes and acknowledgements. They also hold after a
+//! restart.
 
 use std::collections::BTreeMap;
 
@@ -8,12 +9,13 @@ use crate::cluster::protocol::{Micros, NodeId, RegionView};
 use crate::failure::Outcome;
 use crate::history::at as when;
 
-/// Promises made so far, by region and node.
+/// All promises so far, by region and node.
 #[derive(Debug, Default)]
 pub(super) struct Promises {
-    // (region, node, peer, term) -> candidate, when. By peer: one that is removed and added again is another member.
+    // (region, node, peer, term) -> (candidate, time). The peer id is included because a peer that
+    // is removed and added again is a new member.
     votes: BTreeMap<(u64, NodeId, u64, u64), (u64, Micros)>,
-    // (region, node, peer) -> the term, the highest index acknowledged in it, when
+    // (region, node, peer) -> (term, highest index acknowledged in it, time)
     acks: BTreeMap<(u64, NodeId, u64), (u64, u64, Micros)>,
 }
 
@@ -47,7 +49,7 @@ impl Promises {
         Ok(())
     }
 
-    /// Tests the first view of a new life against what earlier ones said.
+    /// Checks a node's first view after a restart against its earlier promises.
     pub fn kept(&self, node: NodeId, known: bool, view: &RegionView) -> Outcome {
         if known {
             return Ok(());
@@ -62,7 +64,7 @@ impl Promises {
             && (term > view.term || view.vote != *candidate)
         {
             return broke(
-                "a node forgot its vote: it was sent before it was durable (5.2)",
+                "a node forgot its vote: the vote was sent before it was durable (5.2)",
                 format!(
                     "n{node} granted its vote of term {term} to peer {candidate} at {}",
                     when(*at)

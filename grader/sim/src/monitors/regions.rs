@@ -1,5 +1,5 @@
-//! The map of regions: on one store they never overlap, nor anywhere in one version; at rest they cover every key exactly
-//! once.
+//! The map of regions. Regions never overlap on one store, nor in one version of the map. After
+//! recovery, they cover every key exactly once.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::cluster::protocol::{NodeId, RegionView};
 use crate::failure::Outcome;
 use crate::history::plain;
 
-/// The initialised regions of one store have disjoint ranges, whatever their epochs.
+/// Checks that the initialised regions of one store do not overlap, whatever their epochs.
 pub(super) fn disjoint<'a>(node: NodeId, views: impl Iterator<Item = &'a RegionView>) -> Outcome {
     let mut ranges = sorted(views);
     ranges.dedup_by_key(|(_, _, view)| view.region);
@@ -25,7 +25,7 @@ pub(super) fn disjoint<'a>(node: NodeId, views: impl Iterator<Item = &'a RegionV
     Ok(())
 }
 
-/// The leaders' regions cover all keys: no gap, no overlap.
+/// Checks that the leaders' regions cover all keys, without a gap or an overlap.
 pub(super) fn cover(leaders: &[(NodeId, &RegionView)]) -> Outcome {
     let ranges = sorted(leaders.iter().map(|(_, view)| *view));
     let mut reached: Option<&[u8]> = Some(&[]);
@@ -34,7 +34,7 @@ pub(super) fn cover(leaders: &[(NodeId, &RegionView)]) -> Outcome {
             Some(key) if key == *start => reached = (!end.is_empty()).then_some(end),
             Some(key) if key < *start => {
                 return broke(
-                    "the regions leave a gap: some keys belong to nobody",
+                    "the regions leave a gap: some keys belong to no region",
                     format!("all keys before {} have a leader", plain(key)),
                     format!("the next region is {} with {}", view.region, range(view)),
                 );
@@ -51,18 +51,19 @@ pub(super) fn cover(leaders: &[(NodeId, &RegionView)]) -> Outcome {
     match reached {
         None => Ok(()),
         Some(key) => broke(
-            "the regions leave a gap: some keys belong to nobody",
+            "the regions leave a gap: some keys belong to no region",
             format!("all keys before {} have a leader", plain(key)),
             "no region begins there",
         ),
     }
 }
 
-/// The map of the newest regions that were ever seen. A split replaces a region by its parts, all of one, higher version; so
-/// of two regions that lie over each other one is the other's ancestor, and older.
+/// The newest known regions of all stores. A split replaces a region with its parts, which all have
+/// the same, higher version. So if two regions overlap, the one with the lower version is out of
+/// date.
 #[derive(Debug, Default)]
 pub(super) struct Newest {
-    /// By start key.
+    /// The regions, by start key.
     regions: BTreeMap<Vec<u8>, Known>,
     changed: bool,
 }
@@ -76,7 +77,7 @@ struct Known {
 }
 
 impl Newest {
-    /// A node shows a region.
+    /// Checks a region that a node shows, and adds it to the map.
     pub fn observe(&mut self, node: NodeId, view: &RegionView) -> Outcome {
         let Some((start, end)) = &view.range else { return Ok(()) };
         let (start, end, version) = (start.to_vec(), end.to_vec(), view.epoch.1);
@@ -93,7 +94,7 @@ impl Newest {
             .map(|(at, known)| (at.clone(), known.clone()));
         let over: Vec<(Vec<u8>, Known)> = over.collect();
         if over.iter().any(|(_, known)| known.version > version) {
-            return Ok(()); // it has not heard of a split
+            return Ok(()); // The node does not know of a split yet.
         }
         let same = over.iter().find(|(_, known)| known.version == version);
         if let Some((at, known)) = same {
@@ -117,19 +118,20 @@ impl Newest {
         Ok(())
     }
 
-    /// All keys belong to somebody. (A store shows all parts of a split at once.)
+    /// Checks that there is no gap between the regions. A store shows all parts of a split at the
+    /// same time.
     pub fn has_no_gap(&mut self) -> Outcome {
         if !std::mem::take(&mut self.changed) {
             return Ok(());
         }
         let (mut reached, mut last): (Option<&[u8]>, _) = (None, 0);
         for (start, known) in &self.regions {
-            // The first one begins where it begins: a world may not have all keys.
+            // The first region may start anywhere, because a world need not contain all keys.
             if let Some(reached) = reached
                 && reached != &start[..]
             {
                 return broke(
-                    "the regions leave a gap: some keys belong to nobody",
+                    "the regions leave a gap: some keys belong to no region",
                     format!("region {last} ends at {}", plain(reached)),
                     format!("the next one, region {}, begins at {}", known.region, plain(start)),
                 );

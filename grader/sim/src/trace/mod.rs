@@ -1,26 +1,34 @@
-//! What happened, one line of JSON an event: for the viewer, for people, and as a hash for "the same again?".
+//! The events of a run: one line of JSON per event for the viewer, text for people, and a hash to
+//! compare runs.
 //!
 //! # The file
 //!
-//! Each line is one [`Line`]: `{"t":812400,"k":"send",...}`. `t` is virtual time in microseconds and never falls;
-//! `k` names the event. The variants of [`Event`] *are* the schema: their fields are the keys, their docs what
-//! they mean; optional keys are left out when they are empty. The first line is `start`. Readers skip a `k` that
-//! they do not know. Ids link lines:
+//! Each line is one [`Line`]: `{"t":812400,"k":"send",...}`. `t` is the virtual time in
+//! microseconds, and never decreases. `k` is the type of the event. The variants of [`Event`] *are*
+//! the schema: their fields are the keys, and their docs define them. Optional keys are omitted if
+//! they are empty. The first line is `start`. Readers ignore lines with an unknown `k`. Ids connect
+//! lines:
 //!
-//! - a message's `id`: `send` -> `deliver` | `drop` (twice `deliver` after a `duplicate`): an arrow;
-//! - an attempt's `op`: `call` -> `return` (none: it is open to the end): an interval of its `client`;
-//! - a job's (`n`, `life`, `job`): `job` -> `run`: work on another thread;
-//! - a fault's `fault`: `fault` -> `heal`: a shaded span; `cuts` are the links that it cuts, in that direction;
-//! - a key's (`n`, `key`): `lock` -> `unlock`: a span of its transaction, which `record`s end and other `call`s meet.
+//! - A message has an `id`: `send` -> `deliver` or `drop` (two `deliver` after a `duplicate`). The
+//!   viewer draws an arrow.
+//! - An attempt has an `op`: `call` -> `return`, or no `return` if it stays open. The viewer shows
+//!   how long the `client` waited.
+//! - A job has (`n`, `life`, `job`): `job` -> `run`. This is work on another thread.
+//! - A fault has a `fault`: `fault` -> `heal`. The viewer shades this time. `cuts` has the links
+//!   that lose messages, with their direction.
+//! - A locked key has (`n`, `key`): `lock` -> `unlock`. The viewer draws a bar. A `record` commits
+//!   or rolls back the transaction on this key. Other `call`s may meet the lock.
 //!
-//! `state` lines draw lanes and the log grid: a peer's role, term, vote and indexes after an event, written when
-//! they changed. Its log is what it was up to `kept`, then `log` (index, term).
+//! The viewer draws lanes and the log grid from `state` lines. They contain a peer's role, term,
+//! vote and indexes after an event that changed them. The peer's log consists of the previous one
+//! up to `kept`, followed by `log` (index, term).
 //!
 //! # The hash
 //!
-//! [`Trace::mix`] is called for everything that a store does, with its bytes, recorded or not; two runs of one
-//! seed have the same hash, or the code under test is not deterministic. Writes between two syncs are mixed
-//! in without regard to their order, for which an engine's cache has its own reasons.
+//! The world calls [`Trace::mix`] for every action of a store, with its bytes, whether lines are
+//! recorded or not. If two runs of one seed have different hashes, the code under test is not
+//! deterministic. The order of writes between two syncs does not matter, because an engine's cache
+//! may change it.
 
 mod text;
 
@@ -38,46 +46,46 @@ pub use text::moment;
 /// One line of a trace.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Line {
-    /// Virtual time in microseconds.
+    /// The virtual time in microseconds.
     pub t: Micros,
-    /// What happened.
+    /// The event.
     #[serde(flatten)]
     pub event: Event,
 }
 
-/// What can happen. The tag is `k`, in snake case.
+/// The types of events. The tag is `k`, in snake case.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "k", rename_all = "snake_case")]
 pub enum Event {
     /// The first line.
     Start {
-        /// The schema's version: 1.
+        /// The version of the schema: 1.
         trace: u32,
-        /// The run's seed.
+        /// The seed of the run.
         seed: u64,
-        /// What `t` counts: absent for real time, `tick` where a tick is 100 ms, `step` where time stands still and only
-        /// the order of events means something.
+        /// The unit of `t`. Absent for virtual time; `tick` if a tick has 100 ms; `step` if there
+        /// is no clock and only the order of events matters.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         clock: Option<String>,
-        /// The stores.
+        /// The ids of the stores.
         nodes: Vec<NodeId>,
-        /// The clients.
+        /// The ids of the clients.
         clients: Vec<u64>,
     },
     /// A store starts.
     Open {
         /// The store.
         n: NodeId,
-        /// Counts its lives from 1.
+        /// The number of the life, from 1.
         life: u64,
     },
     /// A store crashes.
     Crash {
         /// The store.
         n: NodeId,
-        /// `kill` (what was written survives) or `power cut` (what was synced survives).
+        /// `kill` (all writes survive) or `power cut` (only synced writes certainly survive).
         how: String,
-        /// The effects of its last input that never happened, in words.
+        /// The effects of its last input that did not happen, in words.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         lost: Vec<String>,
     },
@@ -85,46 +93,46 @@ pub enum Event {
     Stop {
         /// The store.
         n: NodeId,
-        /// Why.
+        /// The reason.
         why: String,
     },
     /// A store sends a message.
     Send {
         /// The sender.
         n: NodeId,
-        /// The destination.
+        /// The receiver.
         to: NodeId,
-        /// The message.
+        /// The id of the message.
         id: u64,
-        /// What it travels on.
+        /// The channel.
         ch: Channel,
-        /// Its type.
+        /// The type of the message.
         kind: String,
-        /// What it says, in the compact notation.
+        /// The content in the compact notation.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         text: String,
-        /// The region that it is about; 0: none.
+        /// The region of the message, or 0.
         region: u64,
-        /// Its size.
+        /// The size in bytes.
         bytes: usize,
     },
     /// The network will deliver the message twice.
     Duplicate {
-        /// The message.
+        /// The id of the message.
         id: u64,
     },
     /// A message arrives.
     Deliver {
         /// The receiver.
         n: NodeId,
-        /// The message.
+        /// The id of the message.
         id: u64,
     },
-    /// A message does not arrive.
+    /// A message is lost.
     Drop {
-        /// The message.
+        /// The id of the message.
         id: u64,
-        /// Why not.
+        /// The reason.
         why: String,
     },
     /// A file's writes become durable.
@@ -133,9 +141,9 @@ pub enum Event {
         n: NodeId,
         /// The file.
         file: String,
-        /// How many writes since the last sync.
+        /// The number of writes since the last sync.
         writes: u64,
-        /// How many bytes.
+        /// The number of bytes in these writes.
         bytes: u64,
     },
     /// A write or a sync fails.
@@ -145,24 +153,24 @@ pub enum Event {
         /// The file.
         file: String,
     },
-    /// A store hands work to another thread.
+    /// A store gives work to another thread.
     Job {
         /// The store.
         n: NodeId,
-        /// Its life.
+        /// The store's life.
         life: u64,
-        /// The job.
+        /// The id of the job.
         job: u64,
         /// The thread.
         lane: Lane,
     },
-    /// The work is done.
+    /// The other thread does the work.
     Run {
         /// The store.
         n: NodeId,
-        /// Its life.
+        /// The store's life.
         life: u64,
-        /// The job.
+        /// The id of the job.
         job: u64,
     },
     /// A peer has changed.
@@ -171,35 +179,35 @@ pub enum Event {
         n: NodeId,
         /// The region.
         region: u64,
-        /// The peer.
+        /// The peer's id.
         peer: u64,
         /// Its role.
         role: Role,
         /// Its term.
         term: u64,
-        /// Its vote in that term; 0: none.
+        /// The peer that got its vote in this term, or 0.
         vote: u64,
-        /// Whom it follows; 0: nobody.
+        /// The known leader's peer id, or 0.
         leader: u64,
         /// Its commit index.
         commit: u64,
         /// Its applied index.
         applied: u64,
-        /// Up to where its log is durable.
+        /// The last durable index of its log.
         persisted: u64,
-        /// (index, term) that its log starts after.
+        /// Index and term of the last entry before its log.
         truncated: (u64, u64),
         /// The last index of its log.
         last: u64,
-        /// What remains of the log that it had before.
+        /// The last unchanged index of its previous log.
         kept: u64,
-        /// What follows: (index, term).
+        /// The entries after that: (index, term).
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         log: Vec<(u64, u64)>,
-        /// The region's range, escaped; absent for an uninitialised peer.
+        /// The region's range, escaped. Absent for an uninitialised peer.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         range: Option<(String, String)>,
-        /// The region's epoch: conf_ver, version.
+        /// The region's epoch: (conf_ver, version).
         epoch: (u64, u64),
         /// The stores of its voters.
         voters: Vec<NodeId>,
@@ -211,67 +219,68 @@ pub enum Event {
         /// The region.
         region: u64,
     },
-    /// A client asks.
+    /// A client sends a request.
     Call {
-        /// The attempt.
+        /// The id of the attempt.
         op: usize,
-        /// Who.
+        /// The client.
         client: u64,
-        /// Whom.
+        /// The store that it asks.
         n: NodeId,
-        /// The transaction that it is a part of: its start timestamp.
+        /// The start timestamp of the transaction that the request belongs to.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         txn: Option<u64>,
-        /// What.
+        /// The operation.
         text: String,
-        /// The key, for filters; empty for a scan.
+        /// The key, for filters. Empty for a scan.
         key: String,
     },
-    /// A client is told.
+    /// An attempt ends.
     Return {
-        /// The attempt.
+        /// The id of the attempt.
         op: usize,
-        /// `ok`, `never` (definitely not done) or `unknown`.
+        /// `ok`, `never` (certainly without effect) or `unknown`.
         how: String,
-        /// The result, or why there is none.
+        /// The result, or the reason why there is none.
         text: String,
     },
-    /// A key is locked by a transaction.
+    /// A transaction locks a key.
     Lock {
         /// The store.
         n: NodeId,
         /// The key.
         key: String,
-        /// The transaction: its start timestamp.
+        /// The start timestamp of the transaction.
         txn: u64,
-        /// The key that decides for all its keys.
+        /// The primary key of the transaction.
         primary: String,
-        /// What the lock becomes: `Put`, `Delete`, `Lock`; `Pessimistic`: not decided yet.
+        /// The change that the lock will make: `Put`, `Delete` or `Lock`. `Pessimistic` if this is
+        /// not decided yet.
         kind: String,
     },
-    /// The lock of a key is gone.
+    /// A lock is removed.
     Unlock {
         /// The store.
         n: NodeId,
         /// The key.
         key: String,
-        /// The transaction that had locked it.
+        /// The start timestamp of the transaction that held it.
         txn: u64,
     },
-    /// What a transaction came to at a key.
+    /// A transaction is committed or rolled back on a key.
     Record {
         /// The store.
         n: NodeId,
         /// The key.
         key: String,
-        /// The transaction: its start timestamp.
+        /// The start timestamp of the transaction.
         txn: u64,
-        /// Its commit timestamp; of a rollback the start.
+        /// Its commit timestamp. For a rollback, the start timestamp.
         commit: u64,
         /// `Put`, `Delete`, `Lock`, `Rollback`.
         kind: String,
     },
-    /// What was said to a subject and what it did, in a test whose world keeps no trace of its own.
+    /// An input of a subject and its effects. Used in tests whose world has no trace of its own.
     Exchange {
         /// The subject.
         n: NodeId,
@@ -283,40 +292,41 @@ pub enum Event {
     },
     /// A fault begins.
     Fault {
-        /// Its place in the schedule.
+        /// The index in the schedule.
         fault: usize,
-        /// What it is.
+        /// The fault in words.
         text: String,
-        /// The stores that it strikes.
+        /// The affected stores.
         nodes: Vec<NodeId>,
-        /// The links that it cuts: (from, to).
+        /// The links that lose messages: (from, to).
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         cuts: Vec<(NodeId, NodeId)>,
     },
     /// A fault ends.
     Heal {
-        /// Its place in the schedule.
+        /// The index in the schedule.
         fault: usize,
     },
-    /// The run enters a phase: `faults`, `recovery`, `check`.
+    /// The run begins a phase: `faults`, `recovery` or `check`.
     Phase {
-        /// Its name.
+        /// The name of the phase.
         name: String,
     },
-    /// The run ends here: a rule is broken.
+    /// A rule is broken, and the run ends.
     Violation {
-        /// In plain words.
+        /// The broken rule, in plain words.
         what: String,
         /// The facts that contradict each other.
         facts: Vec<String>,
-        /// The attempts that the facts name.
+        /// The attempts in the facts.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         ops: Vec<usize>,
     },
 }
 
 impl Event {
-    /// The store to which it happens; of a message that is lost it is not known here.
+    /// Returns the store of the event. Returns `None` for events without a store, such as a lost
+    /// message.
     pub fn node(&self) -> Option<NodeId> {
         match self {
             Event::Open { n, .. }
@@ -346,7 +356,7 @@ impl Event {
         }
     }
 
-    /// The line of a peer that changed.
+    /// Returns the event for a changed peer.
     pub fn of_state(n: NodeId, change: &Change) -> Event {
         let view = &change.view;
         let range = view.range.as_ref().map(|(start, end)| (plain(start), plain(end)));
@@ -372,7 +382,7 @@ impl Event {
     }
 }
 
-/// A trace being made.
+/// A trace under construction.
 #[derive(Debug, Clone, Default)]
 pub struct Trace {
     hash: Hasher,
@@ -380,28 +390,28 @@ pub struct Trace {
     recording: bool,
 }
 
-/// The most lines that are kept; a run that is longer loses its end, and says so.
+/// The largest number of lines. Later events are not recorded.
 const MAX_LINES: usize = 2_000_000;
 
 impl Trace {
-    /// An empty trace; without `recording` it is only a hash.
+    /// Creates an empty trace. Without `recording`, it only computes the hash.
     pub fn new(recording: bool) -> Self {
         Trace { recording, ..Trace::default() }
     }
 
-    /// Whether lines are kept.
+    /// Returns true if lines are recorded.
     pub fn recording(&self) -> bool {
         self.recording
     }
 
-    /// Adds a line, if lines are kept.
+    /// Adds a line, if lines are recorded.
     pub fn line(&mut self, t: Micros, event: impl FnOnce() -> Event) {
         if self.recording && self.lines.len() < MAX_LINES {
             self.lines.push(Line { t, event: event() });
         }
     }
 
-    /// Ends the trace with the failure of its test, unless it ends with one already.
+    /// Ends the trace with the failure of its test, unless it already ends with a violation.
     pub fn close(&mut self, failure: &Failure) {
         let Some(last) = self.lines.last() else { return };
         if !matches!(last.event, Event::Violation { .. }) {
@@ -410,7 +420,7 @@ impl Trace {
         }
     }
 
-    /// Adds to the hash.
+    /// Adds numbers and bytes to the hash.
     pub fn mix(&mut self, numbers: &[u64], bytes: &[u8]) {
         for number in numbers {
             self.hash.number(*number);
@@ -420,17 +430,17 @@ impl Trace {
         }
     }
 
-    /// The hash of all that happened.
+    /// Returns the hash of everything so far.
     pub fn hash(&self) -> u64 {
         self.hash.finish()
     }
 
-    /// The lines.
+    /// Returns the recorded lines.
     pub fn lines(&self) -> &[Line] {
         &self.lines
     }
 
-    /// The file's text.
+    /// Returns the text of the trace file.
     pub fn json(&self) -> String {
         let mut text = String::new();
         for line in &self.lines {
@@ -440,7 +450,7 @@ impl Trace {
         text
     }
 
-    /// The trace for a terminal, in the compact notation: one line an event.
+    /// Returns the trace in the compact notation, for a terminal: one line per event.
     pub fn text(&self) -> String {
         let mut out = String::new();
         let mut writer = text::Writer::default();
@@ -451,19 +461,19 @@ impl Trace {
     }
 }
 
-/// The first line in which two traces differ, as people read it; `None` when there is none.
+/// Returns the first line in which two traces differ, as text, or `None` if there is none.
 pub fn first_difference(one: &Trace, other: &Trace) -> Option<String> {
     let place = one.lines.iter().zip(&other.lines).position(|(a, b)| a != b)?;
     let show = |trace: &Trace| render(&trace.lines[..=place]).pop().unwrap_or_default();
     Some(format!("once:      {}\nand again: {}", show(one), show(other)))
 }
 
-/// Reads a trace file; lines that this version does not know are skipped.
+/// Parses a trace file. Ignores lines that this version does not know.
 pub fn parse(json: &str) -> Vec<Line> {
     json.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
 }
 
-/// A trace file's lines in the compact notation.
+/// Returns the lines of a trace file in the compact notation.
 pub fn render(lines: &[Line]) -> Vec<String> {
     let mut writer = text::Writer::default();
     lines.iter().map(|line| writer.line(line)).collect()

@@ -1,7 +1,7 @@
 //! The compact notation: `t=12.3ms  n1@3 -> n2 Append base=4@1 [5@3]`.
 //!
-//! `n1@3` is store 1 in term 3, `5@3` the entry with index 5 of term 3. A writer remembers what a line refers to
-//! (who sent message 17), so that each line can be read alone.
+//! `n1@3` is store 1 in term 3, and `5@3` is the entry with index 5 and term 3. The writer
+//! remembers earlier lines, such as the text of message 17. So each line can be read on its own.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::{Event, Line};
 use crate::cluster::protocol::{Micros, NodeId};
 use crate::history::at;
 
-/// A moment of a trace whose `start` line names this clock.
+/// Returns the text form of a time, for a trace whose `start` line has this `clock`.
 pub fn moment(clock: Option<&str>, t: Micros) -> String {
     match clock {
         Some("tick") => format!("tick {}.{:02}", t / 100_000, t / 1_000 % 100),

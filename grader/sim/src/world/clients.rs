@@ -1,9 +1,10 @@
-//! Clients: sessions with a list of operations, and what each attempt came to.
+//! Clients: sessions with a list of operations, and the result of each attempt.
 //!
-//! The rules are the official clients', made simple: a hint is followed at once, "not leader" without a hint and
-//! "try again" cost a pause that doubles, and after ten attempts the client gives up. An attempt of which nobody
-//! knows the end stays open in the history; if the client tries again, that is a second attempt, and both may
-//! take effect.
+//! The rules are a simple form of the official clients' rules. If a store names the leader, the
+//! client asks the leader at once. After "not leader" without a name, and after "try again", it
+//! pauses; the pause doubles each time. After ten attempts, it gives up. An attempt with an unknown
+//! outcome stays open in the history. If the client tries again, this is a second attempt, and both
+//! may take effect.
 
 use std::collections::VecDeque;
 
@@ -19,23 +20,23 @@ use crate::history::{Op, UNSENT, at, plain};
 use crate::rng::Draw;
 use crate::trace::Event as Traced;
 
-/// Names an attempt: its request's id.
+/// The id of an attempt and its request.
 pub type CallId = u64;
 
-/// How an attempt ended, as its client sees it.
+/// The end of an attempt, as its client sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CallEnd {
-    /// The store responded.
+    /// The store has sent a response.
     Answered(Answer),
-    /// The store gave a status instead of a response.
+    /// The store has returned an error status instead of a response.
     Status(Status),
-    /// The store was down: the request never got there.
+    /// The store was down, so the request did not reach it.
     Unsent,
     /// The connection broke while the client waited.
     Reset,
-    /// The client waited long enough.
+    /// The client has reached its timeout.
     TimedOut,
-    /// Bytes that the dialect has not looked at yet.
+    /// A response that the dialect has not decoded yet.
     Raw(Vec<u8>),
 }
 
@@ -47,7 +48,7 @@ impl CallEnd {
         }
     }
 
-    /// The result, if there is one.
+    /// The result of the operation, if there is one.
     pub fn result(&self) -> Option<&crate::history::OpResult> {
         match self {
             CallEnd::Answered(Answer::Result(result)) => Some(result),
@@ -55,7 +56,7 @@ impl CallEnd {
         }
     }
 
-    /// Whether it is certain that nothing was done.
+    /// Returns true if the attempt certainly had no effect.
     pub fn never_happened(&self) -> bool {
         match self {
             CallEnd::Answered(answer) => {
@@ -100,16 +101,16 @@ pub(super) struct Call {
     pub end: Option<CallEnd>,
 }
 
-/// A session.
+/// A session of a client.
 #[derive(Debug)]
 pub(super) struct Client {
     ops: VecDeque<PlannedOp>,
-    /// The operation under way, and how often it was tried.
+    /// The current operation, and the number of its attempts.
     current: Option<(Op, u32)>,
     pub call: Option<CallId>,
     target: NodeId,
     pause: Micros,
-    /// Gives up on nothing: for the reads at the end.
+    /// True if the client never gives up. Used for the reads at the end.
     pub patient: bool,
 }
 
@@ -120,13 +121,13 @@ impl Client {
 }
 
 impl World<'_, '_> {
-    /// Adds operations to their clients' sessions, which begin now.
+    /// Adds operations to the sessions of their clients, and starts new sessions.
     pub(super) fn begin_sessions(&mut self, ops: &[PlannedOp], patient: bool) {
         let mut fresh = Vec::new();
         for planned in ops {
             let id = planned.client;
             if !self.clients.contains_key(&id) {
-                let ids = self.setup.doors();
+                let ids = self.setup.entry_nodes();
                 let first = Draw::of(self.run.seed, "first store", &[id])
                     .between((0, ids.len() as u64 - 1));
                 let target = ids[usize::try_from(first).unwrap_or_default()];
@@ -150,7 +151,7 @@ impl World<'_, '_> {
         }
     }
 
-    /// A client goes on: with the next attempt of its operation, or with the next operation.
+    /// Starts a client's next attempt: of its current operation, or of its next one.
     pub(super) fn wakes(&mut self, id: u64) {
         let Some(client) = self.clients.get_mut(&id).filter(|client| client.call.is_none()) else {
             return;
@@ -196,7 +197,7 @@ impl World<'_, '_> {
         id
     }
 
-    /// A request gets to its store.
+    /// Passes a request to its store, if the store is running.
     pub(super) fn arrives(&mut self, id: CallId) -> Outcome {
         let up = |world: &Self, node| world.is_up(node);
         let Some(call) = self.calls.get_mut(&id) else { return Ok(()) };
@@ -210,7 +211,7 @@ impl World<'_, '_> {
         self.asked(node, id, request, what, patience)
     }
 
-    /// An answer leaves its store.
+    /// Sends an answer from a store to its client. The answer may be lost.
     pub(super) fn answer_leaves(&mut self, id: CallId, end: CallEnd) {
         let rules = self.setup.clients;
         let Some(call) = self.calls.get(&id) else { return };
@@ -222,11 +223,11 @@ impl World<'_, '_> {
         self.later(arrives, Due::Told(id, end));
     }
 
-    /// A client knows what to think of an attempt.
+    /// Records how an attempt has ended, and lets its client continue.
     pub(super) fn told(&mut self, id: CallId, end: CallEnd) -> Outcome {
         let now = self.now;
         let Some(call) = self.calls.get_mut(&id).filter(|call| call.end.is_none()) else {
-            return Ok(()); // too late
+            return Ok(()); // The attempt has already ended.
         };
         let end = match end {
             CallEnd::Raw(bytes) => {
@@ -236,7 +237,7 @@ impl World<'_, '_> {
         };
         if let CallEnd::Answered(Answer::Nonsense(why)) = &end {
             return Err(Failure::broke(
-                "an answer that no correct store gives",
+                "the answer of a store is invalid",
                 format!(
                     "client {} asked n{} to {} at {}",
                     call.client,
@@ -265,7 +266,7 @@ impl World<'_, '_> {
         self.trace.line(now, || Traced::Return { op: history, how: how.into(), text: end.text() });
         if session {
             self.goes_on(client, &end);
-            // Only sessions' calls are many, and nobody asks for them again.
+            // There are many session calls, and no test asks for them again.
             self.calls.remove(&id);
         }
         Ok(())
@@ -273,7 +274,7 @@ impl World<'_, '_> {
 
     fn goes_on(&mut self, id: u64, end: &CallEnd) {
         let rules = self.setup.clients;
-        let ids = self.setup.doors();
+        let ids = self.setup.entry_nodes();
         let Some(client) = self.clients.get_mut(&id) else { return };
         client.call = None;
         let mut luck = Draw::of(self.run.seed, "retry", &[id, self.now]);
@@ -286,7 +287,7 @@ impl World<'_, '_> {
         let wait = match end {
             CallEnd::Answered(Answer::NotLeader(Some(hint))) if may_retry => {
                 client.target = *hint;
-                // At once, as T6 says; a circle of hints ends with the attempts.
+                // Ask the hinted leader at once. The limit of attempts ends a cycle of hints.
                 Some(if self.calm || client.patient { rules.backoff.0 } else { 0 })
             }
             CallEnd::Answered(Answer::NotLeader(None) | Answer::Retry(_)) | CallEnd::Unsent
@@ -300,7 +301,7 @@ impl World<'_, '_> {
                 Some(client.back_off(rules.backoff.1, &mut luck))
             }
             _ if end.result().is_some() || end.never_happened() => None,
-            // Indefinite.
+            // The outcome is unknown.
             _ => {
                 elsewhere(client);
                 let again = may_retry && (client.patient || luck.chance(rules.retry_unknown));

@@ -1,4 +1,4 @@
-//! Begins what a schedule says, and mends it.
+//! Begins and ends faults.
 
 use super::node::Trap;
 use super::{Due, World};
@@ -8,7 +8,7 @@ use crate::coverage;
 use crate::failure::Outcome;
 use crate::trace::Event as Traced;
 
-/// What mends a fault.
+/// The information that is needed to end a fault.
 #[derive(Debug, Default)]
 pub(super) struct Undo {
     cuts: Vec<(NodeId, NodeId)>,
@@ -18,11 +18,11 @@ pub(super) struct Undo {
     slow_disk: Option<NodeId>,
     drifted: Option<NodeId>,
     disk: Option<NodeId>,
-    weather: bool,
+    network: bool,
 }
 
 impl World<'_, '_> {
-    /// Puts a schedule into the queue.
+    /// Puts the faults of a schedule into the queue.
     pub(super) fn schedule_all(&mut self, faults: &[TimedFault]) {
         for fault in faults {
             let at = fault.at;
@@ -84,9 +84,9 @@ impl World<'_, '_> {
                 self.network.drop_next(*from, *to, *channel, *count);
                 struck.extend([*from, *to]);
             }
-            Fault::Weather(weather) => {
-                self.network.weather = *weather;
-                undo.weather = true;
+            Fault::Network(model) => {
+                self.network.model = *model;
+                undo.network = true;
             }
             one => {
                 let Some(id) = who else { return Ok(()) };
@@ -159,8 +159,8 @@ impl World<'_, '_> {
         for (from, to) in undo.slow_links {
             self.network.slow(from, to, 0);
         }
-        if undo.weather {
-            self.network.weather = self.setup.weather;
+        if undo.network {
+            self.network.model = self.setup.network;
         }
         let now = self.now;
         if let Some(node) = undo.slow_disk.and_then(|id| self.nodes.get_mut(&id)) {
@@ -174,7 +174,7 @@ impl World<'_, '_> {
                 node.paused = node.paused.saturating_sub(1);
             }
             let life = self.nodes.get(&id).map_or(0, |node| node.life);
-            // What was ready before the pause comes first.
+            // Effects that were ready before the pause are released first.
             self.release(id, life)?;
         }
         if let (Some(id), Some(timed)) = (undo.disk, self.faults.get(&number).cloned())
@@ -194,14 +194,14 @@ impl World<'_, '_> {
         Ok(())
     }
 
-    /// Mends everything at once, for good.
+    /// Ends all faults at once. No more faults can begin.
     pub(super) fn calm_down(&mut self) -> Outcome {
         self.calm = true;
         let open: Vec<usize> = self.struck.keys().copied().collect();
         for fault in open {
             self.fault_ends(fault)?;
         }
-        self.network.heal(crate::cluster::setup::Weather::CALM);
+        self.network.heal(crate::cluster::setup::NetworkModel::CALM);
         for id in self.setup.ids() {
             let Some(node) = self.nodes.get_mut(&id) else { continue };
             node.traps.clear();

@@ -1,8 +1,10 @@
-//! The end of a run: heal everything, wait until all is well, read everything, ask the checkers.
+//! The end of a run: ends all faults, waits for recovery, reads every key and runs the checkers.
 //!
-//! *Well* means: no client waits, every region has one leader, and every member has applied all that it has. There
-//! is a deadline in virtual time ([`Limits::recovery`](crate::cluster::setup::Limits)); a cluster that misses it
-//! hangs, and the report says who waits for whom. A correct one needs some election timeouts.
+//! A cluster has *recovered* when no client waits, every region has one leader, and every member
+//! has applied its leader's whole log. There is a deadline in virtual time
+//! ([`Limits::recovery`](crate::cluster::setup::Limits)). If the cluster misses this deadline, the
+//! failure lists what each client and store waits for. A correct cluster needs a few election
+//! timeouts.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -16,11 +18,11 @@ use crate::history::{End, Micro, Op, OpResult, at};
 use crate::trace::Event as Traced;
 use crate::{isolation, linear};
 
-// The clients that read everything at the end count from here.
+// The id of the client that reads everything at the end.
 const READERS: u64 = 1_000;
 
 impl World<'_, '_> {
-    /// Carries out a plan: faults and operations together, until its end.
+    /// Executes the faults and operations of a plan, until its end.
     ///
     /// # Errors
     /// As [`World::new`].
@@ -31,11 +33,12 @@ impl World<'_, '_> {
         self.run_for(plan.length)
     }
 
-    /// Heals everything and waits until all is well; then reads every key, compares the replicas, and asks
-    /// whether the history is linearizable.
+    /// Ends all faults and waits for recovery. Then reads every key, compares the replicas and
+    /// checks the history.
     ///
     /// # Errors
-    /// As [`World::new`]; a hang report; a violation of linearizability.
+    /// As [`World::new`]; if the cluster does not recover; or if the history is not linearizable or
+    /// not isolated.
     pub fn finish(&mut self) -> Outcome {
         let finished = self.try_finish();
         self.guard(finished)
@@ -51,12 +54,13 @@ impl World<'_, '_> {
         self.phase("check");
         let keys: BTreeSet<Vec<u8>> =
             self.history.ops().iter().filter_map(|op| op.op.key().map(<[u8]>::to_vec)).collect();
-        // Each by its own reader, one after the other: the first to fail is the one that is shown.
+        // One client reads the keys one after the other, so the failure shows the first wrong one.
         let mut reads: Vec<PlannedOp> = keys
             .into_iter()
             .map(|key| PlannedOp { client: READERS, think: MS, op: Op::Get(key) })
             .collect();
-        // What transactions have left is one moment.
+        // One transaction reads all keys that transactions have used, so these values are from one
+        // snapshot.
         let steps = self.history.ops().iter().filter_map(|op| match &op.op {
             Op::Txn(steps) => Some(steps),
             _ => None,
@@ -78,11 +82,11 @@ impl World<'_, '_> {
         self.trace.line(self.now, || Traced::Phase { name: name.to_owned() });
     }
 
-    /// Asks whether the history so far is linearizable, and its transactions isolated. Short ones with scans are checked as
-    /// a whole.
+    /// Checks whether the history so far is linearizable, and whether its transactions are
+    /// isolated. Short histories with scans are checked as a whole, not only by key.
     ///
     /// # Errors
-    /// The violation, or [`Failure::Undecided`] when the checker gave up.
+    /// The violation, or [`Failure::Undecided`] if a checker reached its limit.
     pub fn check_history(&mut self) -> Outcome {
         const SHORT: usize = 300;
         let scans = self
@@ -102,7 +106,7 @@ impl World<'_, '_> {
         })
     }
 
-    /// Asks every living store for everything, digests included.
+    /// Inspects every running store completely, including digests.
     ///
     /// # Errors
     /// As [`World::new`].
@@ -116,12 +120,13 @@ impl World<'_, '_> {
         Ok(())
     }
 
-    /// Whether no client waits, and every region has a leader whom all members have caught up with.
+    /// Returns true if no client waits, and every region has a leader whose log all members have
+    /// applied.
     pub fn well(&self) -> bool {
         self.clients.values().all(super::Client::done) && self.unwell().is_none()
     }
 
-    // The first region that is not well, and why.
+    // Returns the first region that has not recovered, with the reason.
     fn unwell(&self) -> Option<String> {
         for region in self.monitors.regions() {
             let Some(leader) = self.monitors.leader(region) else {
@@ -143,7 +148,8 @@ impl World<'_, '_> {
         None
     }
 
-    /// A hang: what was hoped for within `span`, and who waits for whom.
+    /// Returns the failure of a cluster that hangs: the event that did not happen within `span`,
+    /// and what each client and store waits for.
     pub(super) fn hang(&self, what: &str, span: Micros) -> Failure {
         let unwell = self.unwell().map(|why| format!(": {why}")).unwrap_or_default();
         let mut who = String::new();
@@ -167,10 +173,10 @@ impl World<'_, '_> {
                 let jobs = if node.jobs.is_empty() {
                     String::new()
                 } else {
-                    format!(", {} jobs under way", node.jobs.len())
+                    format!(", has {} unfinished jobs", node.jobs.len())
                 };
                 let open = node.requests.len();
-                let open = if open == 0 { String::new() } else { format!(", owes {open} answers") };
+                let open = if open == 0 { String::new() } else { format!(", {open} requests") };
                 let peers: Vec<String> = self
                     .monitors
                     .views()
@@ -181,7 +187,7 @@ impl World<'_, '_> {
             };
             let _ = write!(who, "\n      n{} {doing}", node.id);
         }
-        let since = if self.calm { "every fault was healed at" } else { "the wait began at" };
+        let since = if self.calm { "all faults ended at" } else { "the wait began at" };
         Failure::broke(
             format!("{what} within {} ms of virtual time{unwell}", span / MS),
             format!("{since} {}", at(self.now.saturating_sub(span))),

@@ -1,11 +1,12 @@
-//! Where a store's life begins and ends: start, crash, stop, and the disk error that leads to one.
+//! The beginning and the end of a store's life: start, crash, stop, and the disk error that causes
+//! a stop.
 
 use std::collections::BTreeMap;
 
 use serde_bytes::ByteBuf;
 
 use super::clients::CallEnd;
-use super::node::{Asked, lost};
+use super::node::{OpenRequest, lost};
 use super::{Due, World};
 use crate::cluster::faults::Cut;
 use crate::cluster::protocol::{Effect, Event, Micros, NodeId, Open};
@@ -16,11 +17,11 @@ use crate::history::at;
 use crate::rng::Draw;
 use crate::trace::Event as Traced;
 
-// Somebody changes the disk and starts the store again.
+// The time that an operator needs to replace the disk and restart the store.
 const RESTART_AFTER_STOP: Micros = 1_000_000;
 
 impl World<'_, '_> {
-    /// A life begins.
+    /// Starts a store.
     pub(super) fn start(&mut self, id: NodeId) -> Outcome {
         let link = self.run.start()?;
         let now = self.now;
@@ -39,7 +40,7 @@ impl World<'_, '_> {
             self.coverage.hit(coverage::RESTARTS);
         }
         let open = Open { node: id, seed, tick: self.setup.tick, files, config };
-        // Ticks of the stores do not fall together.
+        // The first tick is at a random time, so that the stores do not tick together.
         let first = first + draw.between((0, first));
         self.later(now + first, Due::Tick { node: id, life });
         self.input(id, Event::Open(Box::new(open)))
@@ -59,8 +60,8 @@ impl World<'_, '_> {
         if !node.doomed && node.failing.is_none() {
             return Err(Failure::broke(
                 format!("n{id} stopped by itself"),
-                format!("at {} it says: {why}", at(self.now)),
-                "no disk error was ordered for it",
+                format!("at {} it reported: {why}", at(self.now)),
+                "the test has not injected a disk error there",
             ));
         }
         let life = node.life;
@@ -69,7 +70,7 @@ impl World<'_, '_> {
         Ok(())
     }
 
-    /// A store dies now, and is started again at `until`.
+    /// Crashes a store now, and restarts it at `until`.
     pub(super) fn crash(&mut self, id: NodeId, cut: Cut, until: Micros) {
         let Some(node) = self.nodes.get(&id).filter(|node| node.up()) else { return };
         let coverage = &mut self.coverage;
@@ -96,7 +97,7 @@ impl World<'_, '_> {
 
     fn ends(&mut self, id: NodeId, cut: Cut) {
         let Some(node) = self.nodes.get_mut(&id) else { return };
-        let open: BTreeMap<u64, Asked> = std::mem::take(&mut node.requests);
+        let open: BTreeMap<u64, OpenRequest> = std::mem::take(&mut node.requests);
         node.cut(cut);
         self.monitors.crashed(id);
         for request in open.into_keys() {
@@ -104,7 +105,7 @@ impl World<'_, '_> {
         }
     }
 
-    /// Orders a disk error; the highest number calls it off.
+    /// Requests a disk error, or cancels it if `nth` is `u64::MAX`.
     pub(super) fn disk_error(
         &mut self,
         id: NodeId,

@@ -1,23 +1,26 @@
 //! The world: stores, network, disks, clocks and clients in one loop, with one seed.
 //!
-//! There is a queue of things that are due, ordered by virtual time and then by when they were put there. The loop
-//! takes the first, sets the clock to its time and does it; that may put more into the queue. Nothing else moves:
-//! no thread, no wall clock, no iteration whose order is not fixed. So a virtual minute costs what its events
-//! cost, and a seed is a complete description of a run.
+//! The loop has a queue of events, ordered by virtual time and then by insertion. It takes the
+//! first event, sets the clock to its time and executes it. This may insert more events. Nothing
+//! else can change the world: no thread, no wall clock, and no iteration in an undefined order. So
+//! a virtual minute only costs the execution of its events, and a seed describes a run completely.
 //!
-//! - `lives`: starts, crashes and stops;
-//! - `stores`: hands inputs to stores ([`Link`](crate::link::Link), so they may live in this process or behind a
-//!   pipe) and releases their effects one by one: a sync takes time, a crash may fall between any two;
-//! - `network`: latency, loss, duplicates, stragglers, cuts in one direction or both;
-//! - `clients`: sessions that retry as the official clients do, and the history of what they were told;
-//! - `faults`: begins and mends what a schedule says;
-//! - `finish`: heals everything, sets a deadline in virtual time, says who waits for whom if it is missed, then
-//!   asks the checkers.
+//! - `lives`: starts, crashes and stops of stores.
+//! - `stores`: sends inputs to stores through a [`Link`](crate::link::Link), in this process or
+//!   through a pipe. It releases their effects one by one: a sync takes time, and a crash may
+//!   happen between any two effects.
+//! - `network`: latency, losses, duplicates, late messages, and cuts in one or both directions.
+//! - `clients`: sessions that retry as official clients do, and the history of their results.
+//! - `faults`: begins and ends the scheduled faults.
+//! - `finish`: ends all faults and waits for recovery, with a deadline in virtual time. If the
+//!   cluster does not recover, the failure lists what each client and store waits for. Otherwise,
+//!   the checkers run.
 //!
-//! A directed test drives a [`World`] by hand: [`World::run_for`], [`World::run_until`], [`World::call`],
-//! [`World::fault`], [`World::finish`]. A random one leaves that to a [`Scenario`](crate::scenario::Scenario).
-//! After every event the [monitors](crate::monitors) have looked at the store that moved, and the first broken
-//! rule ends the run: every method returns it, and nothing moves afterwards.
+//! A directed test controls a [`World`] itself: [`World::run_for`], [`World::run_until`],
+//! [`World::call`], [`World::fault`], [`World::finish`]. For a random test, a
+//! [`Scenario`](crate::scenario::Scenario) does this. After every event, the
+//! [monitors](crate::monitors) check the store that handled it. The first broken rule ends the run:
+//! every method returns the failure, and no further event is executed.
 
 mod clients;
 mod faults;
@@ -48,7 +51,7 @@ pub use clients::{CallEnd, CallId};
 use network::Network;
 use node::{Clock, Node};
 
-/// What is due.
+/// The events of the queue.
 #[derive(Debug)]
 enum Due {
     Tick { node: NodeId, life: u64 },
@@ -65,7 +68,7 @@ enum Due {
     Start { node: NodeId, life: u64 },
 }
 
-/// A world that runs.
+/// A running world.
 pub struct World<'w, 'a> {
     run: &'w mut Run<'a, Cluster>,
     setup: Setup,
@@ -78,7 +81,7 @@ pub struct World<'w, 'a> {
     clients: BTreeMap<u64, Client>,
     calls: BTreeMap<CallId, Call>,
     faults: BTreeMap<usize, TimedFault>,
-    // What a fault did, so that it can be undone.
+    // The effects of each current fault, to undo them later.
     struck: BTreeMap<usize, faults::Undo>,
     next_fault: usize,
     messages: u64,
@@ -95,10 +98,11 @@ pub struct World<'w, 'a> {
 }
 
 impl<'w, 'a> World<'w, 'a> {
-    /// A world in which all stores have just been started on empty disks.
+    /// Starts all stores on empty disks.
     ///
     /// # Errors
-    /// When a store fails to start; the same holds, with all that monitors may find, for everything below.
+    /// If a store fails to start. This method and all methods below also return every failure that
+    /// the monitors find.
     pub fn new(
         run: &'w mut Run<'a, Cluster>,
         setup: Setup,
@@ -115,7 +119,7 @@ impl<'w, 'a> World<'w, 'a> {
         }
         let trace = Trace::new(run.recording());
         let mut world = World {
-            network: Network::new(seed, setup.weather),
+            network: Network::new(seed, setup.network),
             run,
             dialect,
             now: 0,
@@ -155,42 +159,43 @@ impl<'w, 'a> World<'w, 'a> {
         Ok(world)
     }
 
-    /// The virtual time.
+    /// The current virtual time.
     pub fn now(&self) -> Micros {
         self.now
     }
 
-    /// The generator of this world, for tests that draw something themselves.
+    /// The random number generator of this world, for tests that need random values themselves.
     pub fn rng(&mut self) -> &mut Rng {
         &mut self.rng
     }
 
-    /// What clients asked and were told so far.
+    /// The operations of clients so far, with their results.
     pub fn history(&self) -> &History {
         &self.history
     }
 
-    /// What was exercised so far.
+    /// The coverage counters so far.
     pub fn coverage(&self) -> &Coverage {
         &self.coverage
     }
 
-    /// What the stores showed of themselves last.
+    /// The monitors, with the last known state of the stores.
     pub fn monitors(&self) -> &Monitors {
         &self.monitors
     }
 
-    /// The trace's hash: the same for the same seed and the same code.
+    /// The hash of the trace. It is equal for the same seed and the same code.
     pub fn hash(&self) -> u64 {
         self.trace.hash()
     }
 
-    /// How many inputs the stores have had.
+    /// The number of inputs to all stores so far.
     pub fn inputs(&self) -> u64 {
         self.inputs
     }
 
-    /// How often each store passed each point between two effects: what a crash sweep can visit.
+    /// The number of times that each store has passed each [`Point`]. A crash sweep chooses its
+    /// power cuts from these.
     pub fn passed(&self) -> Vec<(NodeId, Point, u64)> {
         let of = |node: &Node| node.passed.iter().map(|(p, n)| (*p, *n)).collect::<Vec<_>>();
         self.nodes
@@ -199,22 +204,22 @@ impl<'w, 'a> World<'w, 'a> {
             .collect()
     }
 
-    /// Whether a store is up.
+    /// Returns true if the store is running.
     pub fn is_up(&self, node: NodeId) -> bool {
         self.nodes.get(&node).is_some_and(Node::up)
     }
 
-    /// The bytes of a store's file that are durable now.
+    /// Returns the bytes of a store's file that are durable now.
     pub fn synced(&self, node: NodeId, file: &str) -> Option<&[u8]> {
         Some(self.nodes.get(&node)?.files.get(file)?.image.synced())
     }
 
-    /// Who leads a region: the leader with the highest term among stores that are up.
+    /// Returns the leader of a region: the one with the highest term among the running stores.
     pub fn leader(&self, region: u64) -> Option<NodeId> {
         self.monitors.leader(region)
     }
 
-    /// A store's last view of a region.
+    /// Returns a store's last view of a region.
     pub fn view(&self, node: NodeId, region: u64) -> Option<&RegionView> {
         self.monitors
             .views()
@@ -222,7 +227,7 @@ impl<'w, 'a> World<'w, 'a> {
             .map(|(_, v)| v)
     }
 
-    /// Lets time pass.
+    /// Runs the world for this time.
     ///
     /// # Errors
     /// As [`World::new`].
@@ -235,7 +240,7 @@ impl<'w, 'a> World<'w, 'a> {
         Ok(())
     }
 
-    /// Lets time pass until `done` says so, or for `span`. Returns whether it did.
+    /// Runs the world until `done` returns true, for at most `span`. Returns true if `done` did.
     ///
     /// # Errors
     /// As [`World::new`].
@@ -257,10 +262,10 @@ impl<'w, 'a> World<'w, 'a> {
         }
     }
 
-    /// Lets time pass until region 1 has a leader that a majority of the stores follows.
+    /// Runs the world until region 1 has a leader that a majority of the stores follows.
     ///
     /// # Errors
-    /// As [`World::new`], and when there is none within `span`: a hang.
+    /// As [`World::new`], and if there is no such leader within `span`.
     pub fn await_leader(&mut self, span: Micros) -> Outcome<NodeId> {
         let followed = |world: &Self| {
             let leader = world.monitors.leader(1)?;
@@ -278,8 +283,8 @@ impl<'w, 'a> World<'w, 'a> {
         self.guard(Err(hang))
     }
 
-    /// Makes something go wrong now, for `lasts`; `None` stays until [`World::heal`] or the end. Returns a number
-    /// for `heal`.
+    /// Begins a fault now. It lasts for `lasts`, or with `None` until [`World::heal`] or the end of
+    /// the run. Returns a number for `heal`.
     ///
     /// # Errors
     /// As [`World::new`].
@@ -291,7 +296,7 @@ impl<'w, 'a> World<'w, 'a> {
         Ok(number)
     }
 
-    /// Mends a fault before its time.
+    /// Ends a fault early.
     ///
     /// # Errors
     /// As [`World::new`].
@@ -300,7 +305,7 @@ impl<'w, 'a> World<'w, 'a> {
         self.guard(mended)
     }
 
-    /// A client asks a store, and the world goes on until the client knows what to think of it.
+    /// Sends a client's operation to a store, and runs the world until the attempt ends.
     ///
     /// # Errors
     /// As [`World::new`].
@@ -311,12 +316,12 @@ impl<'w, 'a> World<'w, 'a> {
         Ok(self.ended(call).cloned().unwrap_or(CallEnd::TimedOut))
     }
 
-    /// A client asks a store; the answer is there later ([`World::ended`]).
+    /// Sends a client's operation to a store. [`World::ended`] returns the result later.
     pub fn begin(&mut self, client: u64, op: Op, node: NodeId) -> CallId {
         self.ask(client, op, node, false)
     }
 
-    /// What became of a call; `None` while it is open.
+    /// Returns how an attempt ended, or `None` while it is open.
     pub fn ended(&self, call: CallId) -> Option<&CallEnd> {
         self.calls.get(&call).and_then(|call| call.end.as_ref())
     }
@@ -337,7 +342,7 @@ impl<'w, 'a> World<'w, 'a> {
         self.queue.insert((at.max(self.now), self.put), due);
     }
 
-    // The one place where the world moves.
+    // The only place where events are executed.
     fn step(&mut self) -> Outcome {
         if let Some(failure) = &self.failed {
             return Err(failure.clone());
@@ -372,7 +377,7 @@ impl<'w, 'a> World<'w, 'a> {
         }
     }
 
-    // The first failure ends the run, and is told in the trace.
+    // Records the first failure, which ends the run, and adds it to the trace.
     fn guard<T>(&mut self, outcome: Outcome<T>) -> Outcome<T> {
         if let Err(failure) = &outcome
             && self.failed.is_none()

@@ -1,18 +1,20 @@
-//! The network between stores: what becomes of each message. A message's luck hangs on its link and its time, not
-//! on what was sent before: a shorter plan leaves the luck of the others as it was.
+//! The network between stores: decides whether and when each message arrives.
+//!
+//! The random numbers depend on the link and the time, not on earlier messages. So a shorter plan
+//! does not change them for other messages.
 
 use std::collections::BTreeMap;
 
 use crate::cluster::protocol::{Channel, Micros, NodeId};
-use crate::cluster::setup::Weather;
+use crate::cluster::setup::NetworkModel;
 use crate::rng::Draw;
 
-/// What becomes of a message.
+/// The result of sending a message.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Fate {
-    /// It is lost, for this reason.
+pub(super) enum Delivery {
+    /// The message is lost. Contains the reason.
     Lost(&'static str),
-    /// It arrives at these times.
+    /// The message arrives at these times.
     Arrives(Vec<Micros>),
 }
 
@@ -21,27 +23,29 @@ struct Link {
     cuts: u32,
     extra: Micros,
     drops: BTreeMap<Channel, u32>,
-    // The latest arrival so far: what follows does not overtake, unless it is drawn to.
+    // The latest arrival on each channel so far. Later messages do not overtake it, except for
+    // those that are delayed at random.
     last: BTreeMap<Channel, Micros>,
 }
 
-/// All links.
+/// The links between all stores.
 pub(super) struct Network {
     seed: u64,
-    pub weather: Weather,
+    pub model: NetworkModel,
     links: BTreeMap<(NodeId, NodeId), Link>,
 }
 
 impl Network {
-    pub fn new(seed: u64, weather: Weather) -> Self {
-        Network { seed, weather, links: BTreeMap::new() }
+    pub fn new(seed: u64, model: NetworkModel) -> Self {
+        Network { seed, model, links: BTreeMap::new() }
     }
 
     fn link(&mut self, from: NodeId, to: NodeId) -> &mut Link {
         self.links.entry((from, to)).or_default()
     }
 
-    /// Cuts one direction of a link once more (or, `by` -1, once less).
+    /// Cuts one direction of a link (`by` 1), or removes one cut (`by` -1). Several faults may cut
+    /// the same link.
     pub fn cut(&mut self, from: NodeId, to: NodeId, by: i32) {
         let link = self.link(from, to);
         link.cuts = link.cuts.saturating_add_signed(by);
@@ -59,34 +63,34 @@ impl Network {
         self.link(from, to).drops.insert(channel, count);
     }
 
-    /// Everything as on the first day.
-    pub fn heal(&mut self, weather: Weather) {
-        self.weather = weather;
+    /// Removes all cuts, delays and scheduled losses.
+    pub fn heal(&mut self, model: NetworkModel) {
+        self.model = model;
         for link in self.links.values_mut() {
             (link.cuts, link.extra) = (0, 0);
             link.drops.clear();
         }
     }
 
-    pub fn send(&mut self, from: NodeId, to: NodeId, channel: Channel, now: Micros) -> Fate {
-        let weather = self.weather;
+    pub fn send(&mut self, from: NodeId, to: NodeId, channel: Channel, now: Micros) -> Delivery {
+        let model = self.model;
         let mut draw = Draw::of(self.seed, "message", &[from, to, channel as u64, now]);
         let link = self.link(from, to);
-        let lost = draw.chance(weather.loss);
-        let twice = draw.chance(weather.duplicate);
-        let late = draw.chance(weather.reorder);
-        let mut take = || draw.between(weather.latency) + link.extra;
+        let lost = draw.chance(model.loss);
+        let twice = draw.chance(model.duplicate);
+        let late = draw.chance(model.reorder);
+        let mut take = || draw.between(model.latency) + link.extra;
         let (first, second) = (now + take(), now + take());
-        let delay = draw.between((0, weather.late));
+        let delay = draw.between((0, model.late));
         if let Some(left) = link.drops.get_mut(&channel).filter(|left| **left > 0) {
             *left -= 1;
-            return Fate::Lost("on order");
+            return Delivery::Lost("scheduled loss");
         }
         if link.cuts > 0 {
-            return Fate::Lost("partition");
+            return Delivery::Lost("partition");
         }
         if lost {
-            return Fate::Lost("loss");
+            return Delivery::Lost("loss");
         }
         let first = if late {
             first + delay
@@ -95,6 +99,6 @@ impl Network {
             *last = first.max(*last + 1);
             *last
         };
-        Fate::Arrives(if twice { vec![first, second + delay] } else { vec![first] })
+        Delivery::Arrives(if twice { vec![first, second + delay] } else { vec![first] })
     }
 }

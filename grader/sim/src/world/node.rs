@@ -1,4 +1,5 @@
-//! One store in the world: its life, its disks, its clock, and the effects that have not happened yet.
+//! The state of one store in the world: its life, its disks, its clock, and the effects that are
+//! not released yet.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -11,7 +12,7 @@ use crate::disk::{DiskCall, DiskImage, DiskOp};
 use crate::link::Link;
 use crate::rng::{Draw, Rng};
 
-/// A clock that starts somewhere and runs a little wrong. It never falls.
+/// A clock with any initial value and a small error of its rate. It never goes back.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Clock {
     shown: Micros,
@@ -26,19 +27,19 @@ impl Clock {
         Clock { shown, since: 0, ppm }
     }
 
-    /// What it shows at the world's time `now`.
+    /// Returns the clock's value at the world's time `now`.
     pub fn at(&self, now: Micros) -> Micros {
         let passed = i128::from(now.saturating_sub(self.since));
         let shown = passed * (MILLION + i128::from(self.ppm)) / MILLION;
         self.shown + Micros::try_from(shown).unwrap_or_default()
     }
 
-    /// Runs at another rate from now on.
+    /// Changes the error of the rate from now on.
     pub fn set(&mut self, now: Micros, ppm: i32) {
         *self = Clock { shown: self.at(now), since: now, ppm };
     }
 
-    /// How long the world takes while this clock goes on by `span`.
+    /// Returns the time that passes in the world while this clock advances by `span`.
     pub fn world(&self, span: Micros) -> Micros {
         let world = i128::from(span) * MILLION / (MILLION + i128::from(self.ppm)).max(1);
         Micros::try_from(world).unwrap_or(span).max(1)
@@ -49,14 +50,15 @@ impl Clock {
 #[derive(Debug, Default)]
 pub(super) struct File {
     pub image: DiskImage,
-    /// Since the last sync.
+    /// The number of writes since the last sync.
     pub writes: u64,
     pub bytes: u64,
     sum: u64,
 }
 
 impl File {
-    /// Does what the store did. At a sync the hash of all that it covers: the order of writes does not count.
+    /// Applies an operation. For a sync, returns the hash of the operations that it made durable.
+    /// The hash does not depend on their order.
     pub fn apply(&mut self, op: DiskOp) -> Option<u64> {
         let mut hash = Hasher::default();
         match &op {
@@ -80,7 +82,7 @@ impl File {
     }
 }
 
-/// A crash that waits for its moment.
+/// A crash at a later [`Point`].
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Trap {
     pub point: Point,
@@ -89,11 +91,11 @@ pub(super) struct Trap {
     pub down_for: Micros,
 }
 
-/// A request that the store has not answered.
+/// A request that the store has not answered yet.
 #[derive(Debug, Clone)]
-pub(super) struct Asked {
+pub(super) struct OpenRequest {
     pub at: Micros,
-    /// By the store's clock; `None` until it has been handed over.
+    /// The deadline on the store's clock, or `None` if the store has not received the request yet.
     pub due: Option<Micros>,
     pub what: String,
 }
@@ -101,17 +103,17 @@ pub(super) struct Asked {
 /// The input whose effects are being released.
 #[derive(Debug, Default)]
 pub(super) struct Current {
-    /// The look that it answers.
+    /// The [`Look`] of the input.
     pub asked: Look,
-    /// A sync is under way: the first of the effects.
+    /// True while the first remaining effect is a sync in progress.
     pub syncing: bool,
-    /// It is a job: its time has passed already.
+    /// True if the input is a job. The job's duration has already passed.
     pub in_job: bool,
-    /// A sync was released.
+    /// True if at least one sync of this input was released.
     pub synced: bool,
 }
 
-/// A store, its disks and its clock.
+/// A store with its disks and its clock.
 pub(super) struct Node {
     pub id: NodeId,
     pub config: Vec<u8>,
@@ -119,29 +121,29 @@ pub(super) struct Node {
     pub link: Option<Box<dyn Link<Cluster>>>,
     pub files: BTreeMap<String, File>,
     pub clock: Clock,
-    /// What it was last told the time is.
+    /// The last clock value that the store has received.
     pub told: Micros,
     pub inbox: VecDeque<Event>,
     pub effects: VecDeque<Effect>,
-    /// The input that the effects are of.
+    /// The input that the effects belong to.
     pub input: Current,
     pub paused: u32,
     pub slow: u64,
     pub lanes: BTreeMap<Lane, Micros>,
     pub jobs: BTreeMap<u64, Lane>,
-    pub requests: BTreeMap<u64, Asked>,
+    pub requests: BTreeMap<u64, OpenRequest>,
     pub answered: BTreeSet<u64>,
     pub traps: Vec<Trap>,
-    /// How often it passed each point, over all lives: what a sweep visits.
+    /// The number of times that it has passed each point, over all lives. A crash sweep uses it.
     pub passed: BTreeMap<Point, u64>,
-    /// Its disk has failed: ticks since.
+    /// The number of ticks since its disk failed.
     pub failing: Option<u32>,
-    /// A disk error was ordered for this life.
+    /// True if a disk error was requested for this life.
     pub doomed: bool,
-    /// Down until somebody starts it.
+    /// The number of faults that keep the store down.
     pub held_down: u32,
     pub sent_in_second: (Micros, u64),
-    /// The world's seed.
+    /// The seed of the world.
     pub seed: u64,
 }
 
@@ -174,7 +176,7 @@ impl Node {
         }
     }
 
-    /// The luck of this store at a moment.
+    /// Returns the random numbers for an event of this store at this time.
     pub fn luck(&self, what: &str, now: Micros) -> Draw {
         Draw::of(self.seed, what, &[self.id, now])
     }
@@ -183,18 +185,18 @@ impl Node {
         self.link.is_some()
     }
 
-    /// It cannot take an input now.
+    /// Returns true if the store cannot handle an input now.
     pub fn busy(&self) -> bool {
         self.paused > 0 || !self.effects.is_empty()
     }
 
-    /// What a store finds when it starts.
+    /// Returns the files that the store finds when it starts.
     pub fn disk(&self) -> Vec<(String, ByteBuf)> {
         let bytes = |file: &File| ByteBuf::from(file.image.synced().to_vec());
         self.files.iter().map(|(name, file)| (name.clone(), bytes(file))).collect()
     }
 
-    /// Ends its life, and leaves on its files what the cut leaves.
+    /// Ends the store's life, and reduces its files to the part that survives.
     pub fn cut(&mut self, cut: Cut) {
         self.link = None;
         let mut rng = Rng::fork(self.seed, &format!("crash {} {}", self.id, self.life));
@@ -219,7 +221,7 @@ impl Node {
         self.files.values().any(|file| file.image.unsynced() > 0)
     }
 
-    /// Counts a passing of `point`; a crash that waits for it.
+    /// Counts one pass of `point`. Returns the crash that is due there, if any.
     pub fn passes(&mut self, point: Point) -> Option<Trap> {
         *self.passed.entry(point).or_default() += 1;
         for trap in self.traps.iter_mut().filter(|trap| trap.point == point) {
@@ -239,7 +241,7 @@ pub(super) fn points(effect: &Effect) -> Option<(Point, Point)> {
     }
 }
 
-/// An effect that never happened, in words.
+/// Describes an effect that was lost in a crash.
 pub(super) fn lost(effect: &Effect) -> Option<String> {
     match effect {
         Effect::Disk { file, op: DiskOp::Sync } => Some(format!("sync {file}")),

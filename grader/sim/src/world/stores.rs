@@ -1,9 +1,9 @@
-//! Inputs to stores, and their effects.
+//! The inputs of stores, and the release of their effects.
 
 use serde_bytes::ByteBuf;
 
 use super::clients::CallEnd;
-use super::node::{Asked, Current, points};
+use super::node::{Current, OpenRequest, points};
 use super::{Due, World};
 use crate::cluster::protocol::{
     Effect, Event, Input, Inspected, Lane, Look, Micros, NodeId, Status,
@@ -14,11 +14,11 @@ use crate::failure::{Failure, Outcome};
 use crate::history::at;
 use crate::trace::Event as Traced;
 
-// More than any store does in one input, and less than would fill the judge's memory.
+// More effects than any store needs for one input, but few enough for the judge's memory.
 const MAX_EFFECTS: usize = 200_000;
 
 impl World<'_, '_> {
-    /// Something happens to a store: now, or when it has time.
+    /// Sends an event to a store: now, or when the store is no longer busy.
     pub(super) fn happens(&mut self, id: NodeId, event: Event) -> Outcome {
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.up()) else { return Ok(()) };
         if node.busy() || !node.inbox.is_empty() {
@@ -33,7 +33,7 @@ impl World<'_, '_> {
         self.drain(id)
     }
 
-    /// Hands over what waits, as long as the store has time.
+    /// Sends waiting events while the store is not busy.
     pub(super) fn drain(&mut self, id: NodeId) -> Outcome {
         while let Some(node) = self.nodes.get_mut(&id).filter(|node| node.up() && !node.busy()) {
             let Some(event) = node.inbox.pop_front() else { return Ok(()) };
@@ -54,8 +54,8 @@ impl World<'_, '_> {
         node.input = Current { asked: look, in_job: job, ..Current::default() };
         if effects.len() > MAX_EFFECTS {
             return Err(Failure::broke(
-                format!("n{id} does not come to an end"),
-                "a store does what can be done now, and returns",
+                format!("n{id} has too many effects for one input"),
+                "a store does only the work that is possible now, and returns",
                 format!("one input led to {} effects", effects.len()),
             ));
         }
@@ -75,9 +75,9 @@ impl World<'_, '_> {
         self.run.count_input();
         if self.inputs > self.setup.limits.inputs {
             return Err(Failure::broke(
-                "the stores do far more than the work needs",
+                "the stores need far too many inputs",
                 format!("a run of this size needs less than {} inputs", self.setup.limits.inputs),
-                format!("they were used up at {}", at(self.now)),
+                format!("the limit was reached at {}", at(self.now)),
             ));
         }
         let now = self.now;
@@ -90,7 +90,7 @@ impl World<'_, '_> {
         }
     }
 
-    /// Lets effects happen, one by one, until a sync takes time.
+    /// Releases the effects one by one, until it must wait for a sync or the store crashes.
     pub(super) fn release(&mut self, id: NodeId, life: u64) -> Outcome {
         while let Some(node) = self.nodes.get_mut(&id).filter(|node| node.life == life && node.up())
         {
@@ -183,7 +183,7 @@ impl World<'_, '_> {
         Ok(())
     }
 
-    /// Looks at a store without anything happening to it.
+    /// Inspects a store without an event.
     pub(super) fn look(&mut self, id: NodeId, look: Look) -> Outcome<crate::monitors::Seen> {
         for effect in self.exchange(id, Event::Look, look.clone())? {
             if let Effect::Inspected(shown) = effect {
@@ -244,14 +244,15 @@ impl World<'_, '_> {
         self.happens(id, Event::Tick)
     }
 
-    // After a tick: what it promised for this time is done.
+    // Checks after a tick that the store has stopped after a disk error, and has answered requests
+    // in time.
     fn keeps_its_word(&mut self, id: NodeId) -> Outcome {
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.up()) else { return Ok(()) };
         if let Some(ticks) = &mut node.failing {
             *ticks += 1;
             if *ticks > 1 {
                 return Err(Failure::broke(
-                    "a store goes on although its disk failed: it cannot know any more what is durable",
+                    "a store continues although its disk failed: it cannot know which writes are durable",
                     format!("a write or a sync of n{id} returned EIO"),
                     format!("at {}, after a whole tick, it has not stopped", at(self.now)),
                 ));
@@ -264,10 +265,10 @@ impl World<'_, '_> {
             .find(|(_, asked)| asked.due.is_some_and(|due| due + grace < node.told));
         if let Some((request, asked)) = late {
             return Err(Failure::broke(
-                "a request is never answered: each is answered exactly once, by its deadline at the latest",
+                "a request is never answered: each must be answered exactly once, by its deadline",
                 format!("n{id} got request {request} ({}) at {}", asked.what, at(asked.at)),
                 format!(
-                    "at {} it is up, its deadline is long over, and no answer came",
+                    "at {} it is running, its deadline has passed, and there is no answer",
                     at(self.now)
                 ),
             ));
@@ -283,10 +284,13 @@ impl World<'_, '_> {
         let Some(node) = self.nodes.get_mut(&id) else { return Ok(()) };
         if node.requests.remove(&request).is_none() {
             let twice = node.answered.contains(&request);
-            let fact =
-                if twice { "it has answered it before" } else { "nobody asked it in this life" };
+            let fact = if twice {
+                "the store has answered this request before"
+            } else {
+                "the store has not received this request since its last start"
+            };
             return Err(Failure::broke(
-                "a request is answered exactly once",
+                "a request must be answered exactly once",
                 format!("n{id} answers request {request} at {}", at(now)),
                 fact,
             ));
@@ -296,7 +300,7 @@ impl World<'_, '_> {
         Ok(())
     }
 
-    /// A client's request is at the store.
+    /// Sends a client's request to the store as an event, with its deadline.
     pub(super) fn asked(
         &mut self,
         id: NodeId,
@@ -309,7 +313,7 @@ impl World<'_, '_> {
         self.trace.mix(&[8, now, id, request], &bytes);
         let Some(node) = self.nodes.get_mut(&id) else { return Ok(()) };
         let deadline = node.clock.at(now).saturating_add(patience);
-        node.requests.insert(request, Asked { at: now, due: None, what });
+        node.requests.insert(request, OpenRequest { at: now, due: None, what });
         self.happens(id, Event::Request { id: request, method, bytes: bytes.into(), deadline })
     }
 }

@@ -1,8 +1,8 @@
-//! Messages between stores: sent, lost, doubled, delivered.
+//! Messages between stores: sends, losses, duplicates and deliveries.
 
 use serde_bytes::ByteBuf;
 
-use super::network::Fate;
+use super::network::Delivery;
 use super::{Due, Node, World};
 use crate::cluster::protocol::{Channel, Event, NodeId};
 use crate::coverage;
@@ -28,9 +28,9 @@ impl World<'_, '_> {
             *count += 1;
             if *count > self.setup.limits.messages_per_second {
                 return Err(Failure::broke(
-                    "a store floods the network",
-                    format!("no store needs {count} messages a second"),
-                    format!("n{from} sent as many in the second before {}", at(now)),
+                    "a store sends too many messages",
+                    format!("no store needs {count} messages per second"),
+                    format!("n{from} had sent as many at {}, within one second", at(now)),
                 ));
             }
         }
@@ -61,17 +61,17 @@ impl World<'_, '_> {
             return Ok(());
         }
         if to == from {
-            self.dropped(id, "nobody there");
+            self.dropped(id, "sent to itself");
             return Ok(());
         }
         match self.network.send(from, to, channel, now) {
-            Fate::Lost(why) => {
+            Delivery::Lost(why) => {
                 self.dropped(id, why);
                 if why == "partition" {
                     self.undelivered(from, to, channel);
                 }
             }
-            Fate::Arrives(times) => {
+            Delivery::Arrives(times) => {
                 if times.len() > 1 {
                     self.coverage.hit(coverage::DUPLICATED);
                     self.trace.line(now, || Traced::Duplicate { id });
@@ -88,7 +88,8 @@ impl World<'_, '_> {
         Ok(())
     }
 
-    // Who is no store may be somebody whom the suite plays. It answers at once; its answers take their time.
+    // The receiver is not a store, but the suite may simulate it. The answers are sent at once, and
+    // travel through the network.
     fn heard_by_helper(
         &mut self,
         id: u64,
@@ -100,12 +101,12 @@ impl World<'_, '_> {
         let now = self.now;
         let answers = self.dialect.hears(now, from, to, bytes);
         if answers.is_empty() {
-            self.dropped(id, "nobody there");
+            self.dropped(id, "no answer");
         }
         for (node, bytes) in answers {
             self.messages += 1;
             let message = self.messages;
-            if let Fate::Arrives(times) = self.network.send(to, node, channel, now) {
+            if let Delivery::Arrives(times) = self.network.send(to, node, channel, now) {
                 for time in times {
                     let bytes = ByteBuf::from(bytes.clone());
                     let due = Due::Deliver {
@@ -127,7 +128,7 @@ impl World<'_, '_> {
         self.trace.line(self.now, || Traced::Drop { id, why: why.to_owned() });
     }
 
-    // A connection that breaks is noticed, often.
+    // In half of the cases, the sender notices that the connection is broken.
     fn undelivered(&mut self, from: NodeId, to: NodeId, channel: Channel) {
         let Some(node) = self.nodes.get(&from) else { return };
         let mut luck = node.luck("unreachable", self.now);

@@ -1,4 +1,4 @@
-//! Each planted mistake is caught within some seeds, and called by its name.
+//! Each deliberate mistake of the toy store is found within 60 seeds, and the failure names it.
 
 use libtest_mimic::Trial;
 use sim::cluster::dialect::Dialect;
@@ -15,9 +15,9 @@ struct Case {
     bug: Bug,
     chaos: Chaos,
     stores: u64,
-    // Without promises from messages.
+    // The monitors get no information about promises in messages.
     silent: bool,
-    // One of these is said.
+    // The failure must contain one of these texts.
     named: &'static [&'static str],
 }
 
@@ -48,14 +48,14 @@ fn cases() -> Vec<Case> {
         case(Bug::Figure8, ROUGH, &["figure 8"]),
         case(Bug::SkipsCommands, Chaos::NONE, &["hold different data"]),
         case(Bug::CommitsAlone, Chaos::NETWORK, &["no majority has on disk"]),
-        case(Bug::AnswersEarly, ROUGH, &["contradicts itself"]),
+        case(Bug::AnswersEarly, ROUGH, &["contradict each other"]),
         case(Bug::AcksBeforeSync, Chaos::CRASHES, &["no majority has on disk", "had acknowledged"]),
-        case(Bug::LocalReads, ROUGH, &["contradicts itself"]),
+        case(Bug::LocalReads, ROUGH, &["contradict each other"]),
         case(Bug::AnswersTwice, Chaos::NONE, &["answered exactly once"]),
         case(Bug::NeverAnswers, ROUGH, &["never answered"]),
         Case { stores: 3, ..case(Bug::NoSecondElection, Chaos::CRASHES, &["does not recover"]) },
         case(Bug::IgnoresDiskErrors, DISKS, &["although its disk failed"]),
-        case(Bug::LiesAboutLateness, ROUGH, &["contradicts itself"]),
+        case(Bug::LiesAboutLateness, ROUGH, &["contradict each other"]),
     ]
 }
 
@@ -83,7 +83,7 @@ fn caught(case: &Case) {
         }
         other = format!("seed {seed}: {what}");
     }
-    panic!("{:?} was never called by its name; {other}", case.bug);
+    panic!("{:?} was not found, or no failure has the expected text; {other}", case.bug);
 }
 
 pub fn trials() -> Vec<Trial> {

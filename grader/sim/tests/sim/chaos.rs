@@ -1,4 +1,4 @@
-//! A correct toy under everything that the world can do to it.
+//! A correct toy store must pass under all types of faults.
 
 use std::time::Instant;
 
@@ -21,7 +21,7 @@ fn passes(scenario: &Scenario, seed: u64) -> Coverage {
     run.findings().coverage.clone()
 }
 
-// As many as `SIM_SEEDS` says, for a long night; else few.
+// `SIM_SEEDS` sets the number of seeds for a long run. The default is small.
 fn seeds(few: u64) -> std::ops::Range<u64> {
     let many = std::env::var("SIM_SEEDS").ok().and_then(|many| many.parse().ok());
     0..many.unwrap_or(few)
@@ -88,7 +88,7 @@ pub fn stores_without_a_log_writer_pass() {
     }
 }
 
-// DESIGN 5: a virtual minute of five nodes costs less than a real second. Here without optimisation, and far less.
+// The goal: a virtual minute of five nodes costs less than a real second, even in a debug build.
 pub fn a_virtual_minute_is_cheap() {
     let launch = InProcess(Toy::default);
     let mut run = Run::new(7, "minute", &launch);
@@ -107,6 +107,6 @@ pub fn a_virtual_minute_is_cheap() {
         found.coverage.count(coverage::SYNCS),
     );
     assert!(found.virtual_us >= 60 * SECOND);
-    // Generous: other tests run beside it.
+    // A generous limit, because other tests run at the same time.
     assert!(real.as_secs() < 10, "{real:?}");
 }

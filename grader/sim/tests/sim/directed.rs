@@ -1,4 +1,4 @@
-//! How a suite drives a world by hand.
+//! Tests that control a world directly, as a suite does.
 
 use sim::cluster::dialect::Answer;
 use sim::cluster::faults::{Cut, Fault, Who};
@@ -20,7 +20,7 @@ fn deposed_leader(run: &mut Run<'_, sim::cluster::protocol::Cluster>) -> Outcome
     let old = world.await_leader(5 * SECOND)?;
     assert_eq!(world.call(1, put("1"), old)?.result(), Some(&OpResult::Written));
 
-    // Cut off, it takes a write that it can never commit.
+    // Without a connection, the old leader accepts a write that it can never commit.
     let cut = world.fault(Fault::Isolate(Who::Node(old)), None)?;
     let lost = world.begin(1, put("2"), old);
     assert!(

@@ -1,4 +1,5 @@
-//! The checker of snapshot isolation: every anomaly is found and named, and what is allowed passes.
+//! Tests of the snapshot isolation checker: it must find and name every anomaly, and accept all
+//! allowed histories.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,13 +8,13 @@ use sim::history::{History, Micro, Op, OpResult};
 use sim::isolation::{BUDGET, check};
 use sim::rng::Rng;
 
-/// Keys and what they hold.
+/// The values of all keys.
 type Data = BTreeMap<Vec<u8>, Vec<u8>>;
 
 type Step = (&'static str, &'static str, &'static str);
 
-/// A transaction: who, from when to when, and its steps: key, element that it appends (empty: it only reads), and what the list
-/// is after that.
+/// A transaction: its client, its start and end, and its steps. Each step has a key, the element
+/// that it appends (empty for a read), and the list after the step.
 struct T(u64, (u64, u64), &'static [Step]);
 
 fn steps(steps: &[Step]) -> Vec<Micro> {
@@ -74,17 +75,17 @@ pub fn numbers_are_no_lists() {
 }
 
 pub fn a_lost_update() {
-    // Both read nothing, both were told yes; the end has one of them.
+    // Both have read nothing, and both were committed. Only one of the writes remains.
     let mut all = vec![
         T(1, (0, 10), &[("x", "1", "1")]),
         T(2, (0, 10), &[("x", "2", "2")]),
         T(3, (20, 30), &[("x", "", "2")]),
     ];
     broken(&history(&all), "a lost update", &["T0 did not see 2 in x"]);
-    // Also if nobody has looked since.
+    // The checker also finds this if no later transaction has read the list.
     all.pop();
     broken(&history(&all), "lost update", &["T0", "T1"]);
-    // And if the second went on from where the first had not been seen.
+    // It also finds this if the second transaction appends to the element that it had not seen.
     let all = [
         T(1, (0, 10), &[("x", "1", "1"), ("x", "", "1")]),
         T(2, (0, 10), &[("x", "", ""), ("x", "2", "2")]),
@@ -121,8 +122,8 @@ pub fn a_long_fork() {
 
 pub fn a_stale_read() {
     let all = [T(1, (0, 10), &[("x", "1", "1")]), T(2, (20, 30), &[("x", "", "")])];
-    broken(&history(&all), "a stale read", &["before T1 was asked for"]);
-    // While it was under way, it need not be seen.
+    broken(&history(&all), "a stale read", &["before T1 was requested"]);
+    // A read need not see a transaction that is still running.
     let all = [T(1, (0, 10), &[("x", "1", "1")]), T(2, (5, 30), &[("x", "", "")])];
     check(&history(&all), BUDGET).unwrap();
 }
@@ -146,8 +147,8 @@ pub fn an_aborted_read() {
     let op = Op::Txn(steps(&[("x", "1", "")]));
     let aborted = history.begin(1, 1, op.clone(), 0);
     history.never_happened(aborted, 10_000, "conflict");
-    broken(&history, "aborted read, G1a", &["T1", "told that it never happens (conflict)"]);
-    // A second attempt of the same may have happened.
+    broken(&history, "aborted read, G1a", &["T1", "reported as aborted (conflict)"]);
+    // A second attempt with the same element may have committed.
     history.begin(1, 1, op, 12_000);
     check(&history, BUDGET).unwrap();
 }
@@ -174,8 +175,8 @@ pub fn a_transaction_that_contradicts_itself() {
 pub fn values_from_nowhere_and_twice() {
     broken(
         &history(&[T(1, (0, 10), &[("x", "", "7")])]),
-        "from nowhere",
-        &["nobody ever appended 7"],
+        "that no transaction has written",
+        &["no transaction ever appended 7"],
     );
     let twice = [T(1, (0, 10), &[("x", "7", "7")]), T(2, (20, 30), &[("x", "", "7,7")])];
     broken(&history(&twice), "took effect twice", &["x=[7, 7]"]);
@@ -185,7 +186,7 @@ pub fn values_from_nowhere_and_twice() {
         T(3, (0, 90), &[("x", "", "1,2")]),
         T(4, (0, 90), &[("x", "", "2,1")]),
     ];
-    broken(&history(&orders), "two orders", &["T2", "T3"]);
+    broken(&history(&orders), "disagree about the order", &["T2", "T3"]);
 }
 
 pub fn an_open_transaction_may_have_happened_or_not() {
@@ -196,7 +197,7 @@ pub fn an_open_transaction_may_have_happened_or_not() {
         add(&mut history, &T(2, (5, 9), seen));
         check(&history, BUDGET).unwrap();
     }
-    // But not by halves.
+    // But a part of the transaction must not be visible without the rest.
     let mut history = History::default();
     history.begin(1, 1, op(), 0);
     add(&mut history, &T(2, (5, 9), &[("x", "", "1"), ("y", "", "")]));
@@ -204,7 +205,8 @@ pub fn an_open_transaction_may_have_happened_or_not() {
 }
 
 pub fn a_small_budget_says_unknown() {
-    // Two that were never answered have happened, as others have seen, and their appends to k stand in no order.
+    // Two transactions have no answer, but others have seen their writes. The order of their
+    // appends to k is unknown.
     let mut history = History::default();
     history.begin(1, 1, Op::Txn(steps(&[("x", "1", ""), ("k", "2", "")])), 0);
     history.begin(2, 1, Op::Txn(steps(&[("y", "3", ""), ("k", "4", "")])), 0);
@@ -214,8 +216,8 @@ pub fn a_small_budget_says_unknown() {
     assert!(matches!(verdict, Failure::Undecided { .. }), "{verdict}");
 }
 
-/// Against the definition: small random histories, some of a correct database and some changed, and every order of the moments
-/// tried.
+/// Compares the checker with the definition. The histories are small and random; some have a wrong
+/// result. The test tries every order of the moments.
 pub fn agrees_with_brute_force() {
     let (mut passed, mut failed) = (0, 0);
     for seed in 0..1_500 {
@@ -234,10 +236,11 @@ pub fn agrees_with_brute_force() {
             }
         }
     }
-    assert!(passed > 200 && failed > 200, "{passed} passed, {failed} failed: the mix is too tame");
+    assert!(passed > 200 && failed > 200, "{passed} passed, {failed} failed: too few of one kind");
 }
 
-/// Three transactions of two steps on two keys, in a random order of moments; then, often, one answer is changed.
+/// Returns three transactions with two steps on two keys, in a random order of moments. Sometimes,
+/// one result is changed.
 fn random(rng: &mut Rng) -> History {
     let mut ops: Vec<Vec<Micro>> = Vec::new();
     for n in 0..3_u8 {
@@ -251,7 +254,8 @@ fn random(rng: &mut Rng) -> History {
         };
         ops.push((0..2).map(|at| step(at, rng)).collect());
     }
-    // Start and commit of each, shuffled; the second meeting of one is its commit.
+    // Start and commit of each transaction, in random order. The second occurrence of a transaction
+    // is its commit.
     let mut moments: Vec<usize> = vec![0, 0, 1, 1, 2, 2];
     for at in (1..moments.len()).rev() {
         moments.swap(at, rng.below(at + 1));
@@ -270,7 +274,7 @@ fn random(rng: &mut Rng) -> History {
             let new = step.write(found.as_deref());
             if let Some(value) = &new {
                 mine.insert(step.key().to_vec(), value.clone());
-                // No check for conflicts: half of these databases lose updates.
+                // There is no check for conflicts, so some of these databases lose updates.
                 database.insert(step.key().to_vec(), value.clone());
             }
             results[txn].push(new.or(found));
@@ -291,7 +295,8 @@ fn random(rng: &mut Rng) -> History {
     history
 }
 
-/// Whether some order of starts and commits gives these answers, without two writers of a key that overlap.
+/// Returns true if an order of starts and commits gives these results, and no two overlapping
+/// transactions write the same key.
 fn explained(history: &History) -> bool {
     let mut places = vec![0, 0, 1, 1, 2, 2];
     permutations(&mut places, 0, &mut |order| follows(history, order))
@@ -340,7 +345,7 @@ fn follows(history: &History, order: &[usize]) -> bool {
             let new = step.write(found.as_deref());
             if let Some(value) = &new {
                 if others.contains(step.key()) {
-                    return false; // somebody who overlaps has written it
+                    return false; // An overlapping transaction has written it.
                 }
                 mine.insert(step.key().to_vec(), value.clone());
             }

@@ -1,4 +1,5 @@
-//! The checker of histories: what it accepts, what it refuses and how it says so, and brute force beside it.
+//! Tests of the linearizability checker: correct histories, violations with their explanation, and
+//! a comparison with a search over all orders.
 
 use sim::failure::Failure;
 use sim::history::{History, Op, OpResult};
@@ -22,10 +23,10 @@ fn value(value: &str) -> OpResult {
 }
 
 #[derive(Default)]
-struct Told(History);
+struct TestHistory(History);
 
-impl Told {
-    // Times in ms.
+impl TestHistory {
+    // Times are in milliseconds.
     fn op(&mut self, client: u64, op: Op, from: u64, to: u64, result: OpResult) -> &mut Self {
         let id = self.0.begin(client, client, op, from * 1000);
         self.0.returned(id, to * 1000, result);
@@ -53,52 +54,55 @@ impl Told {
 }
 
 pub fn the_newer_value_is_named() {
-    let mut told = Told::default();
-    told.op(1, put("1"), 10, 20, OpResult::Written)
+    let mut history = TestHistory::default();
+    history
+        .op(1, put("1"), 10, 20, OpResult::Written)
         .op(1, put("2"), 690, 700, OpResult::Written)
         .op(2, get(), 701, 705, value("2"))
         .op(3, get(), 800, 812, value("1"))
         .op(1, put("3"), 900, 910, OpResult::Written);
-    let text = told.broken();
+    let text = history.broken();
     assert!(text.contains("client 3 read x=1 from n3 at t=812ms"), "{text}");
     assert!(text.contains("x=2 was acked to client 1 by n1 at t=700ms"), "{text}");
-    // The newer write was never acked, but seen.
-    let mut told = Told::default();
-    told.op(1, put("1"), 10, 20, OpResult::Written)
+    // The newer write has no answer, but a read has seen its value.
+    let mut history = TestHistory::default();
+    history
+        .op(1, put("1"), 10, 20, OpResult::Written)
         .open(1, put("2"), 690)
         .op(2, get(), 701, 705, value("2"))
         .op(3, get(), 800, 812, value("1"));
-    let text = told.broken();
+    let text = history.broken();
     assert!(text.contains("client 2 read x=2 from n2 at t=705ms"), "{text}");
-    let mut told = Told::default();
-    told.op(1, put("1"), 10, 20, OpResult::Written).op(2, get(), 30, 40, OpResult::Value(None));
-    let text = told.broken();
+    let mut history = TestHistory::default();
+    history.op(1, put("1"), 10, 20, OpResult::Written).op(2, get(), 30, 40, OpResult::Value(None));
+    let text = history.broken();
     assert!(text.contains("x not found") && text.contains("x=1 was acked"), "{text}");
 }
 
 pub fn a_value_that_nobody_wrote() {
-    let text = Told::default().op(3, get(), 800, 812, value("7")).broken();
-    assert!(text.contains("nobody ever wrote x=7"), "{text}");
+    let text = TestHistory::default().op(3, get(), 800, 812, value("7")).broken();
+    assert!(text.contains("no client ever wrote x=7"), "{text}");
 }
 
 pub fn a_refused_write_that_happened() {
-    let mut told = Told::default();
-    told.refused(1, put("7"), 10, 20).op(3, get(), 800, 812, value("7"));
-    let text = told.broken();
-    assert!(text.contains("put x=7") && text.contains("a refusal is a promise"), "{text}");
+    let mut history = TestHistory::default();
+    history.refused(1, put("7"), 10, 20).op(3, get(), 800, 812, value("7"));
+    let text = history.broken();
+    assert!(text.contains("put x=7") && text.contains("must never take effect"), "{text}");
 }
 
 pub fn an_open_write_may_come_late_or_never() {
-    let mut told = Told::default();
-    told.op(1, put("1"), 10, 20, OpResult::Written)
+    let mut history = TestHistory::default();
+    history
+        .op(1, put("1"), 10, 20, OpResult::Written)
         .open(2, put("2"), 30)
         .op(3, get(), 40, 50, value("1"))
         .op(3, get(), 60, 70, value("2"))
         .op(3, get(), 80, 90, value("2"));
-    told.ok();
-    told.op(3, get(), 100, 110, value("1"));
-    told.broken();
-    let mut never = Told::default();
+    history.ok();
+    history.op(3, get(), 100, 110, value("1"));
+    history.broken();
+    let mut never = TestHistory::default();
     never.op(1, put("1"), 10, 20, OpResult::Written).open(2, put("2"), 30).op(
         3,
         get(),
@@ -107,8 +111,8 @@ pub fn an_open_write_may_come_late_or_never() {
         value("1"),
     );
     never.ok();
-    // Not before it was asked for.
-    let mut early = Told::default();
+    // A write cannot take effect before its call.
+    let mut early = TestHistory::default();
     early.op(3, get(), 10, 20, value("2")).open(2, put("2"), 30);
     early.broken();
 }
@@ -121,19 +125,20 @@ pub fn compare_and_swap() {
     };
     let swapped =
         |swapped, previous: &str| OpResult::Swapped { swapped, previous: Some(bytes(previous)) };
-    let mut told = Told::default();
-    told.op(1, put("1"), 10, 20, OpResult::Written)
+    let mut history = TestHistory::default();
+    history
+        .op(1, put("1"), 10, 20, OpResult::Written)
         .op(1, cas("1", "2"), 30, 60, swapped(true, "1"))
         .op(2, cas("1", "3"), 30, 60, swapped(false, "2"))
         .op(3, get(), 70, 80, value("2"));
-    told.ok();
-    let mut both = Told::default();
+    history.ok();
+    let mut both = TestHistory::default();
     both.op(1, put("1"), 10, 20, OpResult::Written)
         .op(1, cas("1", "2"), 30, 60, swapped(true, "1"))
         .op(2, cas("1", "3"), 30, 60, swapped(true, "1"));
     both.broken();
-    // An open one may have swapped.
-    let mut open = Told::default();
+    // An open compare-and-swap may have taken effect.
+    let mut open = TestHistory::default();
     open.op(1, put("1"), 10, 20, OpResult::Written).open(2, cas("1", "2"), 30).op(
         3,
         get(),
@@ -146,13 +151,14 @@ pub fn compare_and_swap() {
 
 pub fn appends() {
     let append = |v: &str| Op::Append(bytes("x"), bytes(v));
-    let mut told = Told::default();
-    told.op(1, append("a"), 10, 50, OpResult::Written)
+    let mut history = TestHistory::default();
+    history
+        .op(1, append("a"), 10, 50, OpResult::Written)
         .op(2, append("b"), 10, 50, OpResult::Written)
         .op(3, get(), 60, 70, value("ba"));
-    told.ok();
-    told.op(3, get(), 80, 90, value("baa"));
-    told.broken();
+    history.ok();
+    history.op(3, get(), 80, 90, value("baa"));
+    history.broken();
 }
 
 pub fn scans_by_key_and_as_a_whole() {
@@ -161,18 +167,20 @@ pub fn scans_by_key_and_as_a_whole() {
     let pairs = |pairs: &[(&str, &str)]| {
         OpResult::Pairs(pairs.iter().map(|(k, v)| (bytes(k), bytes(v))).collect())
     };
-    let mut told = Told::default();
-    told.op(1, put("a", "1"), 10, 20, OpResult::Written)
+    let mut history = TestHistory::default();
+    history
+        .op(1, put("a", "1"), 10, 20, OpResult::Written)
         .op(1, put("b", "1"), 30, 40, OpResult::Written)
         .op(2, scan(), 25, 50, pairs(&[("a", "1")]));
-    told.ok();
-    check_whole(&told.0, BUDGET).unwrap();
+    history.ok();
+    check_whole(&history.0, BUDGET).unwrap();
     // b was there before the scan began.
-    let mut stale = Told::default();
+    let mut stale = TestHistory::default();
     stale.op(1, put("b", "1"), 10, 20, OpResult::Written).op(2, scan(), 30, 40, pairs(&[]));
     assert!(stale.broken().contains("b not found"), "{}", stale.broken());
-    // Each key alone is fine, together they never were: a was written before b began.
-    let mut torn = Told::default();
+    // Each key alone is correct, but they never had these values together: a was written before b
+    // began.
+    let mut torn = TestHistory::default();
     torn.op(1, put("a", "1"), 10, 20, OpResult::Written)
         .op(1, put("b", "1"), 30, 40, OpResult::Written)
         .op(2, scan(), 5, 50, pairs(&[("b", "1")]));
@@ -182,17 +190,18 @@ pub fn scans_by_key_and_as_a_whole() {
 }
 
 pub fn a_small_budget_says_unknown() {
-    let mut told = Told::default();
+    let mut history = TestHistory::default();
     for client in 0..12 {
-        told.op(client, put(&client.to_string()), 10, 100, OpResult::Written);
+        history.op(client, put(&client.to_string()), 10, 100, OpResult::Written);
     }
-    told.op(20, get(), 110, 120, value("3"));
-    let failure = check(&told.0, 5).unwrap_err().failure;
+    history.op(20, get(), 110, 120, value("3"));
+    let failure = check(&history.0, 5).unwrap_err().failure;
     assert!(matches!(failure, Failure::Undecided { .. }), "{failure}");
-    told.ok();
+    history.ok();
 }
 
-// Small random histories, half of them spoilt: the checker and a search over all orders say the same.
+// Small random histories, many of them with a wrong result. The checker and a search over all
+// orders must agree.
 pub fn agrees_with_brute_force() {
     let (mut yes, mut no) = (0, 0);
     for seed in 0..4000 {
@@ -236,7 +245,7 @@ fn random_history(rng: &mut Rng) -> History {
     history
 }
 
-// Every order of every choice of open operations.
+// Tries every order of every subset of the open operations.
 fn brute_force(history: &History) -> bool {
     use sim::history::End;
     fn go(ops: &[sim::history::Operation], done: &mut Vec<bool>, state: Option<&[u8]>) -> bool {

@@ -1,5 +1,5 @@
-//! The simulator, proven: a correct toy passes everything, each planted mistake is caught and named, and the same
-//! world runs the same in one process and behind a pipe.
+//! Tests of the simulator. A correct toy store passes all tests, and each deliberate mistake is
+//! found and named. A world runs identically in one process and behind a pipe.
 
 mod bugs;
 mod chaos;
@@ -15,7 +15,7 @@ use std::process::ExitCode;
 
 use libtest_mimic::{Arguments, Trial};
 
-/// A list of trials: `trials!(module: name, name)`.
+/// Lists test functions as trials: `trials!(module: name, name)`.
 macro_rules! trials {
     ($module:ident: $($name:ident),+ $(,)?) => {
         vec![$(Trial::test(concat!(stringify!($module), "::", stringify!($name)), || { $module::$name(); Ok(()) })),+]
@@ -23,7 +23,8 @@ macro_rules! trials {
 }
 
 fn main() -> ExitCode {
-    // As a subject behind a pipe, and as the test program of a small suite that fails.
+    // Some tests start this program again, as a subject behind a pipe or as the test program of a
+    // small suite that fails.
     if matches!(std::env::args().nth(1).as_deref(), Some("subject" | "grade" | "tests")) {
         return sim::harness::run_tests(program::suite(), toy::Toy::default);
     }

@@ -1,4 +1,5 @@
-//! The monitors, fed with hand-made views: each rule is broken once, and called by its name.
+//! Tests of the monitors with artificial views. Each rule is broken once, and the failure must name
+//! it.
 
 use sim::cluster::dialect::{Ack, MessageInfo, Vote};
 use sim::cluster::protocol::{EntryView, Inspected, Look, Member, RegionView, Role};
@@ -12,7 +13,7 @@ struct Watch {
     time: u64,
 }
 
-// A peer of region 1 whose log is these terms, all durable.
+// A peer of region 1. Its log has entries of these terms, all durable.
 fn peer(node: u64, role: Role, term: u64, log: &[u64], commit: u64) -> RegionView {
     let last = log.len() as u64;
     let entry =
@@ -66,8 +67,8 @@ impl Watch {
     }
 
     fn breaks(&mut self, view: RegionView, name: &str) {
-        let failure = self.try_see(vec![view]).expect_err("this breaks a rule");
-        assert!(failure.contains(name), "{name:?} is not what it says: {failure}");
+        let failure = self.try_see(vec![view]).expect_err("no monitor reported the broken rule");
+        assert!(failure.contains(name), "{name:?} is missing in the failure: {failure}");
     }
 
     fn crash(&mut self, node: u64) -> &mut Self {
@@ -83,7 +84,7 @@ pub fn election_safety() {
         .sees(leader(1, 3, &[3], 0))
         .sees(leader(2, 4, &[4], 0))
         .breaks(leader(3, 3, &[3], 0), "Election Safety");
-    // Not one that leads its own term again after a crash; still a different node.
+    // The same node may lead its term again after a crash, but no other node may.
     Watch::default().sees(leader(1, 3, &[3], 0)).sees(leader(1, 3, &[3, 3], 0));
 }
 
@@ -94,7 +95,7 @@ pub fn leader_append_only() {
     watch
         .sees(leader(1, 3, &[1, 2, 3], 0))
         .breaks(leader(1, 3, &[1, 3, 3], 0), "Leader Append-Only");
-    // A follower may.
+    // A follower may cut its log.
     Watch::default().sees(follower(1, 3, &[1, 2], 1)).sees(follower(1, 4, &[1, 4], 1));
 }
 
@@ -104,7 +105,7 @@ pub fn log_matching_by_content_and_by_predecessor() {
     Watch::default().sees(follower(1, 3, &[1, 3], 0)).breaks(other, "two different entries");
     Watch::default()
         .sees(follower(1, 3, &[1, 3], 0))
-        .breaks(follower(2, 3, &[2, 3], 0), "after different ones");
+        .breaks(follower(2, 3, &[2, 3], 0), "different predecessors");
 }
 
 pub fn leader_completeness() {
@@ -114,7 +115,7 @@ pub fn leader_completeness() {
         .sees(follower(3, 2, &[1, 2], 1))
         .sees(leader(1, 2, &[1, 2], 2))
         .breaks(leader(2, 3, &[1, 3], 1), "Leader Completeness");
-    // A stale leader of an older term need not have it.
+    // A stale leader of an older term need not have the committed entry.
     let mut watch = Watch::default();
     watch.sees(follower(2, 5, &[1, 5], 2)).sees(leader(3, 4, &[1, 4], 1));
 }
@@ -142,7 +143,7 @@ pub fn commit_needs_a_majority_on_disk() {
     let mut watch = Watch::default();
     watch.sees(lazy(2)).sees(follower(3, 2, &[1, 2], 1)).sees(leader(1, 2, &[1, 2], 1));
     watch.sees(leader(1, 2, &[1, 2], 2));
-    // One that had it, and has died since, counts as long as the leader takes it for a member; one that had not does not.
+    // A destroyed peer counts while the leader considers it a member, but only if it had the entry.
     let mut watch = Watch::default();
     watch.sees(lazy(2)).sees(follower(3, 2, &[1, 2], 1)).sees(leader(1, 2, &[1, 2], 1)).dies(3);
     watch.sees(leader(1, 2, &[1, 2], 2));
@@ -153,7 +154,7 @@ pub fn commit_needs_a_majority_on_disk() {
     let mut watch = Watch::default();
     watch.sees(follower(2, 4, &[1, 2], 1)).sees(leader(1, 4, &[1, 2, 4], 1));
     watch.breaks(leader(1, 4, &[1, 2, 4], 2), "figure 8");
-    // Benefit of doubt: what a crashed store holds is not known.
+    // The entries of a crashed store are unknown, so the monitor assumes that it has this entry.
     let mut watch = Watch::default();
     watch.sees(lazy(2)).sees(lazy(3)).sees(leader(1, 2, &[1, 2], 1)).crash(2);
     watch.sees(leader(1, 2, &[1, 2], 2));
@@ -162,13 +163,13 @@ pub fn commit_needs_a_majority_on_disk() {
 pub fn indexes_never_fall() {
     Watch::default()
         .sees(follower(1, 3, &[1, 1], 2))
-        .breaks(follower(1, 3, &[1, 1], 1), "commit index of n1 fell");
+        .breaks(follower(1, 3, &[1, 1], 1), "commit index of n1 decreased");
     Watch::default()
         .sees(follower(1, 3, &[1], 1))
-        .breaks(follower(1, 2, &[1], 1), "term of n1 fell");
+        .breaks(follower(1, 2, &[1], 1), "term of n1 decreased");
     let at = |applied| RegionView { applied, ..follower(1, 3, &[1, 1], 2) };
-    Watch::default().sees(at(2)).breaks(at(1), "applied index of n1 fell");
-    // After a restart commit and applied may be behind.
+    Watch::default().sees(at(2)).breaks(at(1), "applied index of n1 decreased");
+    // After a restart, commit and applied index may be lower.
     Watch::default().sees(follower(1, 3, &[1, 1], 2)).crash(1).sees(follower(1, 3, &[1, 1], 0));
     let voted = |vote| RegionView { vote, ..follower(1, 3, &[1], 1) };
     Watch::default().sees(voted(2)).breaks(voted(3), "changed its vote");
@@ -183,7 +184,7 @@ pub fn one_peer_is_sane() {
     hole.entries.remove(1);
     Watch::default().breaks(hole, "has a hole");
     Watch::default().breaks(follower(1, 3, &[2, 1, 3], 0), "terms in the log");
-    Watch::default().breaks(follower(1, 3, &[1, 4], 0), "of a term that it does not know");
+    Watch::default().breaks(follower(1, 3, &[1, 4], 0), "of a term above its own");
 }
 
 pub fn a_vote_is_given_once_even_over_a_crash() {
@@ -216,20 +217,20 @@ pub fn acknowledged_and_durable_entries_survive() {
         .sees(follower(1, 3, &[1, 3, 3], 0))
         .crash(1)
         .breaks(follower(1, 3, &[1, 3], 0), "reported as durable");
-    // What a newer leader overwrote may be gone.
+    // Entries that a newer leader has replaced may be gone.
     Watch::default().sees(follower(1, 3, &[1, 3, 3], 0)).crash(1).sees(follower(1, 4, &[1, 4], 0));
 }
 
 pub fn the_dead_stay_dead() {
     let had = || follower(1, 3, &[1, 3], 1);
-    Watch::default().sees(had()).dies(1).breaks(had(), "lives again");
-    // The crash came before its death was durable: it is there as if nothing had been.
+    Watch::default().sees(had()).dies(1).breaks(had(), "exists again");
+    // The crash came before the destruction was durable, so the peer has all of its earlier data.
     Watch::default().sees(had()).dies(1).crash(1).sees(had()).sees(follower(1, 4, &[1, 3], 2));
     Watch::default().sees(had()).dies(1).crash(1).breaks(follower(1, 3, &[1], 1), "as durable");
-    // It was not there when its node began to live again: then it is gone for good.
+    // The peer was missing when its node started again, so it is gone for good.
     let mut watch = Watch::default();
     let other = RegionView { region: 2, range: None, ..had() };
-    watch.sees(had()).dies(1).crash(1).sees(other).breaks(had(), "lives again");
+    watch.sees(had()).dies(1).crash(1).sees(other).breaks(had(), "exists again");
 }
 
 pub fn snapshots_and_compactions_are_no_violations() {

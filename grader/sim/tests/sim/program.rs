@@ -1,4 +1,4 @@
-//! What the test program prints for a simulated test, as `cargo grade` will read it.
+//! The output of the test program for a simulated test, as `cargo grade` reads it.
 
 use std::process::Command;
 
@@ -13,7 +13,7 @@ use sim::trace::{Event, parse};
 
 use crate::toy::{Bug, dialect, setup};
 
-/// Two tests that fail.
+/// Returns two tests that always fail.
 pub fn suite() -> Vec<Test<Cluster>> {
     sim::tests!("program.rs": store_two_skips_commands, messages_leave_in_any_order)
 }
@@ -24,7 +24,7 @@ fn store_two_skips_commands(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(setup(3, Bug::SkipsCommands), dialect).chaos(rough).length(5 * SECOND).run(run)
 }
 
-/// The same seed is the same run. (Fails in any case, so that it is run twice.)
+/// The same seed gives the same run. This test always fails, so that the harness runs it twice.
 fn messages_leave_in_any_order(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(setup(5, Bug::HashOrder), dialect).length(5 * SECOND).run(run)?;
     Err(Failure::broke("it fails", "one", "another"))
@@ -53,7 +53,7 @@ pub fn a_failing_seed_is_shown_with_its_plan_and_its_trace() {
         "{line}"
     );
     assert!(line["coverage"]["elections"].as_u64().unwrap() > 0, "{line}");
-    // No fault is needed, and a command or two.
+    // The failure needs no fault, and only one or two commands.
     assert!(line["schedule"].as_str().unwrap().contains("; 0 faults"), "{line}");
     let last = parse(&trace).pop().unwrap();
     assert!(matches!(last.event, Event::Violation { .. }), "{last:?}");

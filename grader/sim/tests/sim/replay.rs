@@ -1,4 +1,5 @@
-//! The same seed, the same run: twice, over a pipe, and shorter.
+//! The same seed must give the same run: twice in one process, and behind a pipe. A shortened plan
+//! must still fail.
 
 use sim::cluster::faults::Chaos;
 use sim::cluster::setup::SECOND;

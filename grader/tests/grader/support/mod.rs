@@ -1,9 +1,11 @@
-//! A scratch copy of a course, a way to damage it, and the program `grade` in it.
+//! Helpers for the tests: a scratch copy of a course, functions that change it, and the program
+//! `grade`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
+use grader::build_folders::BuildFolders;
 use grader::cut;
 use grader::handout::{Scope, starter};
 use grader::tree::{self, Files};
@@ -14,7 +16,7 @@ pub struct Course {
     pub root: PathBuf,
 }
 
-/// What the program did.
+/// The result of a run.
 pub struct Ran {
     pub code: i32,
     pub out: String,
@@ -22,7 +24,7 @@ pub struct Ran {
 }
 
 impl Course {
-    /// The toy course, for one test alone.
+    /// Creates a copy of the toy course for one test.
     pub fn toy(name: &str) -> Self {
         let root = scratch().join(name);
         let files = tree::read_course(&manifest_dir().join("tests/toy")).expect("the toy is there");
@@ -31,7 +33,7 @@ impl Course {
         Course { root }
     }
 
-    /// The starter of the toy course.
+    /// Creates the starter of the toy course.
     pub fn toy_starter(name: &str) -> Self {
         let reference = Self::toy(&format!("{name}-reference"));
         let root = scratch().join(name);
@@ -62,7 +64,7 @@ impl Course {
         self.write(file, &(self.read(file) + more));
     }
 
-    /// Puts code at the start of a function's body.
+    /// Inserts code at the start of a function's body.
     pub fn inject(&self, file: &str, function: &str, code: &str) {
         let text = inject(&self.read(file), function, code);
         self.write(file, &text);
@@ -75,16 +77,19 @@ impl Course {
 
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_grade"));
+        command.args(arguments).current_dir(&self.root).stdin(Stdio::null());
+        self.build_folders().set(&mut command);
         command
-            .args(arguments)
-            .current_dir(&self.root)
-            .env_remove("CARGO_TARGET_DIR")
-            .stdin(Stdio::null());
-        command
+    }
+
+    /// Returns the toy's own `target` folder, whatever the user's cargo settings are.
+    pub fn build_folders(&self) -> BuildFolders {
+        let target = self.root.join("target");
+        BuildFolders { build: target.clone(), target }
     }
 }
 
-/// What the grader remembers from the last time a test used this folder.
+/// Removes the files that the grader saved when a test used this folder before.
 fn forget(root: &Path) {
     for state in ["results.json", "given-up.json", "hints.json", "zoo.json", "sweep.json"] {
         let _ = fs::remove_file(root.join("target/grade").join(state));
@@ -94,7 +99,20 @@ fn forget(root: &Path) {
     }
 }
 
-/// Puts a bug into the zoo: one line of `kv/src/lib.rs` in place of another.
+/// Adds a bug to the end of the zoo's file for its stage.
+pub fn bug(course: &Course, id: &str, edits: &str) {
+    let stage = id.split('-').next().unwrap();
+    let file = format!("grader/zoo/{stage}.toml");
+    let before = fs::read_to_string(course.root.join(&file)).unwrap_or_default();
+    course.write(
+        &file,
+        &format!(
+            "{before}[[bug]]\nid = \"{id}\"\nmistake = \"It does something else.\"\nusers = \"They lose.\"\nsource = \"own\"\n{edits}"
+        ),
+    );
+}
+
+/// Adds a patch to the zoo that replaces one line of `kv/src/lib.rs`.
 pub fn patch(course: &Course, id: &str, stage: &str, from: &str, to: &str) {
     const LIB: &str = "kv/src/lib.rs";
     let text = format!(
@@ -103,7 +121,7 @@ pub fn patch(course: &Course, id: &str, stage: &str, from: &str, to: &str) {
     course.write(&format!("grader/zoo/{id}-x.patch"), &text);
 }
 
-/// Puts code at the start of a function's body.
+/// Inserts code at the start of a function's body.
 pub fn inject(text: &str, function: &str, code: &str) -> String {
     let functions = cut::functions(text).expect("it is Rust");
     let found = functions.iter().find(|f| f.path == function);
@@ -119,7 +137,7 @@ pub fn ran(output: &Output) -> Ran {
     }
 }
 
-/// Replaces what differs from run to run: `0.3 s` becomes `_._ s`.
+/// Replaces times, which differ from run to run: `0.3 s` becomes `_._ s`.
 fn timeless(text: &str) -> String {
     let mut chars: Vec<char> = text.chars().collect();
     for at in 0..chars.len().saturating_sub(4) {
@@ -137,7 +155,7 @@ pub fn manifest_dir() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Below `target`: cargo's folder for scratch files of integration tests.
+/// Returns a folder in `target`, which cargo provides for the scratch files of integration tests.
 pub fn scratch() -> PathBuf {
     Path::new(env!("CARGO_TARGET_TMPDIR")).join("grader")
 }
@@ -145,7 +163,7 @@ pub fn scratch() -> PathBuf {
 impl Ran {
     #[track_caller]
     pub fn says(&self, part: &str) -> &Self {
-        // Where a line breaks is the golden tests' business.
+        // Ignore line breaks. The snapshots check them.
         let flat = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
         let found = flat(&self.out).contains(&flat(part));
         assert!(found, "no {part:?} in:\n{}\n{}", self.out, self.err);

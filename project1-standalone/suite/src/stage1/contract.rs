@@ -1,4 +1,4 @@
-//! The error contract (`docs/src/errors.md`): which condition is answered where.
+//! The error contract (`docs/src/errors.md`): which field of the response reports which error.
 
 use proto::errorpb;
 use proto::kvrpcpb::{
@@ -26,12 +26,12 @@ pub(super) fn tests() -> Vec<Test<Standalone>> {
     )
 }
 
-/// The longest key, in bytes.
+/// The maximum length of a key in bytes.
 const MAX_KEY: usize = 8 << 10;
-/// The longest value, in bytes.
+/// The maximum length of a value in bytes.
 const MAX_VALUE: usize = 3 << 20;
 
-/// Responses in which errors can be found.
+/// Responses that can report errors.
 trait Answered {
     fn region_error(&self) -> Option<&errorpb::Error>;
     fn text(&self) -> String;
@@ -83,7 +83,7 @@ answered_in_pairs!(
     proto::kvrpcpb::RawBatchGetResponse: pairs
 );
 
-/// The request must be refused, in the response, with a text that holds all of `words`.
+/// Fails unless the request is refused in the response, with a text that contains all `words`.
 fn refused<C: Call>(kv: &mut Kv, request: C, why: &str, words: &[&str]) -> Outcome
 where
     C::Response: Answered,
@@ -108,11 +108,14 @@ fn long_key() -> prost::bytes::Bytes {
 const KEY_WORDS: [&str; 2] = ["8193", "8192"];
 const VALUE_WORDS: [&str; 2] = ["3145729", "3145728"];
 
-/// A RawGet of an unknown column family, or of a key over 8 KiB, is refused in the response's `error`, with
-/// the name or the two numbers. A gRPC status would be wrong: clients take it for a broken line, and ask ten
-/// times more.
+// graded: 1 after 1.raw_get, chapter-1.md#the-error-contract
+/// An invalid RawGet is refused in the response's `error`.
 ///
-/// Hint: `parse_cf` and `check_key` with `?`; `respond` does the rest.
+/// This applies to an unknown column family, a key over 8 KiB, and a key in the reserved tail. The
+/// text names the column family, or the key's length and the limit. A gRPC status would be wrong:
+/// clients treat it as a broken connection and retry ten times.
+///
+/// Hint: call `parse_cf` and `check_key` with `?`. `respond` does the rest.
 fn raw_get_refuses_in_its_error_field(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     let cf = "nonsense".to_owned();
@@ -142,10 +145,12 @@ fn raw_get_refuses_in_its_error_field(run: &mut World) -> Outcome {
     ))
 }
 
-/// A RawPut of an unknown column family, of a key over 8 KiB or of a value over 3 MiB is refused in the
-/// response's `error`, and nothing is written.
+// graded: 1 after 1.raw_put, chapter-1.md#the-error-contract
+/// An invalid RawPut is refused in the response's `error`, and writes nothing.
 ///
-/// Hint: check before you write; `stored_value` checks the value.
+/// This applies to an unknown column family, a key over 8 KiB, and a value over 3 MiB.
+///
+/// Hint: check before you write. `stored_value` checks the value.
 fn raw_put_refuses_in_its_error_field(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     let put = RawPutRequest { key: b"k".to_vec().into(), ..Default::default() };
@@ -157,7 +162,7 @@ fn raw_put_refuses_in_its_error_field(run: &mut World) -> Outcome {
     let seen = kv.call(RawGetRequest { key: b"k".to_vec().into(), ..Default::default() })?;
     if !seen.not_found {
         return Err(Failure::broke(
-            "a refused RawPut was written all the same",
+            "a refused RawPut was written anyway",
             "its column family is unknown, or its value too long",
             "RawGet finds the key",
         ));
@@ -175,7 +180,10 @@ fn raw_put_refuses_in_its_error_field(run: &mut World) -> Outcome {
     ))
 }
 
-/// A RawDelete of an unknown column family, or of a key over 8 KiB, is refused in the response's `error`.
+// graded: 1 after 1.raw_delete, chapter-1.md#the-error-contract
+/// An invalid RawDelete is refused in the response's `error`.
+///
+/// This applies to an unknown column family and to a key over 8 KiB.
 fn raw_delete_refuses_in_its_error_field(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     let cf = "nonsense".to_owned();
@@ -189,8 +197,11 @@ fn raw_delete_refuses_in_its_error_field(run: &mut World) -> Outcome {
     refused(&mut kv, long, "a long key", &KEY_WORDS)
 }
 
-/// RawScan's response has no `error` field. As in TiKV, a refusal is the `error` of a first and only pair; a
-/// valid scan has no such pair.
+// graded: 1 after 1.raw_scan, chapter-1.md#the-error-contract
+/// An invalid RawScan is refused in the `error` of a first and only pair.
+///
+/// As in TiKV, the response of RawScan has no `error` field. The answer to a valid scan has no such
+/// pair.
 fn raw_scan_refuses_in_a_first_pair(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     kv.write(vec![raw_pair(Cf::Default, b"k", b"v")])?;
@@ -207,8 +218,10 @@ fn raw_scan_refuses_in_a_first_pair(run: &mut World) -> Outcome {
     refused(&mut kv, request, "an unknown family", &["nonsense"])
 }
 
-/// All other raw calls refuse an unknown column family and an over-long key inside their response, too, and
-/// leave the data alone.
+// graded: 1 after 1.write, chapter-1.md#the-error-contract
+/// Every other invalid raw call is refused in its response, and changes nothing.
+///
+/// This applies to an unknown column family and to a key over 8 KiB.
 fn the_other_calls_refuse_in_the_response(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     kv.write(vec![raw_pair(Cf::Default, b"k", b"v")])?;
@@ -248,8 +261,11 @@ fn the_other_calls_refuse_in_the_response(run: &mut World) -> Outcome {
     }
 }
 
-/// When the storage says that the request is at the wrong place, the response says so in `region_error`, with
-/// all it knows, and has no other result. The client then finds the right place by itself.
+// graded: 1 after 1.raw_scan, chapter-1.md#the-error-contract
+/// A region error of the storage goes unchanged into the response's `region_error`.
+///
+/// The response has no other result. The region error contains details from the storage, such as
+/// the new leader, so the client can find the right store.
 fn a_region_error_goes_into_its_field(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     misplaced(&mut kv, RawGetRequest::default())?;
@@ -262,10 +278,13 @@ fn a_region_error_goes_into_its_field(run: &mut World) -> Outcome {
     misplaced(&mut kv, RawCasRequest::default())
 }
 
-/// The request's context goes to the storage with each call: it names the region that the client believes in. The
-/// storage of project 1 does not look; that of project 2 does, and refuses what it cannot place.
+// graded: 1 after 1.raw_scan, chapter-1.md#the-error-contract
+/// Each call passes the request's context to the storage.
 ///
-/// Hint: `context(request.context.as_ref())`, for a reader and for a write.
+/// The context names the region that the client expects. The storage of project 1 ignores it. That
+/// of project 2 uses it, and refuses requests for other regions.
+///
+/// Hint: pass `context(request.context.as_ref())` when you open a reader and when you write.
 fn the_storage_is_told_which_region_is_meant(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     kv.serve(7)?;
@@ -310,8 +329,11 @@ where
     ))
 }
 
-/// When the disk fails, nobody can tell whether a write happened. That is no answer for a response: the call ends
-/// in a gRPC status, which the client takes for what it is, unknown.
+// graded: 1 after 1.raw_scan, chapter-1.md#the-error-contract
+/// A failed disk is reported as a gRPC status, and never as a response.
+///
+/// After a disk error, the outcome of a write is unknown. A response would claim that the write
+/// happened or that it did not. The client treats a gRPC status as an unknown outcome.
 fn a_failing_disk_is_never_a_success(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     unwell(&mut kv, RawGetRequest::default())?;
@@ -330,17 +352,20 @@ fn unwell<C: Call>(kv: &mut Kv, request: C) -> Outcome {
             format!("the error {:?} says that it surely did not", status.text),
         )),
         Ok(response) => Err(Failure::broke(
-            format!("{} answers as if nothing were wrong", C::METHOD),
-            "the disk failed below it",
+            format!("{} answers as if the disk worked", C::METHOD),
+            "the storage reported a disk error",
             format!("the answer is {response:?}"),
         )),
     }
 }
 
-/// An answer over 64 MiB is refused with a gRPC status, and before it was built: one request must not use up the
-/// server's memory.
+// graded: 1 after 1.raw_scan, chapter-1.md#the-error-contract
+/// An answer over 64 MiB is refused with a gRPC status.
 ///
-/// Hint: `check_answer` after each pair, with the bytes so far.
+/// The refusal must come before the whole answer is in memory, so that one request cannot use up
+/// the server's memory.
+///
+/// Hint: call `check_answer` after each pair, with the total size so far.
 fn an_answer_that_is_too_large_is_refused(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     let value = vec![b'v'; 14 << 20];

@@ -1,7 +1,7 @@
-//! What survives when the process dies.
+//! Durability: the data that survives a crash.
 //!
-//! The disk is simulated: it keeps what was synced and loses, of the rest, what the seed says. A crash is
-//! a new store on those bytes.
+//! The disk is simulated. It keeps all synced data. The seed decides which unsynced data is lost.
+//! After a crash, a new store starts on the remaining bytes.
 
 use sim::disk::DiskOp;
 use sim::failure::{Failure, Outcome};
@@ -22,10 +22,13 @@ fn put(cf: Cf, key: &str, value: &str) -> Change {
     Change::Put(cf, key.into(), value.into())
 }
 
-/// When `write` has returned `Ok`, the client will be told that its data is safe. So it must be on disk
-/// before, not soon after: one commit with an fsync (`Durability::Immediate`).
+// graded: 1 after 1.write, seeds 4, chapter-1.md#crash-safety
+/// An acknowledged write survives a power failure.
 ///
-/// Hint: a commit without durability is visible to readers at once, and lost with the power.
+/// When `write` returns `Ok`, the client is told that its data is safe. So the data must be on the
+/// disk before that, in one commit with an fsync (`Durability::Immediate`).
+///
+/// Hint: readers see a commit without durability at once, but a power failure loses it.
 fn what_was_acknowledged_survives_a_power_cut(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     for round in 0..4 {
@@ -40,11 +43,11 @@ fn what_was_acknowledged_survives_a_power_cut(run: &mut World) -> Outcome {
             let seen = kv.get_now(cf, key.as_bytes())?;
             if seen.as_deref() != Some(expected.as_bytes()) {
                 return Err(Failure::broke(
-                    "an acknowledged write is gone after a power cut",
+                    "an acknowledged write is lost after a power failure",
                     format!(
-                        "write() returned Ok for {cf:?} {key:?}={expected:?}, then the power went"
+                        "write() returned Ok for {cf:?} {key:?}={expected:?}, then the power failed"
                     ),
-                    format!("after the restart {key:?} is {}", show_value(seen.as_ref())),
+                    format!("after the restart, {key:?} is {}", show_value(seen.as_ref())),
                 ));
             }
         }
@@ -52,11 +55,14 @@ fn what_was_acknowledged_survives_a_power_cut(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A batch is one unit: after a crash at any moment of its commit, all of its changes are there or none,
-/// over all column families. Everything later relies on it: data and the applied index in one batch
-/// (project 2), a lock and its value (project 4).
+// graded: 1 after 1.write, seeds 4, chapter-1.md#crash-safety
+/// After a crash, a batch is there as a whole or not at all.
 ///
-/// Hint: one engine batch for one `write`, not one for each change.
+/// This holds for a crash at any moment of the commit, and across all column families. Later
+/// projects rely on it. Project 2 writes data and the applied index in one batch, and project 4
+/// writes a lock and its value.
+///
+/// Hint: use one engine batch for one `write`, not one for each change.
 fn a_batch_survives_a_crash_as_a_whole_or_not_at_all(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     kv.write(CFS.map(|cf| put(cf, "k", "old")).to_vec())?;
@@ -67,7 +73,7 @@ fn a_batch_survives_a_crash_as_a_whole_or_not_at_all(run: &mut World) -> Outcome
         put(Cf::Write, "k", "new"),
     ])?;
     let ops: Vec<DiskOp> = kv.last_ops.clone();
-    // Cut the power before each operation of the commit, and after the last.
+    // Cut the power before each operation of the commit, and after the last one.
     for cut in 0..=ops.len() {
         let mut disk = before.clone();
         ops[..cut].iter().cloned().for_each(|op| disk.apply(op));
@@ -83,10 +89,10 @@ fn a_batch_survives_a_crash_as_a_whole_or_not_at_all(run: &mut World) -> Outcome
         if state != old && state != new {
             let shown: Vec<String> = state.iter().map(|v| show_value(v.as_ref())).collect();
             return Err(Failure::broke(
-                "a crash left a part of a batch",
-                "one batch put default k=new, deleted lock k and put write k=new; before it all three were \"old\"",
+                "after a crash, only a part of a batch is there",
+                "k was \"old\" in all column families; one batch put \"new\" in default, deleted k in lock and put \"new\" in write",
                 format!(
-                    "after a crash at step {cut} of {} of its commit they are {}",
+                    "after a crash at step {cut} of {} of the commit, the three values are {}",
                     ops.len(),
                     shown.join(", ")
                 ),
@@ -103,7 +109,8 @@ fn a_batch_survives_a_crash_as_a_whole_or_not_at_all(run: &mut World) -> Outcome
     Ok(())
 }
 
-/// A store that is stopped and started again has all its data, in every column family.
+// graded: 1 after 1.write, chapter-1.md#crash-safety
+/// A restarted store has all its data, in every column family.
 fn a_restart_finds_everything(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let keys: Vec<String> = (0..50).map(|i| format!("key{i:03}")).collect();
@@ -118,7 +125,7 @@ fn a_restart_finds_everything(run: &mut World) -> Outcome {
             if seen.as_deref() != Some(format!("{cf:?} {key}").as_bytes()) {
                 return Err(Failure::broke(
                     "data is gone after a restart",
-                    format!("{cf:?} {key:?} was written, and the store was stopped in peace"),
+                    format!("{cf:?} {key:?} was written, and the store was stopped normally"),
                     format!(
                         "started again on the same disk, it returns {}",
                         show_value(seen.as_ref())

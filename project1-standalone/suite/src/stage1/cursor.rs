@@ -1,4 +1,4 @@
-//! `StorageReader::iter_cf`: ranges, directions, seeks, and the border between column families.
+//! Tests of `StorageReader::iter_cf`: ranges, directions, seeks, and column families.
 
 use std::collections::BTreeMap;
 
@@ -19,11 +19,11 @@ pub(super) fn tests() -> Vec<Test<Standalone>> {
 
 type Map = BTreeMap<Vec<u8>, Vec<u8>>;
 
-/// What the moves of a cursor must give, from a map.
+/// The expected results of a cursor's moves, computed from a map.
 struct Model<'m> {
     pairs: Vec<(&'m Vec<u8>, &'m Vec<u8>)>,
     reverse: bool,
-    /// The place of the pair it stands on, plus one; 0 is before the first.
+    /// The index of the current pair plus one, or 0 before the first pair.
     at: usize,
 }
 
@@ -73,8 +73,8 @@ fn check(
     let seeks = moves.iter().any(|step| matches!(step, Move::Seek(_)));
     let how = if seeks { format!(" with these moves: {moves:?}") } else { String::new() };
     Err(Failure::broke(
-        format!("a cursor over {cf:?} [{}, {}) {way} goes astray{how}", show(start), show(end)),
-        format!("the data makes it {}", flat(&expected)),
+        format!("a cursor over {cf:?} [{}, {}) {way} is wrong{how}", show(start), show(end)),
+        format!("expected from the data: {}", flat(&expected)),
         format!("it returned {}", flat(&seen)),
     ))
 }
@@ -89,10 +89,12 @@ fn fill(kv: &mut Kv, cf: Cf, keys: &[&[u8]]) -> Outcome<Map> {
     Ok(map)
 }
 
-/// A cursor gives the pairs of `[start, end)` in order, or in reverse order, and then nothing, however
-/// often it is asked again.
+// graded: 1 after 1.write, chapter-1.md#cursors
+/// A cursor returns the pairs of `[start, end)` in its direction, and then nothing.
 ///
-/// Hint: the engine's cursor does all of it; give it the range and the direction that you were given.
+/// After the end, every further move returns nothing, too.
+///
+/// Hint: the engine's cursor does all of this. Pass the range and the direction on to it.
 fn a_cursor_walks_its_range_both_ways(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let map = fill(&mut kv, Cf::Default, &[b"", b"a", b"ab", b"b", b"b\x00", b"c", b"\xff\xff"])?;
@@ -113,9 +115,11 @@ fn a_cursor_walks_its_range_both_ways(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A cursor that comes to the end of its column family stops, even if others hold keys that would be
-/// next. With all families in one key space behind a prefix, forgetting to look at the prefix is the
-/// classic mistake.
+// graded: 1 after 1.write, chapter-1.md#cursors
+/// A cursor never leaves its column family.
+///
+/// It stops at the end of its column family, even if another one has the next key. If all column
+/// families share one key space and have prefixes, it is easy to forget the check of the prefix.
 fn a_cursor_stays_in_its_column_family(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let mut maps = Vec::new();
@@ -130,7 +134,10 @@ fn a_cursor_stays_in_its_column_family(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A cursor shows the moment of its reader, not the moment of each step.
+// graded: 1 after 1.write, chapter-1.md#cursors
+/// A cursor shows the data at the moment when its reader was opened.
+///
+/// Later writes do not change what it returns.
 fn a_cursor_keeps_its_moment(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let map = fill(&mut kv, Cf::Write, &[b"a", b"b", b"c"])?;
@@ -152,9 +159,11 @@ fn a_cursor_keeps_its_moment(run: &mut World) -> Outcome {
     ))
 }
 
-/// `seek` goes to the key, or if it is absent to the next one in the direction of travel; it may go back,
-/// and a key outside the range means the range's nearest end. Project 4's scanners jump over versions
-/// with it.
+// graded: 1 after 1.write, seeds 4, chapter-1.md#cursors
+/// `seek` moves to the key or, if it is absent, to the next one in the cursor's direction.
+///
+/// It may move back. A key outside the range counts as the nearest end of the range. Project 4's
+/// scanners use `seek` to skip versions.
 fn seek_goes_to_the_key_or_beyond_it(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let map = fill(&mut kv, Cf::Default, &[b"b", b"d", b"f", b"h", b"j"])?;

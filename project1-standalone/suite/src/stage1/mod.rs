@@ -1,4 +1,4 @@
-//! Stage 1: the storage first, then what must survive a crash, then the handlers.
+//! Stage 1: first the storage, then crashes, then the handlers.
 
 mod contract;
 mod crash;
@@ -17,7 +17,7 @@ use sim::harness::Test;
 
 use crate::protocol::Standalone;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Standalone>> {
     [
         storage::tests(),

@@ -1,4 +1,4 @@
-//! The whole stack against a map: random calls, crashes in between, every answer compared.
+//! Compares the whole store with a map, with random calls and crashes.
 
 use std::collections::BTreeMap;
 
@@ -17,18 +17,20 @@ pub(super) fn tests() -> Vec<Test<Standalone>> {
 
 type Maps = BTreeMap<Cf, BTreeMap<Vec<u8>, Vec<u8>>>;
 
-/// The keys are few and short, so that calls meet each other.
+/// Draws a key. There are only a few short keys, so that calls often use the same one.
 fn draw_key(kv: &mut Kv) -> Vec<u8> {
     const LETTERS: &[u8] = b"\x00ab\xff";
     let len = kv.rng().below(3);
     (0..len).map(|_| *kv.rng().pick(LETTERS)).collect()
 }
 
-/// Any sequence of calls answers as a sorted map per column family would, and a crash changes nothing: each
-/// call was answered, so each is durable.
+// graded: 1 after 1.raw_scan, seeds 8, chapter-1.md#the-whole-stack
+/// A store answers like one sorted map per column family, even after crashes.
 ///
-/// Hint: when only this test fails, look at the failing call, then for the smaller test of the same handler
-/// that should have caught it, and at what this one adds: other families, other calls, crashes.
+/// Every answered call is durable, so a crash changes nothing.
+///
+/// Hint: if only this test fails, look at the failing call and find the smaller test of its
+/// handler. Then think about what this test adds: other column families, other calls, crashes.
 fn a_store_behaves_like_a_map_over_crashes(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let mut maps: Maps = CFS.into_iter().map(|cf| (cf, BTreeMap::new())).collect();
@@ -88,7 +90,7 @@ fn check_get(kv: &mut Kv, cf: Cf, map: &Map, key: Vec<u8>, step: u32) -> Outcome
     }
     Err(Failure::broke(
         format!("call {step}: RawGet of {} in {cf:?} is wrong", show(&key)),
-        format!("the calls before make it {}", show_value(map.get(&key))),
+        format!("after the earlier calls, it must return {}", show_value(map.get(&key))),
         format!("it returned {}", show_value(seen.as_ref())),
     ))
 }
@@ -126,7 +128,7 @@ fn check_scan(kv: &mut Kv, cf: Cf, map: &Map, from: Vec<u8>, to: Vec<u8>, step: 
             show(low),
             show(high)
         ),
-        format!("the calls before make it {}", show_pairs(expected)),
+        format!("after the earlier calls, it must return {}", show_pairs(expected)),
         format!("it returned {}", show_pairs(seen)),
     ))
 }

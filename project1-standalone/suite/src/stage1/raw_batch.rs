@@ -1,5 +1,5 @@
-//! The calls with several keys, and delete_range. Their handlers are given; they stand on what the
-//! student wrote.
+//! Tests of the calls with several keys, and of delete_range. Their handlers are given, but they
+//! use the student's code.
 
 use proto::kvrpcpb::{
     KeyRange, KvPair, RawBatchDeleteRequest, RawBatchGetRequest, RawBatchPutRequest,
@@ -32,7 +32,7 @@ fn expect_pairs(what: &str, expected: &[(&[u8], &[u8])], seen: &[KvPair]) -> Out
     }
     Err(Failure::broke(
         format!("{what} returns the wrong pairs"),
-        format!("the data makes it {}", show_pairs(expected.iter().copied())),
+        format!("expected from the data: {}", show_pairs(expected.iter().copied())),
         format!(
             "it returned {}, errors: {}",
             show_pairs(plain),
@@ -45,7 +45,8 @@ fn batch_get(kv: &mut Kv, of: &[&[u8]]) -> Outcome<Vec<KvPair>> {
     Ok(kv.call(RawBatchGetRequest { keys: keys(of), ..Default::default() })?.pairs)
 }
 
-/// RawBatchGet returns the present keys, in the order of the request; absent ones are left out.
+// graded: 1 after 1.write, chapter-1.md#batches-and-ranges
+/// RawBatchGet returns the present keys in the order of the request, and leaves out absent ones.
 fn a_batch_get_leaves_absent_keys_out(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     kv.write(vec![raw_pair(Cf::Default, b"a", b"1"), raw_pair(Cf::Default, b"c", b"")])?;
@@ -53,7 +54,8 @@ fn a_batch_get_leaves_absent_keys_out(run: &mut World) -> Outcome {
     expect_pairs("RawBatchGet of c, b, a", &[(b"c", b""), (b"a", b"1")], &seen)
 }
 
-/// RawBatchPut and RawBatchDelete act on all their keys, in one batch of the storage.
+// graded: 1 after 1.write, chapter-1.md#batches-and-ranges
+/// RawBatchPut and RawBatchDelete change all their keys, in one batch of the storage.
 fn a_batch_put_and_a_batch_delete_act_on_all_keys(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let pair = |key: &'static [u8], value: &'static [u8]| KvPair {
@@ -75,8 +77,10 @@ fn a_batch_put_and_a_batch_delete_act_on_all_keys(run: &mut World) -> Outcome {
     expect_pairs("RawBatchGet after RawBatchDelete", &[(b"b", b"2")], &seen)
 }
 
-/// A batch with one pair over a limit, or with the wrong number of ttls, is refused in its `error`, and
-/// none of its pairs is written.
+// graded: 1 after 1.write, chapter-1.md#batches-and-ranges
+/// A RawBatchPut with one invalid pair is refused in its `error`, and writes nothing.
+///
+/// This applies to a pair over a limit, and to a wrong number of ttls.
 fn a_batch_put_with_one_bad_pair_writes_nothing(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let good =
@@ -97,8 +101,10 @@ fn a_batch_put_with_one_bad_pair_writes_nothing(run: &mut World) -> Outcome {
     expect_pairs("RawBatchGet after a refused RawBatchPut", &[], &batch_get(&mut kv, &[b"a"])?)
 }
 
-/// RawDeleteRange removes the raw keys of [start, end); an empty end means all that follow. Keys of
-/// other kinds stay.
+// graded: 1 after 1.write, chapter-1.md#batches-and-ranges
+/// RawDeleteRange removes exactly the raw keys of [start, end).
+///
+/// An empty end means all following raw keys. Keys of other kinds, such as a transaction's, stay.
 fn delete_range_removes_a_raw_range(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let all: [&[u8]; 5] = [b"a", b"b", b"c", b"d", b"\xff"];
@@ -119,14 +125,15 @@ fn delete_range_removes_a_raw_range(run: &mut World) -> Outcome {
     match kv.get_now(Cf::Default, b"x1")? {
         Some(_) => Ok(()),
         None => Err(Failure::broke(
-            "a raw range without an end removed what is not raw",
+            "a raw range without an end removed other data",
             "the engine key \"x1\" is a transaction's",
             "it is gone after RawDeleteRange [d, end)",
         )),
     }
 }
 
-/// RawBatchScan returns the pairs of its ranges one after the other, each with its own limit.
+// graded: 1 after 1.raw_scan, chapter-1.md#batches-and-ranges
+/// RawBatchScan returns the pairs of its ranges one range after the other, with the limit for each.
 fn a_batch_scan_puts_its_ranges_one_after_the_other(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let all: [&[u8]; 5] = [b"a", b"b", b"c", b"d", b"e"];

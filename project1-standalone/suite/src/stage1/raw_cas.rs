@@ -1,7 +1,7 @@
-//! Compare-and-swap, and the writes that must not fall between its read and its write.
+//! Tests of compare-and-swap, and of the writes that must not come between its read and its write.
 
 use prost::Message;
-use proto::kvrpcpb::{RawCasRequest, RawDeleteRequest, RawPutRequest};
+use proto::kvrpcpb::{RawCasRequest, RawDeleteRequest, RawGetRequest, RawPutRequest};
 use sim::failure::{Failure, Outcome, show};
 use sim::harness::Test;
 
@@ -11,6 +11,7 @@ use crate::world::{Call, Kv, World, raw_key, raw_pair};
 pub(super) fn tests() -> Vec<Test<Standalone>> {
     sim::tests!("raw_cas.rs":
         a_swap_happens_only_if_the_value_is_the_expected_one,
+        a_swap_can_delete_the_key,
         of_concurrent_swaps_one_wins,
         an_atomic_put_does_not_fall_into_a_swap,
         an_atomic_delete_does_not_fall_into_a_swap,
@@ -28,8 +29,33 @@ fn cas(key: &[u8], expected: Option<&[u8]>, value: &[u8]) -> RawCasRequest {
     }
 }
 
-/// RawCompareAndSwap writes only if the present value is the expected one; its answer tells what was
-/// found, whether or not it was swapped.
+// graded: 1 after 1.raw_get, chapter-1.md#compare-and-swap
+/// With `delete`, RawCompareAndSwap removes the key if it has the expected value.
+///
+/// An absent key is not the same as an empty value.
+fn a_swap_can_delete_the_key(run: &mut World) -> Outcome {
+    let mut kv = Kv::on_disk(run)?;
+    let delete = |expected| RawCasRequest { delete: true, ..cas(b"k", expected, b"ignored") };
+    kv.call(cas(b"k", None, b"a"))?;
+    for (expected, swapped, left) in [(&b"x"[..], false, Some(&b"a"[..])), (b"a", true, None)] {
+        let seen = kv.call(delete(Some(expected)))?;
+        let there = kv.call(RawGetRequest { key: b"k".to_vec().into(), ..Default::default() })?;
+        let found = (!there.not_found).then_some(&there.value[..]);
+        if seen.succeed != swapped || seen.previous_value != b"a"[..] || found != left {
+            return Err(Failure::broke(
+                "a compare-and-swap with `delete` is wrong",
+                format!("k held \"a\", and was to be deleted if it held {}", show(expected)),
+                format!("the answer was {seen:?}, and k holds {found:?} now"),
+            ));
+        }
+    }
+    Ok(())
+}
+
+// graded: 1 after 1.write, chapter-1.md#compare-and-swap
+/// RawCompareAndSwap writes only if the key has the expected value.
+///
+/// The answer has the value that was found, whether or not the swap happened.
 fn a_swap_happens_only_if_the_value_is_the_expected_one(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     // expected, new value, found, swapped
@@ -60,8 +86,11 @@ fn a_swap_happens_only_if_the_value_is_the_expected_one(run: &mut World) -> Outc
     Ok(())
 }
 
-/// Of several compare-and-swaps that expect the same value, exactly one succeeds, in whatever order they
-/// run. The handler reads and then writes: the latch keeps the others out in between.
+// graded: 1 after 1.write, seeds 4, chapter-1.md#compare-and-swap
+/// Of several concurrent swaps that expect the same value, exactly one succeeds.
+///
+/// This holds for every order in which they run. The handler reads and then writes, and its latch
+/// excludes the other calls in between.
 fn of_concurrent_swaps_one_wins(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let mut present: Option<Vec<u8>> = None;
@@ -80,7 +109,7 @@ fn of_concurrent_swaps_one_wins(run: &mut World) -> Outcome {
             return Err(Failure::broke(
                 "two clients swapped the same value, or none did",
                 format!("4 clients expected {present:?} at once"),
-                format!("{} of them were told that they swapped it", winners.len()),
+                format!("{} of them got the answer that the swap succeeded", winners.len()),
             ));
         };
         present = Some(format!("{round}-{winner}").into_bytes());
@@ -88,8 +117,8 @@ fn of_concurrent_swaps_one_wins(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Runs one swap and one other write together, under many orders, and counts what must not be: the other
-/// write is answered, and yet the swap, which expected the old value, wrote over it.
+/// Runs one swap and another write together, in many orders. Fails if the other write is answered
+/// but lost: the swap expected the old value and overwrote the new one.
 fn race<C: Call>(run: &mut World, name: &str, other: &C) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     for _ in 0..20 {
@@ -111,16 +140,14 @@ fn race<C: Call>(run: &mut World, name: &str, other: &C) -> Outcome {
         }
         let left = kv.get_now(Cf::Default, &raw_key(b"k"))?;
         let is_swap = left.as_ref().is_some_and(|value| value.starts_with(b"swapped"));
-        // Either order is fine: the swap first (then the other write is last), or the other write
-        // first (then the swap found another value).
+        // Both orders are correct. If the swap is first, the other write is the last one. If the
+        // other write is first, the swap finds another value and fails.
         if swapped && is_swap {
             return Err(Failure::broke(
                 format!(
-                    "a {name} with for_cas fell between the read and the write of a compare-and-swap"
+                    "a {name} with for_cas took effect between the read and the write of a compare-and-swap"
                 ),
-                format!(
-                    "the swap expected \"old\", so it happened before the {name}; both were answered"
-                ),
+                format!("the swap found \"old\", so it happened before the {name}; both succeeded"),
                 format!(
                     "but the {name} is lost: the key holds {}",
                     left.map_or_else(|| "nothing".into(), |value| show(&value))
@@ -131,11 +158,14 @@ fn race<C: Call>(run: &mut World, name: &str, other: &C) -> Outcome {
     Ok(())
 }
 
-/// A put with `for_cas` is linearizable with compare-and-swap on its key: it happens before the swap's
-/// read, or after its write.
+// graded: 1 after 1.raw_put, seeds 4, chapter-1.md#compare-and-swap
+/// A put with `for_cas` is linearizable with compare-and-swap on its key.
 ///
-/// Hint: hold the guard of `latch_for_cas` in a variable until the write is done. `let _ = ...` drops it at
-/// once; `let _latch = ...` does not. And it is the latch of the user's key, without a prefix.
+/// It happens before the swap's read or after the swap's write.
+///
+/// Hint: keep the guard of `latch_for_cas` in a variable until the write is done. `let _latch =
+/// ...` keeps it, but `let _ = ...` drops it at once. The latch belongs to the user's key, without
+/// a prefix.
 fn an_atomic_put_does_not_fall_into_a_swap(run: &mut World) -> Outcome {
     let put = RawPutRequest {
         key: b"k".to_vec().into(),
@@ -146,17 +176,23 @@ fn an_atomic_put_does_not_fall_into_a_swap(run: &mut World) -> Outcome {
     race(run, "RawPut", &put)
 }
 
-/// A delete with `for_cas` is linearizable with compare-and-swap on its key, as a put is.
+// graded: 1 after 1.raw_delete, seeds 4, chapter-1.md#compare-and-swap
+/// A delete with `for_cas` is linearizable with compare-and-swap on its key.
 ///
-/// Hint: the same guard as in `raw_put`.
+/// It happens before the swap's read or after the swap's write.
+///
+/// Hint: use the same guard as in `raw_put`.
 fn an_atomic_delete_does_not_fall_into_a_swap(run: &mut World) -> Outcome {
     let delete =
         RawDeleteRequest { key: b"k".to_vec().into(), for_cas: true, ..Default::default() };
     race(run, "RawDelete", &delete)
 }
 
-/// A handler that writes what it computed from a read passes the reader's term on; a storage whose term
-/// has changed since refuses the write. Without it, a swap could span two leaderships and undo a write it
+// graded: 1 after 1.write, chapter-1.md#compare-and-swap
+/// A write that was computed from a read is refused if the storage's term has changed.
+///
+/// The handler copies the reader's term into the context of its write, and the storage compares it.
+/// Otherwise a swap could read under one leader and write under the next, and undo a write that it
 /// never saw.
 fn a_swap_computed_in_an_older_term_is_refused(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;

@@ -1,4 +1,4 @@
-//! RawDelete, seen from the storage below it.
+//! Tests of RawDelete. They check the data in the storage, and the answers of RawGet.
 
 use proto::kvrpcpb::{RawDeleteRequest, RawDeleteResponse, RawGetRequest};
 use sim::failure::{Failure, Outcome, show};
@@ -24,7 +24,7 @@ fn delete(kv: &mut Kv, cf: &str, key: &[u8]) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        "a valid RawDelete was not simply accepted",
+        "a valid RawDelete was not accepted",
         format!("asked to delete {} in {cf:?}", show(key)),
         format!("answered: {seen:?}, where every field should be empty"),
     ))
@@ -44,7 +44,10 @@ fn expect_present(kv: &mut Kv, cf: Cf, key: &[u8], present: bool) -> Outcome {
     ))
 }
 
-/// An answered delete has removed the key from the storage: its engine key, `keys::raw_key`.
+// graded: 1 after 1.raw_delete, chapter-1.md#the-raw-handlers
+/// When a delete is answered, the key is no longer in the storage.
+///
+/// The storage has the key under its engine key, `keys::raw_key`.
 fn a_deleted_key_is_gone(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     kv.write(vec![raw_pair(Cf::Default, b"k", b"v"), raw_pair(Cf::Default, b"", b"v")])?;
@@ -55,7 +58,8 @@ fn a_deleted_key_is_gone(run: &mut World) -> Outcome {
     expect_present(&mut kv, Cf::Default, b"", false)
 }
 
-/// A delete removes one key of one column family.
+// graded: 1 after 1.raw_delete, chapter-1.md#the-raw-handlers
+/// A delete removes exactly one key of one column family.
 fn a_delete_leaves_other_keys_and_families(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     for key in [&b"j"[..], b"k", b"k\x00", b"l"] {
@@ -72,7 +76,10 @@ fn a_delete_leaves_other_keys_and_families(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Deleting what is not there is answered like any delete: clients repeat what they had no answer to.
+// graded: 1 after 1.raw_delete, chapter-1.md#the-raw-handlers
+/// A delete of an absent key is answered like any other delete.
+///
+/// Clients repeat a delete when they got no answer, so the key may already be gone.
 fn a_delete_of_an_absent_key_is_answered(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     delete(&mut kv, "default", b"never")?;
@@ -81,7 +88,8 @@ fn a_delete_of_an_absent_key_is_answered(run: &mut World) -> Outcome {
     delete(&mut kv, "default", b"k")
 }
 
-/// After a delete, a get answers `not_found`.
+// graded: 1 after 1.raw_delete, chapter-1.md#the-raw-handlers
+/// After a delete, a get of the key answers `not_found`.
 fn a_get_after_a_delete_finds_nothing(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     kv.write(vec![raw_pair(Cf::Write, b"k", b"v")])?;

@@ -1,4 +1,5 @@
-//! RawGet. The data lies there already; nothing depends on other handlers.
+//! Tests of RawGet. The test data is written directly to the storage, so mistakes in other handlers
+//! do not make these tests fail.
 
 use proto::kvrpcpb::{RawGetRequest, RawGetResponse};
 use sim::failure::{Failure, Outcome, show};
@@ -33,14 +34,17 @@ fn expect(kv: &mut Kv, cf: &str, key: &[u8], expected: Option<&[u8]>, why: &str)
     }
     Err(Failure::broke(
         format!("RawGet of {} in column family {cf:?} is wrong: {why}", show(key)),
-        format!("right would be {right:?}"),
-        format!("the answer is  {seen:?}"),
+        format!("expected: {right:?}"),
+        format!("answered: {seen:?}"),
     ))
 }
 
-/// RawGet returns the value of a key, and leaves `not_found`, `error` and `region_error` empty.
+// graded: 1 after 1.raw_get, chapter-1.md#the-raw-handlers
+/// RawGet returns the value of a present key, and leaves `not_found`, `error` and `region_error`
+/// empty.
 ///
-/// Hint: a user's key is stored under `keys::raw_key`; `read_live` does that, and takes off the expiry.
+/// Hint: a user's key is stored under `keys::raw_key`. `read_live` adds that prefix and removes the
+/// expiry from the value.
 fn a_present_key_is_returned(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     kv.write(vec![
@@ -51,7 +55,8 @@ fn a_present_key_is_returned(run: &mut World) -> Outcome {
     expect(&mut kv, "default", b"", Some(b"empty key"), "the empty key is a key, and it is there")
 }
 
-/// An absent key is `not_found`, and nothing else: not an error, and no value.
+// graded: 1 after 1.raw_get, chapter-1.md#the-raw-handlers
+/// For an absent key, RawGet answers only `not_found`, with no error and no value.
 fn an_absent_key_is_not_found(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     kv.write(vec![raw_pair(Cf::Default, b"kk", b"value")])?;
@@ -59,15 +64,21 @@ fn an_absent_key_is_not_found(run: &mut World) -> Outcome {
     expect(&mut kv, "default", b"kkk", None, "this key is absent, only a shorter one is there")
 }
 
-/// An empty value is a value: `not_found` is false. It is the only way for a client to tell the two
-/// apart, since an absent field and an empty one are the same in protobuf.
+// graded: 1 after 1.raw_get, chapter-1.md#the-raw-handlers
+/// An empty value is a value: `not_found` is false.
+///
+/// A client needs `not_found` to tell an empty value from an absent key. In protobuf, an absent
+/// field and an empty one look the same.
 fn an_empty_value_is_found(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     kv.write(vec![raw_pair(Cf::Default, b"k", b"")])?;
     expect(&mut kv, "default", b"k", Some(b""), "the key is there, with an empty value")
 }
 
-/// The request names the column family; the empty name means `default`.
+// graded: 1 after 1.raw_get, chapter-1.md#the-raw-handlers
+/// RawGet reads the column family that the request names.
+///
+/// The empty name means `default`.
 fn the_column_family_is_the_one_asked_for(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     kv.write(CFS.map(|cf| raw_pair(cf, b"k", cf_name(cf).as_bytes())).to_vec())?;
@@ -79,10 +90,12 @@ fn the_column_family_is_the_one_asked_for(run: &mut World) -> Outcome {
     expect(&mut kv, "write", b"only", None, "the key is in another column family")
 }
 
-/// A value whose time is over is absent, though its bytes are still there: nothing removes them but the
-/// next write.
+// graded: 1 after 1.raw_get, chapter-1.md#expiry
+/// An expired value is absent.
 ///
-/// Hint: `read_live` knows the clock.
+/// Its bytes are still in the storage, because only the next write removes them.
+///
+/// Hint: `read_live` checks the clock.
 fn an_expired_value_is_not_found(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     kv.write(vec![Change::Put(Cf::Default, raw_key(b"k"), raw_value(b"v", 1000))])?;

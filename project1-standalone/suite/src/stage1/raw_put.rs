@@ -1,4 +1,4 @@
-//! RawPut, seen from the storage below it and from RawGet.
+//! Tests of RawPut. They check the data in the storage, and the answers of RawGet.
 
 use proto::kvrpcpb::{RawGetRequest, RawPutRequest, RawPutResponse};
 use sim::failure::{Failure, Outcome, show};
@@ -24,7 +24,7 @@ fn put(kv: &mut Kv, request: RawPutRequest) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        "a valid RawPut was not simply accepted",
+        "a valid RawPut was not accepted",
         format!("asked: {text}"),
         format!("answered: {seen:?}, where every field should be empty"),
     ))
@@ -55,8 +55,11 @@ fn expect_stored(kv: &mut Kv, cf: Cf, key: &[u8], expected: Option<Vec<u8>>) -> 
     ))
 }
 
-/// An answered put is in the storage: the value and its expiry (`stored_value`), under the engine key
-/// of its key (`keys::raw_key`).
+// graded: 1 after 1.raw_put, chapter-1.md#the-raw-handlers
+/// An answered put is in the storage.
+///
+/// The storage has the value and its expiry (`stored_value`) under the engine key
+/// (`keys::raw_key`).
 ///
 /// Hint: await the write before you answer.
 fn a_put_is_stored(run: &mut World) -> Outcome {
@@ -67,7 +70,8 @@ fn a_put_is_stored(run: &mut World) -> Outcome {
     expect_stored(&mut kv, Cf::Default, b"", Some(raw_value(b"", 0)))
 }
 
-/// A put of a present key replaces its value, and leaves its neighbours.
+// graded: 1 after 1.raw_put, chapter-1.md#the-raw-handlers
+/// A put of a present key replaces its value, and leaves all other keys unchanged.
 fn a_put_replaces(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     kv.write(vec![raw_pair(Cf::Default, b"k", b"old"), raw_pair(Cf::Default, b"kk", b"old")])?;
@@ -76,7 +80,8 @@ fn a_put_replaces(run: &mut World) -> Outcome {
     expect_stored(&mut kv, Cf::Default, b"kk", Some(raw_value(b"old", 0)))
 }
 
-/// A put goes to the column family it names, and to no other.
+// graded: 1 after 1.raw_put, chapter-1.md#the-raw-handlers
+/// A put writes to the column family that it names, and to no other.
 fn a_put_goes_to_its_column_family(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     put(&mut kv, request("write", b"k", b"v"))?;
@@ -85,10 +90,13 @@ fn a_put_goes_to_its_column_family(run: &mut World) -> Outcome {
     expect_stored(&mut kv, Cf::Lock, b"k", None)
 }
 
-/// A value with a ttl is stored with the second at which it expires, not with the ttl: a replica that
-/// applies the write later must come to the same second. ttl 0 means for ever.
+// graded: 1 after 1.raw_put, chapter-1.md#expiry
+/// A value with a ttl is stored with the second at which it expires.
 ///
-/// Hint: `stored_value` takes the request's `ttl`.
+/// The ttl itself would be wrong: a replica may apply the write later, and must get the same
+/// second. A ttl of 0 means that the value never expires.
+///
+/// Hint: pass the request's `ttl` to `stored_value`.
 fn an_expiry_is_stored_as_a_point_in_time(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     kv.set_clock(1000)?;
@@ -98,7 +106,8 @@ fn an_expiry_is_stored_as_a_point_in_time(run: &mut World) -> Outcome {
     expect_stored(&mut kv, Cf::Default, b"far", Some(raw_value(b"v", u64::MAX)))
 }
 
-/// What a put stored, a get returns: through the handlers, for many keys and any bytes.
+// graded: 1 after 1.raw_put, seeds 4, chapter-1.md#the-raw-handlers
+/// A get returns exactly the value that the last put stored, for any key and any bytes.
 fn a_get_after_a_put_returns_it(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     for _ in 0..30 {

@@ -1,4 +1,4 @@
-//! RawScan: limits, bounds, directions, column families.
+//! Tests of RawScan: limits, bounds, directions, column families.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ fn ask(start: &[u8], end: &[u8], limit: u32) -> RawScanRequest {
     }
 }
 
-/// What a scan of `map` must return, in the words of the request.
+/// Returns the expected pairs of a scan of `map`, with the bounds as in the request.
 fn model(map: &Map, request: &RawScanRequest) -> Vec<(Vec<u8>, Vec<u8>)> {
     let (low, high) = if request.reverse {
         (&request.end_key, &request.start_key)
@@ -77,8 +77,8 @@ fn check(kv: &mut Kv, map: &Map, request: RawScanRequest) -> Outcome {
         show_pairs(pairs.iter().map(|(key, value)| (&key[..], &value[..])))
     };
     Err(Failure::broke(
-        format!("{what}, is wrong"),
-        format!("the data makes it {}", text(&expected)),
+        format!("{what}, returned a wrong result"),
+        format!("expected from the data: {}", text(&expected)),
         match error {
             Some(error) => format!("it returned an error: {error:?}"),
             None => format!("it returned {}", text(&seen)),
@@ -94,9 +94,12 @@ fn fill(kv: &mut Kv, keys: &[&[u8]]) -> Outcome<Map> {
 
 const KEYS: [&[u8]; 6] = [b"a", b"aa", b"b", b"c\x00", b"d", b"\xff\xfe"];
 
-/// A scan returns the pairs of its range in ascending order of their keys. An empty end means no bound.
+// graded: 1 after 1.raw_scan, chapter-1.md#scans
+/// A scan returns the pairs of its range in ascending order of their keys.
 ///
-/// Hint: keys come back as the user wrote them: `keys::user_key`.
+/// An empty end means that the range has no upper bound.
+///
+/// Hint: return the keys as the user wrote them, with `keys::user_key`.
 fn a_scan_returns_the_range_in_order(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     let map = fill(&mut kv, &KEYS)?;
@@ -107,10 +110,13 @@ fn a_scan_returns_the_range_in_order(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A scan returns at most `limit` pairs, and a limit of 0 asks for none. One pair too many crashes a
-/// client: the official one subtracts what it got from what it wanted, in an unsigned number.
+// graded: 1 after 1.raw_scan, chapter-1.md#scans
+/// A scan returns at most `limit` pairs, and none if the limit is 0.
 ///
-/// Hint: look at the limit before you take a pair, not after.
+/// One pair too many crashes the official client, which subtracts the number of received pairs from
+/// the limit in an unsigned integer.
+///
+/// Hint: check the limit before you take a pair, not after.
 fn the_limit_is_kept_exactly(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     let map = fill(&mut kv, &KEYS)?;
@@ -122,6 +128,7 @@ fn the_limit_is_kept_exactly(run: &mut World) -> Outcome {
     Ok(())
 }
 
+// graded: 1 after 1.raw_scan, chapter-1.md#scans
 /// A range includes its start key and excludes its end key, whether or not they are present.
 fn the_start_is_in_and_the_end_is_out(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
@@ -134,8 +141,11 @@ fn the_start_is_in_and_the_end_is_out(run: &mut World) -> Outcome {
     check(&mut kv, &map, ask(b"a\x00", b"c", 10))
 }
 
-/// With `reverse` the request is turned round: `start_key` is the upper bound and is excluded (empty: no
-/// bound), `end_key` the lower one and is included; pairs come in descending order.
+// graded: 1 after 1.raw_scan, chapter-1.md#scans
+/// With `reverse`, a scan returns the pairs from the upper bound down to the lower bound.
+///
+/// The bounds swap their roles. `start_key` is the upper bound and is excluded; if it is empty,
+/// there is no upper bound. `end_key` is the lower bound and is included.
 fn a_reverse_scan_goes_down_from_its_upper_bound(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     let map = fill(&mut kv, &KEYS)?;
@@ -149,7 +159,10 @@ fn a_reverse_scan_goes_down_from_its_upper_bound(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A scan sees one column family; where its keys end, the scan ends, though others have more.
+// graded: 1 after 1.raw_scan, chapter-1.md#scans
+/// A scan returns pairs of one column family only.
+///
+/// It ends after the last key of that column family, even if others have larger keys.
 fn a_scan_ends_with_its_column_family(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     let families = CFS.into_iter().zip([[&b"a"[..], b"x"], [b"b", b"y"], [b"c", b"z"]]);
@@ -159,7 +172,7 @@ fn a_scan_ends_with_its_column_family(run: &mut World) -> Outcome {
         kv.write(map.iter().map(|(k, v)| raw_pair(cf, k, v)).collect())?;
         maps.push((cf, map));
     }
-    // Transactional data of the same store must not show up in a raw scan, either.
+    // Transactional data in the same store must not appear in a raw scan, either.
     kv.write(vec![Change::Put(Cf::Default, b"xkey".to_vec(), raw_value(b"a transaction's", 0))])?;
     for (cf, map) in &maps {
         for reverse in [false, true] {
@@ -170,16 +183,18 @@ fn a_scan_ends_with_its_column_family(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// With `key_only` the values stay behind; the keys are the same.
+// graded: 1 after 1.raw_scan, chapter-1.md#scans
+/// With `key_only`, a scan returns the same keys with empty values.
 fn keys_only_leaves_the_values_out(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     let map = fill(&mut kv, &KEYS)?;
     check(&mut kv, &map, RawScanRequest { key_only: true, ..ask(b"", b"", 4) })
 }
 
-/// An expired pair is absent: it is not returned, and it does not use up the limit.
+// graded: 1 after 1.raw_scan, chapter-1.md#expiry
+/// A scan does not return an expired pair, and does not count it towards the limit.
 ///
-/// Hint: count pairs that you return, not pairs that you pass.
+/// Hint: count the pairs that you return, not the pairs that you see.
 fn an_expired_pair_is_neither_returned_nor_counted(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     let map = fill(&mut kv, &KEYS)?;
@@ -196,7 +211,8 @@ fn an_expired_pair_is_neither_returned_nor_counted(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A scan after a put or a delete shows it.
+// graded: 1 after 1.raw_scan, chapter-1.md#scans
+/// A scan sees all earlier puts and deletes.
 fn a_scan_sees_the_latest_writes(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     let mut map = fill(&mut kv, &KEYS)?;

@@ -1,4 +1,4 @@
-//! Expiry, through the handlers and under a clock that the judge sets.
+//! Tests of expiry through the handlers. The judge sets the clock.
 
 use proto::kvrpcpb::{
     KvPair, RawBatchPutRequest, RawCasRequest, RawGetKeyTtlRequest, RawPutRequest,
@@ -23,8 +23,8 @@ fn expect_ttl(kv: &mut Kv, key: &[u8], expected: Option<u64>) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        format!("the time that {} still has is wrong", show(key)),
-        expected.map_or("it is over: not_found".into(), |ttl| format!("{ttl} s (0: for ever)")),
+        format!("the remaining ttl of {} is wrong", show(key)),
+        expected.map_or("it has expired: not_found".into(), |ttl| format!("{ttl} s (0: never)")),
         format!("RawGetKeyTTL answers ttl={} not_found={}", seen.ttl, seen.not_found),
     ))
 }
@@ -35,8 +35,10 @@ fn put(kv: &mut Kv, key: &[u8], ttl: u64) -> Outcome {
     Ok(())
 }
 
-/// RawGetKeyTTL answers the seconds that are left, 0 for a value that never expires, and `not_found`
-/// when the time is over. A later put sets the time anew.
+// graded: 1 after 1.raw_put, chapter-1.md#expiry
+/// RawGetKeyTTL answers the seconds until the value expires, or `not_found` if it has expired.
+///
+/// For a value that never expires, it answers 0. A later put replaces the expiry.
 fn a_ttl_counts_down_and_ends(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     kv.set_clock(1000)?;
@@ -52,7 +54,8 @@ fn a_ttl_counts_down_and_ends(run: &mut World) -> Outcome {
     expect_ttl(&mut kv, b"k", Some(0))
 }
 
-/// RawBatchPut has a ttl for each pair, or one for all, or none.
+// graded: 1 after 1.write, chapter-1.md#expiry
+/// RawBatchPut accepts one ttl per pair, one ttl for all pairs, or none.
 fn each_pair_of_a_batch_has_its_own_ttl(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     kv.set_clock(50)?;
@@ -71,7 +74,8 @@ fn each_pair_of_a_batch_has_its_own_ttl(run: &mut World) -> Outcome {
     expect_ttl(&mut kv, b"b", Some(30))
 }
 
-/// An expired value is absent for compare-and-swap, too.
+// graded: 1 after 1.raw_put, chapter-1.md#expiry
+/// For compare-and-swap, an expired value is absent.
 fn an_expired_value_can_be_swapped_as_absent(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     kv.set_clock(100)?;

@@ -1,4 +1,4 @@
-//! `Storage::write` and `Storage::reader` on the student's `StandaloneStorage`.
+//! Tests of `Storage::write` and `Storage::reader` on the student's `StandaloneStorage`.
 
 use sim::failure::{Failure, Outcome, show};
 use sim::harness::Test;
@@ -27,9 +27,9 @@ fn expect_value(kv: &mut Kv, cf: Cf, key: &[u8], expected: Option<&[u8]>, why: &
         return Ok(());
     }
     Err(Failure::broke(
-        format!("a reader does not see what was written: {why}"),
+        format!("a reader returns the wrong value: {why}"),
         format!(
-            "{cf:?} {} must be {}",
+            "the value of {} in {cf:?} must be {}",
             show(key),
             show_value(expected.map(<[u8]>::to_vec).as_ref())
         ),
@@ -45,10 +45,10 @@ fn delete(cf: Cf, key: &[u8]) -> Change {
     Change::Delete(cf, key.to_vec())
 }
 
-/// A store that was never written to can be read: no key has a value, and a cursor finds no pair, in every
-/// column family.
+// graded: 1 after 1.read, chapter-1.md#storage
+/// A new store is empty: no key has a value, and a cursor finds no pair, in any column family.
 ///
-/// Hint: a reader is a snapshot of the engine (`Engine::snapshot`), wrapped in an `EngineReader`.
+/// Hint: a reader is a snapshot of the engine (`Engine::snapshot`) in an `EngineReader`.
 fn a_new_store_is_empty(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let reader = kv.open_reader(1)?;
@@ -69,10 +69,12 @@ fn a_new_store_is_empty(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// When `write` has returned, every reader that is opened from then on sees the batch: this is the
-/// first half of the contract of `Storage` (see the module `storage`).
+// graded: 1 after 1.write, chapter-1.md#storage
+/// A reader sees every batch whose `write` returned before the reader was opened.
 ///
-/// Hint: nothing may wait in a buffer of yours; commit before you return.
+/// This is part of the contract of `Storage` (see the module `storage`).
+///
+/// Hint: do not leave anything in a buffer. Commit before you return.
 fn a_write_is_seen_by_the_next_reader(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     expect_value(&mut kv, Cf::Default, b"k", None, "nothing was written yet")?;
@@ -86,10 +88,13 @@ fn a_write_is_seen_by_the_next_reader(run: &mut World) -> Outcome {
     expect_value(&mut kv, Cf::Default, b"l", Some(b"three"), "only its neighbour was deleted")
 }
 
-/// A key with an empty value is present. TiKV accepts empty values, and its clients tell them from
-/// absent keys, so storage must, too.
+// graded: 1 after 1.write, chapter-1.md#storage
+/// A key with an empty value is present.
 ///
-/// Hint: an `Option` says "absent"; an empty vector does not.
+/// TiKV accepts empty values, and its clients distinguish them from absent keys. So the storage
+/// must do the same.
+///
+/// Hint: `None` means absent, and an empty vector does not.
 fn an_empty_value_is_not_an_absent_one(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     kv.write(vec![put(Cf::Default, b"k", b""), put(Cf::Write, b"", b"v")])?;
@@ -97,10 +102,12 @@ fn an_empty_value_is_not_an_absent_one(run: &mut World) -> Outcome {
     expect_value(&mut kv, Cf::Write, b"", Some(b"v"), "a value was put at the empty key")
 }
 
-/// The changes of a batch count in their order: of two on one key, the later one wins. A handler may
-/// delete a range and put a key of it again in one batch.
+// graded: 1 after 1.write, chapter-1.md#storage
+/// The changes of a batch take effect in their order, so the last change of a key wins.
 ///
-/// Hint: go through the batch once, from the front; do not sort it by kind.
+/// For example, a handler may delete a range and then put one of its keys, in the same batch.
+///
+/// Hint: go through the batch once, from the front. Do not sort it by kind.
 fn a_batch_is_applied_in_its_order(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let cf = Cf::Lock;
@@ -120,8 +127,10 @@ fn a_batch_is_applied_in_its_order(run: &mut World) -> Outcome {
     expect_value(&mut kv, cf, b"d", Some(b"1"), "the batch deleted its range, then put it")
 }
 
-/// Deleting what is not there is success: the state after it is the one that was asked for. Clients
-/// repeat deletes whose answer was lost.
+// graded: 1 after 1.write, chapter-1.md#storage
+/// Deleting an absent key succeeds.
+///
+/// The key is absent afterwards, as requested. Clients repeat deletes whose answer was lost.
 fn deleting_an_absent_key_is_no_error(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     kv.write(vec![delete(Cf::Default, b"never"), put(Cf::Default, b"k", b"v")])?;
@@ -129,9 +138,12 @@ fn deleting_an_absent_key_is_no_error(run: &mut World) -> Outcome {
     expect_value(&mut kv, Cf::Default, b"k", Some(b"v"), "only other keys were deleted")
 }
 
-/// A range includes its start and excludes its end, and an inverted or empty one holds nothing.
+// graded: 1 after 1.write, chapter-1.md#storage
+/// A deleted range includes its start and excludes its end.
 ///
-/// Hint: pass the range on as it is; the engine knows the rule.
+/// An inverted or empty range deletes nothing.
+///
+/// Hint: pass the range on unchanged. The engine follows the same rule.
 fn delete_range_takes_its_start_and_leaves_its_end(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let keys: [&[u8]; 5] = [b"a", b"b", b"bb", b"c", b"d"];
@@ -154,10 +166,13 @@ fn delete_range_takes_its_start_and_leaves_its_end(run: &mut World) -> Outcome {
     expect_value(&mut kv, Cf::Lock, b"b", Some(b"v"), "the range was of another column family")
 }
 
-/// A column family is a key space of its own: the same key has a value in each, and deleting it in one
-/// leaves the others.
+// graded: 1 after 1.write, chapter-1.md#storage
+/// A column family is a separate key space.
 ///
-/// Hint: does every branch of your `match` pass on the `cf` of its change?
+/// The same key can have a different value in each column family. Deleting it in one does not
+/// change the others.
+///
+/// Hint: check that every branch of your `match` passes on the `cf` of its change.
 fn column_families_are_separate(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let values = [&b"in default"[..], b"in lock", b"in write"];
@@ -170,8 +185,10 @@ fn column_families_are_separate(run: &mut World) -> Outcome {
     expect_value(&mut kv, Cf::Write, b"k", Some(values[2]), "it was deleted in another family")
 }
 
-/// A reader sees the moment at which it was opened, however often it is asked and whatever is written
-/// in between. A scan that saw half of a batch would break every promise made on top of it.
+// graded: 1 after 1.write, chapter-1.md#storage
+/// A reader always shows the data at the moment when it was opened.
+///
+/// Writes that come later do not change its answers. Otherwise a scan could see half of a batch.
 ///
 /// Hint: take one snapshot when the reader is opened, not one for each read.
 fn a_reader_keeps_its_moment(run: &mut World) -> Outcome {
@@ -209,8 +226,11 @@ fn a_reader_keeps_its_moment(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A batch that names a column family which does not exist is refused, and nothing of it happens: all or
-/// nothing. The error is definite: it surely did not happen.
+// graded: 1 after 1.write, chapter-1.md#storage
+/// A batch with an unknown column family is refused as a whole, with a definite error.
+///
+/// No change of the batch is written. A definite error says that the write certainly did not
+/// happen.
 fn an_unknown_column_family_is_refused_as_a_whole(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let result = kv.try_write(vec![put(Cf::Default, b"k", b"v"), put(Cf::Unknown, b"k", b"v")])?;
@@ -243,8 +263,10 @@ fn an_unknown_column_family_is_refused_as_a_whole(run: &mut World) -> Outcome {
     }
 }
 
-/// A batch without changes is written at once. A delete of several keys that turn out to be none makes
-/// one.
+// graded: 1 after 1.write, chapter-1.md#storage
+/// An empty batch is written successfully.
+///
+/// For example, a RawBatchDelete without keys produces one.
 fn an_empty_batch_is_fine(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     kv.write(Vec::new())?;

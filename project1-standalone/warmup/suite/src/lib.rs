@@ -1,7 +1,8 @@
-//! The tests of stage 0. They link no code of the student's.
+//! The tests of stage 0. They do not link any student code.
 //!
-//! Small as it is, this suite is built like all others of the course: [`protocol`] is the vocabulary, the tests send
-//! plain values and compare plain values, and the same tests run in the student's own process and in a judge's.
+//! This suite is small, but it is built like all others of the course. [`protocol`] defines the
+//! messages between the tests and the board. The tests send plain values and compare plain values.
+//! So the same tests run in the student's own process and in a separate judge.
 
 pub mod protocol;
 pub mod stage0;
@@ -9,7 +10,7 @@ pub mod stage0;
 use protocol::NoticeBoard;
 use sim::harness::Test;
 
-/// All tests of stage 0.
+/// Returns all tests of stage 0.
 pub fn tests() -> Vec<Test<NoticeBoard>> {
     stage0::tests()
 }

@@ -1,9 +1,9 @@
-//! What a judge says to a notice board, and what the board says to others.
+//! The messages between a judge and a notice board.
 
 use serde::{Deserialize, Serialize};
 use sim::seam::Protocol;
 
-/// The vocabulary of stage 0.
+/// The protocol of stage 0.
 pub struct NoticeBoard;
 
 impl Protocol for NoticeBoard {
@@ -11,68 +11,68 @@ impl Protocol for NoticeBoard {
     type Effect = Letter;
 }
 
-/// What the judge says.
+/// An input from the judge to the board.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Input {
-    /// `Board::join`
+    /// Calls `Board::join`.
     Join(u64),
-    /// `Board::step` with `Request::Pin`
+    /// Calls `Board::step` with `Request::Pin`.
     Pin {
-        /// Who asks.
+        /// The client that asks.
         from: u64,
         /// The notice's name.
         name: String,
-        /// What it says.
+        /// The notice's text.
         text: String,
-        /// When it is over, in seconds.
+        /// The second at which the notice expires.
         until: u64,
     },
-    /// `Board::step` with `Request::Read`
+    /// Calls `Board::step` with `Request::Read`.
     Read {
-        /// Who asks.
+        /// The client that asks.
         from: u64,
         /// The notice's name.
         name: String,
     },
-    /// `Board::step` with `Request::Remove`
+    /// Calls `Board::step` with `Request::Remove`.
     Remove {
-        /// Who asks.
+        /// The client that asks.
         from: u64,
         /// The notice's name.
         name: String,
     },
-    /// `Board::tick`, at this second
+    /// Calls `Board::tick` with this second.
     Tick(u64),
-    /// `Board::take_outbox`; only this one answers
+    /// Calls `Board::take_outbox`. Only this input returns letters.
     TakeOutbox,
 }
 
-/// A letter that left the outbox.
+/// A letter from the outbox.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Letter {
-    /// To whom.
+    /// The recipient.
     pub to: u64,
-    /// What it says.
-    pub said: Said,
+    /// The reply in the letter.
+    pub content: Content,
 }
 
-/// What a letter says: `warmup::Reply`, as a plain value.
+/// The content of a letter: `warmup::Reply` as a plain value.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Said {
-    /// To who has joined.
+pub enum Content {
+    /// Greets a client that has joined.
     Welcome,
-    /// A notice is there.
+    /// The notice is pinned.
     Pinned {
-        /// It took the place of another one.
+        /// True if the notice replaced another one.
         replaced: bool,
     },
-    /// What a notice says.
+    /// The text of the notice, or `None` if there is no notice of that name.
     Text(Option<String>),
-    /// What the notice said that was taken down.
+    /// The text of the removed notice, or `None` if there was no notice of that name.
     Removed(Option<String>),
-    /// A notice's time was over.
+    /// A notice has expired.
     Expired {
-        /// Its name.
+        /// The notice's name.
         name: String,
     },
 }

@@ -1,10 +1,11 @@
-//! The board as a subject: plain values in, plain values out.
+//! Connects the student's board to the tests. Converts the inputs of the tests into calls, and the
+//! board's replies into the types of the tests.
 
 use sim::seam::Subject;
 use warmup::{Board, Letter, Reply, Request};
-use warmup_suite::protocol::{self, Input, NoticeBoard, Said};
+use warmup_suite::protocol::{self, Content, Input, NoticeBoard};
 
-/// A board that answers a judge.
+/// A board that handles the inputs of a test.
 #[derive(Default)]
 pub struct Node(Board);
 
@@ -25,12 +26,12 @@ impl Subject<NoticeBoard> for Node {
 }
 
 fn letter(Letter { to, reply }: Letter) -> protocol::Letter {
-    let said = match reply {
-        Reply::Welcome => Said::Welcome,
-        Reply::Pinned { replaced } => Said::Pinned { replaced },
-        Reply::Text(text) => Said::Text(text),
-        Reply::Removed(text) => Said::Removed(text),
-        Reply::Expired { name } => Said::Expired { name },
+    let content = match reply {
+        Reply::Welcome => Content::Welcome,
+        Reply::Pinned { replaced } => Content::Pinned { replaced },
+        Reply::Text(text) => Content::Text(text),
+        Reply::Removed(text) => Content::Removed(text),
+        Reply::Expired { name } => Content::Expired { name },
     };
-    protocol::Letter { to, said }
+    protocol::Letter { to, content }
 }

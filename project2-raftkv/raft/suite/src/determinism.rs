@@ -1,4 +1,5 @@
-//! The same seed twice gives the same run, byte for byte; else a replay shows another story.
+//! Checks that the same seed gives exactly the same run twice. Otherwise, a replay would not show
+//! the failure.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
@@ -11,11 +12,11 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("determinism.rs": the_same_seed_gives_the_same_run)
 }
 
-/// A storm is played twice with one seed; everything that was said and answered is mixed into one number.
-/// The numbers must be equal.
+/// A node behaves the same in two runs with the same seed. The test runs the same random faults
+/// twice and computes a checksum over all inputs and answers. The checksums must be equal.
 ///
-/// Hint: no `HashMap` whose order matters, no clock, no thread, and randomness from the seed that came with
-/// the configuration.
+/// Hint: do not depend on the order of a `HashMap`, on a clock or on threads. Take random numbers
+/// only from the seed in the configuration.
 fn the_same_seed_gives_the_same_run(run: &mut World) -> Outcome {
     chaos::run_twice(run, Plan { reads: 5, compact: true, ..Plan::stormy(3, 300) })
 }

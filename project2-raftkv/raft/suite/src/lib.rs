@@ -1,22 +1,24 @@
-//! The graded tests of consensus. They link no code of the student's.
+//! The graded tests of the Raft core. They do not link the student's code.
 //!
-//! - [`protocol`]: what a suite says to one Raft node, and what the node says back. Any Raft that has the
-//!   Ready interface of raft-rs can answer it: ours, the student's, raft-rs itself (in `grader/oracle`).
-//! - [`world`]: what the tests hold in their hands: a node, puppets around it, a group on a network that
-//!   can be told step by step, and one where everything goes wrong.
-//! - [`monitor`]: what must hold over all nodes, checked after every event.
-//! - [`notation`], [`mail`], [`members`]: how messages and groups are shown, and how they are built.
-//! - `stage2aa`, `stage2ab`, `stage2ac`, `stage2c`, `stage2x`: the tests, a module for each. A test's doc
-//!   comment is the long form of its failure text.
+//! - [`protocol`]: the inputs that a suite sends to one Raft node, and the node's answers. Any Raft
+//!   with the Ready interface of raft-rs can take part: ours, the student's, or raft-rs itself (in
+//!   `grader/oracle`).
+//! - [`world`]: the test environment: a node, scripted peers around it, a group on a network that
+//!   is controlled step by step, and a group under random faults.
+//! - [`monitor`]: the rules that hold across all nodes, checked after every event.
+//! - [`notation`], [`messages`], [`members`]: helpers to print and to build messages and groups.
+//! - `stage2aa`, `stage2ab`, `stage2ac`, `stage2c`, `stage2x`: the tests, one module per stage. The
+//!   doc comment of a test explains its failure.
 //!
-//! A test says nothing about *when* a leader sends what, beyond the paper: raft-rs, etcd and TinyKV differ
-//! there, and all are right. It looks at promises: what is durable when a message leaves, what a majority
-//! holds when an entry counts as committed, who leads when.
+//! The tests do not prescribe *when* a leader sends a message, except where the paper does.
+//! raft-rs, etcd and TinyKV differ there, and all are correct. The tests check promises: an
+//! acknowledged entry is durable, a majority has each committed entry, and a term has at most one
+//! leader.
 
 mod determinism;
 
-pub mod mail;
 pub mod members;
+pub mod messages;
 pub mod monitor;
 pub mod notation;
 pub mod protocol;
@@ -30,13 +32,13 @@ pub mod world;
 use protocol::RaftNode;
 use sim::harness::Test;
 
-/// Not graded: whether a node under test is deterministic. A node that is not cannot be replayed, and a
-/// failure then says so beside its verdict.
+/// Returns the test of whether a node is deterministic. It is not graded. A run of a
+/// nondeterministic node cannot be replayed, and the verdict of a failed test then says so.
 pub fn determinism_tests() -> Vec<Test<RaftNode>> {
     determinism::tests()
 }
 
-/// All graded tests of Raft, extra credit included.
+/// Returns all graded tests of Raft, including extra credit.
 pub fn tests() -> Vec<Test<RaftNode>> {
     [stage2aa::tests(), stage2ab::tests(), stage2ac::tests(), stage2c::tests(), stage2x::tests()]
         .into_iter()

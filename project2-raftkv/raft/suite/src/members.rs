@@ -1,4 +1,4 @@
-//! Members and their changes: how they are built, what they mean, how they are shown.
+//! Membership changes: functions to build them, to compute their result, and to print them.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use proto::eraftpb::{
 };
 use sim::failure::Outcome;
 
-use crate::mail::decode;
+use crate::messages::decode;
 use crate::notation::node;
 use crate::protocol::Input;
 
@@ -17,32 +17,32 @@ fn change(kind: ConfChangeType, id: u64) -> ConfChange {
     ConfChange { change_type: kind.into(), node_id: id, ..ConfChange::default() }
 }
 
-/// This node becomes a voter.
+/// Returns a change that makes this node a voter.
 pub fn add(id: u64) -> ConfChange {
     change(ConfChangeType::AddNode, id)
 }
 
-/// This node becomes a learner.
+/// Returns a change that makes this node a learner.
 pub fn add_learner(id: u64) -> ConfChange {
     change(ConfChangeType::AddLearnerNode, id)
 }
 
-/// This node is no member any more.
+/// Returns a change that removes this node from the group.
 pub fn remove(id: u64) -> ConfChange {
     change(ConfChangeType::RemoveNode, id)
 }
 
-/// These changes at once, through a joint configuration that ends by itself.
+/// Combines changes into one joint configuration that ends automatically.
 pub fn at_once<const N: usize>(changes: [ConfChange; N]) -> ConfChangeV2 {
     joint(ConfChangeTransition::Implicit, &changes)
 }
 
-/// These changes at once, through a joint configuration that stays until it is told to end.
+/// Combines changes into one joint configuration that ends only on request.
 pub fn at_once_until_told<const N: usize>(changes: [ConfChange; N]) -> ConfChangeV2 {
     joint(ConfChangeTransition::Explicit, &changes)
 }
 
-/// These changes at once, in this way.
+/// Combines changes into one, with this kind of transition.
 pub fn joint(transition: ConfChangeTransition, changes: &[ConfChange]) -> ConfChangeV2 {
     let single =
         |c: &ConfChange| ConfChangeSingle { change_type: c.change_type, node_id: c.node_id };
@@ -53,17 +53,17 @@ pub fn joint(transition: ConfChangeTransition, changes: &[ConfChange]) -> ConfCh
     }
 }
 
-/// The joint configuration ends.
+/// Returns the change that ends a joint configuration.
 pub fn leave() -> ConfChangeV2 {
     ConfChangeV2::default()
 }
 
-/// A change of either kind.
+/// A membership change of either kind.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Change {
-    /// Of one member.
+    /// A change of one member.
     One(ConfChange),
-    /// Of any number of members: joint consensus (stage 3X).
+    /// A change of any number of members: joint consensus (stage 3X).
     Many(ConfChangeV2),
 }
 
@@ -80,10 +80,10 @@ impl From<&ConfChangeV2> for Change {
 }
 
 impl Change {
-    /// The change that this entry of a log holds.
+    /// Decodes the change in this log entry.
     ///
     /// # Errors
-    /// When its bytes are none.
+    /// The entry holds no valid change.
     pub fn of(entry: &Entry) -> Outcome<Self> {
         Ok(if entry.entry_type == i32::from(EntryType::EntryConfChangeV2) {
             Change::Many(decode(&entry.data)?)
@@ -92,7 +92,7 @@ impl Change {
         })
     }
 
-    /// It is proposed.
+    /// Returns the input that proposes the change.
     pub fn proposed(&self) -> Input {
         match self {
             Change::One(change) => Input::ProposeConfChange(change.encode_to_vec().into()),
@@ -100,7 +100,7 @@ impl Change {
         }
     }
 
-    /// It is applied.
+    /// Returns the input that applies the change.
     pub fn applied(&self) -> Input {
         match self {
             Change::One(change) => Input::ApplyConfChange(change.encode_to_vec().into()),
@@ -108,7 +108,7 @@ impl Change {
         }
     }
 
-    /// The members after it; `None` if no group can do it.
+    /// Returns the members after the change, or `None` if the change is not possible.
     pub fn made_of(&self, conf: &ConfState) -> Option<ConfState> {
         match self {
             Change::One(change) => changed(conf, change),
@@ -116,7 +116,7 @@ impl Change {
         }
     }
 
-    /// `add n4`, or `remove n1 and add n4`.
+    /// Formats the change: `add n4`, or `at once: remove n1 and add n4`.
     pub fn show(&self) -> String {
         match self {
             Change::One(change) => show_change(change),
@@ -137,7 +137,7 @@ impl Change {
     }
 }
 
-/// The members after a change; `None` if no group can do it.
+/// Returns the members after a change of one member, or `None` if the change is not possible.
 pub fn changed(conf: &ConfState, change: &ConfChange) -> Option<ConfState> {
     let kind = ConfChangeType::try_from(change.change_type).ok()?;
     let without = |ids: &[u64]| -> BTreeSet<u64> {
@@ -154,7 +154,7 @@ pub fn changed(conf: &ConfState, change: &ConfChange) -> Option<ConfState> {
     (!voters.is_empty() && !is_joint(conf)).then(|| conf_state(voters, learners))
 }
 
-/// The members after a change of several; `None` if no group can do it.
+/// Returns the members after a change of several members, or `None` if the change is not possible.
 pub fn changed_at_once(conf: &ConfState, change: &ConfChangeV2) -> Option<ConfState> {
     let auto = change.transition == i32::from(ConfChangeTransition::Auto);
     match change.changes.as_slice() {
@@ -167,7 +167,7 @@ pub fn changed_at_once(conf: &ConfState, change: &ConfChangeV2) -> Option<ConfSt
     }
 }
 
-// What becomes of each node that is spoken of, one by one.
+// Computes the joint configuration, one changed node after the other.
 fn entered(conf: &ConfState, changes: &[ConfChangeSingle], auto_leave: bool) -> Option<ConfState> {
     if is_joint(conf) {
         return None;
@@ -183,7 +183,7 @@ fn entered(conf: &ConfState, changes: &[ConfChangeSingle], auto_leave: bool) -> 
         }
         match kind {
             ConfChangeType::AddNode => next.voters.push(id),
-            // No node is voter and learner at once, not even in two halves.
+            // A node is never a voter and a learner at once, not even in different halves.
             ConfChangeType::AddLearnerNode if conf.voters.contains(&id) => {
                 next.learners_next.push(id);
             }
@@ -199,12 +199,12 @@ fn left(conf: &ConfState) -> Option<ConfState> {
     is_joint(conf).then(|| sorted(conf_state(conf.voters.iter().copied(), learners)))
 }
 
-/// Whether two halves decide together.
+/// Returns whether this is a joint configuration, in which two sets of voters decide together.
 pub fn is_joint(conf: &ConfState) -> bool {
     !conf.voters_outgoing.is_empty()
 }
 
-/// These voters and learners.
+/// Returns a configuration with these voters and learners.
 pub fn conf_state(
     voters: impl IntoIterator<Item = u64>,
     learners: impl IntoIterator<Item = u64>,
@@ -216,7 +216,7 @@ pub fn conf_state(
     }
 }
 
-/// With its lists in order: two states that say the same are equal then.
+/// Sorts the lists of a configuration, so that equal configurations compare as equal.
 #[must_use]
 pub fn sorted(mut conf: ConfState) -> ConfState {
     for ids in
@@ -227,13 +227,13 @@ pub fn sorted(mut conf: ConfState) -> ConfState {
     conf
 }
 
-/// Whether this node belongs to the group, with a vote or without.
+/// Returns whether this node is a voter or a learner of the group.
 pub fn has(conf: &ConfState, id: u64) -> bool {
-    // Who is to be a learner next is a voter of the old half.
+    // `learners_next` is not needed: its nodes are still voters of the outgoing half.
     [&conf.voters, &conf.learners, &conf.voters_outgoing].iter().any(|ids| ids.contains(&id))
 }
 
-/// `add n4`.
+/// Formats a change of one member: `add n4`.
 pub fn show_change(change: &ConfChange) -> String {
     let what = match ConfChangeType::try_from(change.change_type) {
         Ok(ConfChangeType::AddNode) => "add",
@@ -244,7 +244,7 @@ pub fn show_change(change: &ConfChange) -> String {
     format!("{what} {}", node(change.node_id))
 }
 
-/// `{n1 n2 n3, learner n4}`.
+/// Formats a configuration: `{n1 n2 n3, learner n4}`.
 pub fn show(conf: &ConfState) -> String {
     let list = |ids: &[u64]| ids.iter().map(|&id| node(id)).collect::<Vec<_>>().join(" ");
     let mut text = list(&conf.voters);

@@ -1,8 +1,8 @@
-//! The compact notation: one line a message, the same in failures, traces and the book.
+//! The compact notation: one line per message, the same in failures, traces and the book.
 //!
-//! `n1@3 -> n2 Append base=4@1 [5@3 6..9@3] commit=4` reads: node 1, in its term 3, sends node 2 an
-//! append; before the new entries stands index 4 of term 1; the new ones are 5 to 9, all of term 3.
-//! An entry is `index@term` everywhere.
+//! `n1@3 -> n2 Append base=4@1 [5..9@3] commit=4` means: node 1, in term 3, sends an append to
+//! node 2. The entry before the new ones has index 4 and term 1. The new ones are 5 to 9, all of
+//! term 3. Entries are always written as `index@term`.
 
 use std::fmt::Write;
 
@@ -10,22 +10,22 @@ use proto::eraftpb::{Entry, HardState, Message, MessageType};
 
 use crate::protocol::{Role, Status};
 
-/// `n1`, or `nobody` for 0.
+/// Formats a node's id: `n1`, or `nobody` for 0.
 pub fn node(id: u64) -> String {
     if id == 0 { "nobody".into() } else { format!("n{id}") }
 }
 
-/// `5@3`.
+/// Formats index and term of an entry: `5@3`.
 pub fn at(index: u64, term: u64) -> String {
     format!("{index}@{term}")
 }
 
-/// `[5@3 6..9@4]`: entries, with runs of one term drawn together.
+/// Formats entries and combines runs of the same term: `[5@3 6..9@4]`.
 pub fn entries(entries: &[Entry]) -> String {
     terms(entries.iter().map(|entry| (entry.index, entry.term)))
 }
 
-/// `[1..3@1 4@2]`: a log that starts at index 1 and has these terms.
+/// Formats a log that starts at index 1 and has these terms: `[1..3@1 4@2]`.
 pub fn log(terms_from_1: &[u64]) -> String {
     terms((1..).zip(terms_from_1.iter().copied()))
 }
@@ -49,7 +49,7 @@ fn terms(places: impl IntoIterator<Item = (u64, u64)>) -> String {
     format!("[{}]", runs.join(" "))
 }
 
-/// The kind of a message, in the words that `raftcore::fmt` uses, too.
+/// Returns the name of a message kind, the same as in `raftcore::fmt`.
 pub fn kind(kind: MessageType) -> &'static str {
     match kind {
         MessageType::MsgAppend => "Append",
@@ -74,7 +74,7 @@ pub fn kind(kind: MessageType) -> &'static str {
     }
 }
 
-/// One message on one line.
+/// Formats a message on one line.
 pub fn message(m: &Message) -> String {
     let mut text = format!("n{}@{} -> n{} {}", m.from, m.term, m.to, kind(m.msg_type()));
     // Writing to a String cannot fail.
@@ -104,12 +104,12 @@ pub fn message(m: &Message) -> String {
     text
 }
 
-/// `term 3, vote n1, commit 4`.
+/// Formats a hard state: `term 3, vote n1, commit 4`.
 pub fn hard_state(hard: &HardState) -> String {
     format!("term {}, vote {}, commit {}", hard.term, node(hard.vote), hard.commit)
 }
 
-/// `n1@3 leader, last=7@3, commit=5, leader n1`.
+/// Formats a node's state: `n1@3 leader, last=7@3, commit=5, leader n1`.
 pub fn status(id: u64, s: &Status) -> String {
     format!(
         "n{id}@{} {}, last={}, commit={}, leader {}",
@@ -121,7 +121,7 @@ pub fn status(id: u64, s: &Status) -> String {
     )
 }
 
-/// A role in a sentence.
+/// Returns the name of a role.
 pub fn role(role: Role) -> &'static str {
     match role {
         Role::Follower => "follower",

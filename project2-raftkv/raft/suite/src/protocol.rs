@@ -1,44 +1,48 @@
-//! What a suite says to one Raft node, and what the node says back.
+//! The protocol between a suite and one Raft node.
 //!
-//! One subject is one life of one node: [`Input::Start`] gives it a configuration and what was durable when its
-//! last life ended. The suite holds everything that outlives a crash: it keeps what the node's Readys told it to
-//! persist, and calls it durable when it says [`Input::Persisted`]. A crash is a new subject, started from what
-//! was durable. Messages are `eraftpb.Message` bytes, so that nodes of different makes can talk.
+//! One subject is one run of a node, from its start to its crash. [`Input::Start`] gives it a
+//! configuration and the state that was durable when its last run ended. The suite holds everything
+//! that survives a crash. It keeps the data that the node's Readys asked to store, and makes it
+//! durable with [`Input::Persisted`]. After a crash, it starts a new subject from the durable
+//! state. Messages are `eraftpb.Message` bytes, so that different implementations can communicate.
 //!
 //! # How a subject answers
 //!
-//! It holds a `RawNode` over a storage in memory, and does nothing by itself:
+//! A subject holds a `RawNode` with a storage in memory. It acts only when it gets an input:
 //!
-//! | input | what it does |
+//! | input | action |
 //! |---|---|
-//! | `Tick` .. `ProposeConfChange`, `ProposeConfChangeV2` | one call of the `RawNode`; answers `Done` |
-//! | `Ready` | if `has_ready()`: takes a Ready and answers `Ready`; else answers `Idle` |
-//! | `Advance` | stores entries, hard state and snapshot of the Ready that was taken last where the node can read them, and calls `advance_append_async` |
+//! | `Tick` .. `ProposeConfChange`, `ProposeConfChangeV2` | a `RawNode` call; answers `Done` |
+//! | `ReportSnapshot`, `ReportUnreachable` | a `RawNode` call; answers `Done` |
+//! | `Ready` | if `has_ready()`, takes a Ready and answers `Ready`; otherwise answers `Idle` |
+//! | `Advance` | stores the data of the last Ready, then `advance_append_async` |
 //! | `Persisted(n)` | `on_persist_ready(n)` |
 //! | `Applied(i)` | `advance_apply_to(i)` |
-//! | `Compact`, `MakeSnapshot` | the storage forgets entries, or holds a snapshot that can be sent |
-//! | `ApplyConfChange`, `ApplyConfChangeV2` | `apply_conf_change`, and its storage tells the new members from then on; answers `Conf` |
-//! | `Status`, `Log` | answers what the public readers say |
+//! | `Compact`, `MakeSnapshot` | the storage drops entries, or keeps a snapshot to send |
+//! | `ApplyConfChange`, `ApplyConfChangeV2` | `apply_conf_change`, stores members; answers `Conf` |
+//! | `Status`, `Log` | answers with the results of the public getters |
 //!
-//! Between `Ready` and `Advance` anything may come. A Ready that is not advanced before the next one is taken was
-//! dropped: what it asked to be stored comes again. (A subject around a node that lets nothing come between,
-//! as raft-rs does, advances before it passes on the next input.)
+//! Any input may come between `Ready` and `Advance`. If the suite sends no `Advance` before the
+//! next `Ready`, it has dropped the last Ready. The next one must then contain the same data to
+//! store. (raft-rs allows no input in between. So its subject advances the last Ready before it
+//! passes on the next input.)
 //!
-//! At [`Level::Election`] and [`Level::Log`] the subject has no `RawNode`, and does the same with its `Raft` by hand.
-//! A subject that is complete from the start (raft-rs) need not look at the level.
+//! At [`Level::Election`] and [`Level::Log`], the subject has no `RawNode` and does the same work
+//! with its `Raft`. A subject that is complete from the start, such as raft-rs, can ignore the
+//! level.
 //!
-//! Members change, and leaders hand over, in project 3 only: before, a subject refuses these inputs. The two of kind V2
-//! are stage 3X's alone.
+//! Membership changes and leadership transfer belong to project 3. Before that, a subject refuses
+//! these inputs. Only stage 3X uses the two V2 inputs.
 //!
-//! So the storage in the subject always holds what the node was told is being written, and only the suite knows
-//! what of it would survive.
+//! The subject's storage always holds the data that the node considers written. Only the suite
+//! knows which part would survive a crash.
 
 use proto::eraftpb;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use sim::seam::Protocol;
 
-/// The vocabulary of the Raft suites.
+/// The protocol of the Raft suites.
 pub struct RaftNode;
 
 impl Protocol for RaftNode {
@@ -46,51 +50,56 @@ impl Protocol for RaftNode {
     type Effect = Effect;
 }
 
-/// How a node is set up. Times are in ticks, sizes in bytes; names as in raft-rs's `Config`.
+/// The configuration of a node. Times are in ticks, sizes in bytes. The names are those of
+/// raft-rs's `Config`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Config {
-    /// This node.
+    /// This node's id.
     pub id: u64,
-    /// Ticks without a leader's word before a follower campaigns, at least; the node draws each timeout from
-    /// `election_tick..2 * election_tick`.
+    /// The minimum number of ticks without a message from a leader before a follower campaigns. The
+    /// node draws each timeout from `election_tick..2 * election_tick`.
     pub election_tick: u64,
     /// Ticks between two heartbeats.
     pub heartbeat_tick: u64,
-    /// Where the node's random numbers come from.
+    /// The seed of the node's random numbers.
     pub seed: u64,
-    /// The most that one append carries; at least one entry always goes.
+    /// The maximum size of one append. An append may always carry one entry, however large.
     pub max_size_per_msg: u64,
-    /// How many appends may be under way to one follower.
+    /// The maximum number of unanswered appends to one follower.
     pub max_inflight_msgs: usize,
-    /// The most that may wait uncommitted on a leader; a proposal beyond it is dropped.
+    /// The maximum size of uncommitted proposals on a leader. Proposals beyond it are dropped.
     pub max_uncommitted_size: u64,
-    /// Ask before disturbing (thesis 9.6). Extra credit.
+    /// Turns on PreVote (thesis 9.6). Extra credit.
     pub pre_vote: bool,
-    /// A leader that hears from no quorum for an election timeout steps down (thesis 6.2). Extra credit.
+    /// Turns on CheckQuorum: a leader that hears from no quorum for an election timeout steps down
+    /// (thesis 6.2). Extra credit.
     pub check_quorum: bool,
-    /// Serve reads by the leader's lease, not by a round of heartbeats. Extra credit; needs `check_quorum`.
+    /// Serves reads under the leader's lease, without a round of heartbeats. Extra credit; needs
+    /// `check_quorum`.
     pub lease_read: bool,
-    /// Everything up to here was applied before the start.
+    /// The last index that was applied before the start.
     pub applied: u64,
-    /// How much of a node there is to be driven.
+    /// The parts of the node that a test needs.
     pub level: Level,
 }
 
-/// How much of a node a test needs. A student writes elections first, then the log, then the `RawNode`, and the
-/// tests of each stage must be green before the next one is written.
+/// The parts of a node that a test needs. Students write elections first, then the log, then the
+/// `RawNode`. The tests of each stage must pass before the next stage is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Level {
-    /// Elections alone (2AA): the subject drives its `Raft` by hand, leaders write no first entry and send no
-    /// appends. Tests propose nothing, and send neither appends nor answers to appends.
+    /// Elections only (2AA). The subject uses its `Raft` directly. Leaders write no first entry and
+    /// send no appends. Tests propose nothing, and send neither appends nor answers to appends.
     Election,
-    /// Elections and the log (2AB): by hand, too. Every message waits for the disk.
+    /// Elections and the log (2AB). The subject uses its `Raft` directly, and every message waits
+    /// for the disk.
     Log,
-    /// A whole `RawNode` (2AC on).
+    /// A complete `RawNode` (from 2AC on).
     Node,
 }
 
 impl Config {
-    /// Node `id` with an election timeout of 10 ticks, a heartbeat each tick, and nothing optional.
+    /// Returns the default configuration of node `id`: an election timeout of 10 ticks, a heartbeat
+    /// each tick, and no optional feature.
     pub fn new(id: u64) -> Self {
         Config {
             id,
@@ -109,23 +118,24 @@ impl Config {
     }
 }
 
-/// What a node finds when it starts.
+/// The stored state that a node starts from.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Durable {
     /// `eraftpb.HardState`
     pub hard_state: ByteBuf,
     /// The members: `eraftpb.ConfState`.
     pub conf_state: ByteBuf,
-    /// What the log starts after: index and term of the last entry that is only in a snapshot (0, 0: none).
+    /// The truncated entry: index and term of the last entry that exists only in a snapshot. (0, 0)
+    /// if there is none.
     pub truncated: (u64, u64),
     /// The data of that snapshot.
     pub snapshot_data: ByteBuf,
-    /// `eraftpb.Entry`, one after the other from `truncated.0 + 1` on.
+    /// The log as `eraftpb.Entry` messages, starting at index `truncated.0 + 1`.
     pub entries: Vec<ByteBuf>,
 }
 
 impl Durable {
-    /// A node that was never started, in a group of `voters`.
+    /// Creates the state of a new node in a group of `voters`.
     pub fn new(voters: &[u64]) -> Self {
         use prost::Message;
         let conf_state = eraftpb::ConfState { voters: voters.to_vec(), ..Default::default() };
@@ -133,59 +143,61 @@ impl Durable {
     }
 }
 
-/// What a suite says.
+/// The inputs that a suite sends to a node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Input {
-    /// Begin a life. The first input, and only the first.
+    /// Starts the node. This is always the first input, and comes only once.
     Start(Config, Durable),
-    /// One tick of the logical clock.
+    /// Advances the logical clock by one tick.
     Tick,
-    /// A message arrived: `eraftpb.Message`.
+    /// Delivers a message: `eraftpb.Message`.
     Step(ByteBuf),
-    /// A client proposes an entry with this data.
+    /// Proposes an entry with this data for a client.
     Propose(ByteBuf),
-    /// Campaign now (`campaign()`, that is MsgHup).
+    /// Starts a campaign (`campaign()`, which is MsgHup).
     Campaign,
-    /// A client wants to read; the answer comes as a read state with this context.
+    /// Requests a read index for a client. The answer is a read state with this context.
     ReadIndex(ByteBuf),
-    /// The leader is asked to hand over to this node.
+    /// Asks the leader to transfer its leadership to this node.
     TransferLeader(u64),
-    /// A change of one member is proposed: `eraftpb.ConfChange`.
+    /// Proposes a change of one member: `eraftpb.ConfChange`.
     ProposeConfChange(ByteBuf),
-    /// A change of one member, which is committed, is applied: `eraftpb.ConfChange`. Answered with `Conf`.
+    /// Applies a committed change of one member: `eraftpb.ConfChange`. Answered with `Conf`.
     ApplyConfChange(ByteBuf),
-    /// A change of any number of members is proposed: `eraftpb.ConfChangeV2`. Asked of stage 3X only.
+    /// Proposes a change of any number of members: `eraftpb.ConfChangeV2`. Only in stage 3X.
     ProposeConfChangeV2(ByteBuf),
-    /// A change of any number of members, which is committed, is applied: `eraftpb.ConfChangeV2`. Answered with `Conf`.
+    /// Applies a committed change of any number of members: `eraftpb.ConfChangeV2`. Answered with
+    /// `Conf`.
     ApplyConfChangeV2(ByteBuf),
-    /// Take a Ready, if there is one.
+    /// Takes a Ready, if there is one.
     Ready,
-    /// What the Ready that was taken last asked to be stored can be read.
+    /// Reports that the storage can read back the data of the Ready that was taken last.
     Advance,
-    /// What the Ready with this number asked for, and all before, is durable.
+    /// Reports that the data of the Ready with this number and of all earlier ones is durable.
     Persisted(u64),
-    /// Everything up to this index is applied.
+    /// Reports that all entries up to this index are applied.
     Applied(u64),
-    /// The storage forgets the entries up to this index, which is applied.
+    /// Compacts the log: the storage drops the entries up to this index, which is applied.
     Compact(u64),
-    /// The storage holds a snapshot at this applied index, with this data, to be sent to who needs it.
+    /// Creates a snapshot with this data at this applied index. The storage keeps it for members
+    /// that need it.
     MakeSnapshot(u64, ByteBuf),
-    /// The snapshot sent to this node arrived (true), or was lost (false).
+    /// Reports that the snapshot to this node has arrived (true) or was lost (false).
     ReportSnapshot(u64, bool),
-    /// This node cannot be reached.
+    /// Reports that this node cannot be reached.
     ReportUnreachable(u64),
-    /// What do you say of yourself?
+    /// Requests the node's state.
     Status,
-    /// Show the log from this index (inclusive) to that one (exclusive).
+    /// Requests the log entries from the first index (inclusive) to the second (exclusive).
     Log(u64, u64),
 }
 
-/// A role.
+/// The role of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Role {
-    /// Follows a leader, or waits for one. A learner is one, too.
+    /// Follows a leader or waits for one. Learners are followers.
     Follower,
-    /// Asks whether it would win (PreVote).
+    /// Asks whether it could win an election (PreVote).
     PreCandidate,
     /// Asks for votes.
     Candidate,
@@ -193,66 +205,69 @@ pub enum Role {
     Leader,
 }
 
-/// What a node is told to do, and may do, by one Ready; see raft-rs's `Ready` for the contract.
+/// The contents of one Ready. See raft-rs's `Ready` for the contract.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadyOut {
-    /// Its number, rising by one.
+    /// The number of this Ready. Numbers rise by one.
     pub number: u64,
-    /// Whether what is to be persisted must be synced before `persisted_messages` leave.
+    /// True if the stored data must be synced before `persisted_messages` are sent.
     pub must_sync: bool,
-    /// `eraftpb.HardState`, if it changed.
+    /// The `eraftpb.HardState`, if it has changed.
     pub hard_state: Option<ByteBuf>,
-    /// `eraftpb.Entry`s to append; they replace what the log holds from the first one's index on.
+    /// The `eraftpb.Entry` messages to store. They replace the log from the index of the first one
+    /// on.
     pub entries: Vec<ByteBuf>,
-    /// `eraftpb.Snapshot` to install, before the entries.
+    /// The `eraftpb.Snapshot` to install before the entries.
     pub snapshot: Option<ByteBuf>,
-    /// `eraftpb.Message`s that may leave at once.
+    /// The `eraftpb.Message`s to send at once.
     pub messages: Vec<ByteBuf>,
-    /// `eraftpb.Message`s that may leave only when this Ready, and all before it, is durable.
+    /// The `eraftpb.Message`s to send when this Ready and all earlier ones are durable.
     pub persisted_messages: Vec<ByteBuf>,
-    /// `eraftpb.Entry`s to apply.
+    /// The `eraftpb.Entry` messages to apply.
     pub committed: Vec<ByteBuf>,
-    /// Reads that may be served once this index is applied: index, context.
+    /// Index and context of reads that may be served once the index is applied.
     pub read_states: Vec<(u64, ByteBuf)>,
 }
 
-/// What a node says of itself.
+/// The state of a node, as it reports it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
-    /// Its role.
+    /// The node's role.
     pub role: Role,
-    /// Its term.
+    /// The node's term.
     pub term: u64,
-    /// Whom it voted for in this term; 0: nobody.
+    /// The candidate that received the node's vote in this term, or 0.
     pub vote: u64,
-    /// Whom it takes for the leader; 0: nobody.
+    /// The known leader, or 0.
     pub leader: u64,
-    /// The last index that it knows to be committed.
+    /// The last index that the node knows to be committed.
     pub committed: u64,
-    /// The last index that it was told is applied.
+    /// The last applied index that the suite has reported.
     pub applied: u64,
-    /// The last index of its log, durable or not.
+    /// The last index of the node's log, durable or not.
     pub last_index: u64,
     /// The term of that entry.
     pub last_term: u64,
-    /// On a leader: each member's (id, match index, next index).
+    /// On a leader: id, match index and next index of each member.
     pub progress: Vec<(u64, u64, u64)>,
 }
 
-/// What a node says.
+/// The answers of a node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Effect {
-    /// The input was carried out, or refused with this text (a dropped proposal, a message of a wrong kind).
+    /// The input was processed, or refused for this reason (such as a dropped proposal or an
+    /// invalid message).
     Done(Result<(), String>),
-    /// Nothing to take.
+    /// There is no Ready.
     Idle,
     /// A Ready.
     Ready(Box<ReadyOut>),
     /// The answer to [`Input::Status`].
     Status(Box<Status>),
-    /// The answer to [`Input::ApplyConfChange`] and [`Input::ApplyConfChangeV2`]: the members from now on, an
-    /// `eraftpb.ConfState`; or why nothing has changed.
+    /// The answer to [`Input::ApplyConfChange`] and [`Input::ApplyConfChangeV2`]: the new members
+    /// as an `eraftpb.ConfState`, or the reason why nothing has changed.
     Conf(Result<ByteBuf, String>),
-    /// The answer to [`Input::Log`]: `eraftpb.Entry`s, or why they cannot be had (compacted).
+    /// The answer to [`Input::Log`]: the `eraftpb.Entry` messages, or the reason why they are not
+    /// available (compacted).
     Log(Result<Vec<ByteBuf>, String>),
 }

@@ -1,7 +1,7 @@
-//! A `Raft` that is driven by hand: what the tests of stages 2AA and 2AB ask, before there is a `RawNode`.
+//! A `Raft` without a `RawNode`, for the tests of stages 2AA and 2AB.
 //!
-//! It does as little as is safe: every message waits for the disk, each Ready is taken once and for all, and the
-//! cursors move at once. What a `RawNode` does better is stage 2AC's.
+//! It uses the simplest safe rules: every message waits for the disk, and a Ready counts as stored
+//! as soon as it is taken. `RawNode` (stage 2AC) does better.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -14,16 +14,17 @@ use raftcore::{CampaignKind, Config, Error, MemStorage, Raft};
 
 use super::subject::{encode, log, status};
 
-/// A node without Readys.
+/// A node without a `RawNode`.
 pub struct ByHand {
     raft: Raft<MemStorage>,
-    /// `Election`: the log is left alone.
+    /// With `Election`, the log is not used.
     level: Level,
-    /// What was taken last: its number, the hard state in it, and the last entry to apply.
+    /// The number of the last Ready, the last hard state that a Ready contained, and the last index
+    /// that was handed out to be applied.
     number: u64,
     hard_state: HardState,
     handed_out: u64,
-    /// The last entry of each write that is under way.
+    /// Index and term of the last entry of each unfinished write, by Ready number.
     writes: BTreeMap<u64, (u64, u64)>,
 }
 
@@ -62,7 +63,7 @@ impl ByHand {
             }
             Input::Persisted(number) => self.persisted(number),
             Input::Ready => return self.ready(),
-            // It was stored when it was taken.
+            // The Ready was stored when it was taken.
             Input::Advance => Ok(()),
             Input::Status => return status(raft),
             Input::Log(low, high) => return log(raft, low, high),
@@ -75,7 +76,7 @@ impl ByHand {
             | Input::Compact(_)
             | Input::MakeSnapshot(..)
             | Input::ReportSnapshot(..) => {
-                return Effect::Done(Err("that is not asked before stage 2C".into()));
+                return Effect::Done(Err("this input is not supported before stage 2C".into()));
             }
         };
         if self.level == Level::Log {

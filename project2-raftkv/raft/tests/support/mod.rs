@@ -1,4 +1,4 @@
-//! What binds the suites to this crate.
+//! The connection between the suites and this crate.
 
 mod by_hand;
 pub mod subject;

@@ -1,4 +1,5 @@
-//! The subject: answers the suites' inputs with this crate, as the table in `raft_suite::protocol` says.
+//! The program under test: handles the suites' inputs with this crate, as the table in
+//! `raft_suite::protocol` specifies.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -10,12 +11,12 @@ use sim::seam::Subject;
 
 use super::by_hand::ByHand;
 
-/// A node that was started, or will be by [`Input::Start`].
+/// A node that was started, or that [`Input::Start`] will start.
 #[derive(Default)]
 pub enum Node {
     #[default]
     Absent,
-    /// Stages 2AA and 2AB: there is no `RawNode` yet.
+    /// In stages 2AA and 2AB, there is no `RawNode` yet.
     ByHand(Box<ByHand>),
     Whole(Box<Whole>),
 }
@@ -35,7 +36,7 @@ impl Subject<RaftNode> for Node {
             }
             (input, Node::ByHand(node)) => node.handle(input),
             (input, Node::Whole(whole)) => handle(whole, input),
-            (_, Node::Absent) => panic!("the judge speaks to a node that it did not start"),
+            (_, Node::Absent) => panic!("the judge sent an input before it started the node"),
         };
         match self {
             Node::Absent => {}
@@ -96,9 +97,9 @@ fn handle(Whole { node, taken }: &mut Whole, input: Input) -> Effect {
         | Input::ProposeConfChange(_)
         | Input::ApplyConfChange(_)
         | Input::ProposeConfChangeV2(_)
-        | Input::ApplyConfChangeV2(_) => {
-            Effect::Done(Err("leaders hand over, and members change, in project 3".into()))
-        }
+        | Input::ApplyConfChangeV2(_) => Effect::Done(Err(
+            "leadership transfer and membership changes belong to project 3".into(),
+        )),
         Input::Ready => {
             *taken =
                 node.has_ready().then(|| node.ready().expect("a storage in memory does not fail"));
@@ -151,7 +152,8 @@ fn show(ready: &Ready) -> Effect {
     }))
 }
 
-/// The storage holds what the node was told is being written; what of it survives is the suite's to know.
+/// Writes a Ready to the storage, which may be ahead of the simulated disk. The suite decides which
+/// data survives a crash.
 fn store(node: &mut RawNode<MemStorage>, mut ready: Ready) {
     let store = node.mut_store();
     if let Some(snapshot) = ready.snapshot.take() {
@@ -165,7 +167,7 @@ fn store(node: &mut RawNode<MemStorage>, mut ready: Ready) {
     node.advance_append_async(ready);
 }
 
-/// What the node says of itself.
+/// Returns a summary of the node's state.
 pub fn status(raft: &Raft<MemStorage>) -> Effect {
     let status = raft.status();
     let progress = status.progress.into_iter().flatten();
@@ -187,7 +189,7 @@ pub fn status(raft: &Raft<MemStorage>) -> Effect {
     }))
 }
 
-/// A piece of its log.
+/// Returns the entries `low..high` of the node's log.
 pub fn log(raft: &Raft<MemStorage>, low: u64, high: u64) -> Effect {
     if low >= high {
         return Effect::Log(Ok(Vec::new()));
@@ -201,7 +203,7 @@ pub fn log(raft: &Raft<MemStorage>, low: u64, high: u64) -> Effect {
     })
 }
 
-/// As bytes.
+/// Encodes a message.
 pub fn encode<M: prost::Message>(message: &M) -> ByteBuf {
     message.encode_to_vec().into()
 }

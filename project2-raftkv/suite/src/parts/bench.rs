@@ -1,4 +1,4 @@
-//! What a small test holds in its hands: the parts of a store, and what is on its two files.
+//! The test bench of a part test: the parts of a store, and the content of its two files.
 
 use std::fmt::Debug;
 
@@ -10,8 +10,8 @@ use sim::link::Link;
 use sim::rng::Rng;
 
 use super::protocol::{
-    Dump, Effect, Entry, File, Input, Op, Opened, Outcome as Applied, Parts, Refused, Round, State,
-    Stop, Told,
+    ClientAnswer, Dump, Effect, Entry, File, Input, Op, Opened, Outcome as Applied, Parts, Refused,
+    Round, State, Stop,
 };
 
 /// One run of a test.
@@ -20,23 +20,24 @@ pub type Tester<'a> = Run<'a, Parts>;
 /// The region of all tests.
 pub const REGION: u64 = 1;
 
-/// Where every log of a first region begins: the index and the term of an entry that nobody proposed.
+/// The index and the term of the initial entry. The log of a first region begins after it.
 pub const INIT: (u64, u64) = (5, 5);
 
 /// The parts under test.
 pub struct Bench<'w, 'a> {
     run: &'w mut Tester<'a>,
     link: Box<dyn Link<Parts>>,
-    /// What the judge knows about `kv.redb` and `raft.redb`.
+    /// The content of `kv.redb` and `raft.redb`, as the judge knows it.
     pub disks: [DiskImage; 2],
-    /// What the last input did to the files.
+    /// The operations of the last input on the files.
     pub last_ops: Vec<(File, DiskOp)>,
 }
 
-/// What must hold; if it does not, the two facts say why.
+/// Checks a condition. If it does not hold, the failure has two facts: the situation and the
+/// observation.
 ///
 /// # Errors
-/// When it does not hold.
+/// The condition does not hold.
 pub fn must(
     holds: bool,
     broke: impl Into<String>,
@@ -46,10 +47,10 @@ pub fn must(
     if holds { Ok(()) } else { Err(Failure::broke(broke, fact, seen)) }
 }
 
-/// Two values must be the same.
+/// Checks that two values are equal.
 ///
 /// # Errors
-/// When they differ.
+/// The values differ.
 pub fn same<T: PartialEq + Debug>(
     broke: &str,
     fact: impl Into<String>,
@@ -59,8 +60,8 @@ pub fn same<T: PartialEq + Debug>(
     must(
         expected == seen,
         broke,
-        format!("{}: {expected:?}", fact.into()),
-        format!("it is {seen:?}"),
+        format!("{}: expected {expected:?}", fact.into()),
+        format!("seen: {seen:?}"),
     )
 }
 
@@ -68,17 +69,18 @@ fn nonsense<T>(effect: &Effect) -> Outcome<T> {
     let mut text = format!("{effect:?}");
     text.truncate(200);
     Err(Failure::broke(
-        "the parts stopped, or answered something else than they were asked",
-        "in a calm world each step here succeeds",
+        "the parts stopped, or gave an answer of the wrong kind",
+        "without faults, each step of this test must succeed",
         text,
     ))
 }
 
 impl<'w, 'a> Bench<'w, 'a> {
-    /// The parts on empty files.
+    /// Starts the parts on empty files.
     ///
     /// # Errors
-    /// When they cannot be opened; the same holds for everything below, and also when they panic or stop.
+    /// The parts cannot be opened, have panicked, or have stopped. The same holds for all functions
+    /// below.
     pub fn new(run: &'w mut Tester<'a>) -> Outcome<Self> {
         let link = run.start()?;
         let mut bench =
@@ -87,20 +89,20 @@ impl<'w, 'a> Bench<'w, 'a> {
         Ok(bench)
     }
 
-    /// A first region with these members, opened.
+    /// Creates a first region with this number of members. Its storage is not opened yet.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn region(run: &'w mut Tester<'a>, members: u64) -> Outcome<Self> {
         let mut bench = Bench::new(run)?;
         bench.done(Input::Create((1..=members).collect()))?;
         Ok(bench)
     }
 
-    /// Says something, and returns the answer; what it did to the disks is noted.
+    /// Sends an input and returns the answer. Records its operations on the files.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn ask(&mut self, input: Input) -> Outcome<Effect> {
         self.run.count_input();
         self.last_ops.clear();
@@ -117,10 +119,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         answer.map_or_else(|| nonsense(&Effect::Done(Err("no answer".into()))), Ok)
     }
 
-    /// Something that must succeed.
+    /// Sends an input that must succeed.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn done(&mut self, input: Input) -> Outcome {
         match self.ask(input)? {
             Effect::Done(Ok(())) => Ok(()),
@@ -128,10 +130,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// Something that may stop a store.
+    /// Sends an input that may stop a store.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn may_stop(&mut self, input: Input) -> Outcome<Result<(), Stop>> {
         match self.ask(input)? {
             Effect::Done(result) => Ok(result),
@@ -142,18 +144,18 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// A durable commit of the log's file.
+    /// Commits these operations to the log's file, durably.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn commit(&mut self, ops: Vec<Op>) -> Outcome {
         self.done(Input::Commit { ops, sync: true })
     }
 
-    /// The entries of region 1 in the log's file.
+    /// Reads the entries `low..high` of region 1 from the log's file, up to `max` bytes.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn read_log(&mut self, low: u64, high: u64, max: u64) -> Outcome<Result<Vec<Entry>, Stop>> {
         match self.ask(Input::ReadLog(REGION, low, high, max))? {
             Effect::Entries(found) => Ok(found),
@@ -161,10 +163,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// The raft state in the log's file.
+    /// Reads the raft state from the log's file.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn read_state(&mut self) -> Outcome<Option<State>> {
         match self.ask(Input::ReadState)? {
             Effect::State(Ok(state)) => Ok(state),
@@ -175,7 +177,7 @@ impl<'w, 'a> Bench<'w, 'a> {
     /// Opens the storage of the peer.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn open(&mut self) -> Outcome<Opened> {
         match self.ask(Input::OpenStorage)? {
             Effect::Opened(Ok(opened)) => Ok(opened),
@@ -183,10 +185,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// The entries that the storage hands to consensus.
+    /// Reads the entries `low..high` through the storage, as consensus does.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn entries(&mut self, low: u64, high: u64) -> Outcome<Result<Vec<Entry>, Stop>> {
         match self.ask(Input::Entries(low, high, u64::MAX))? {
             Effect::Entries(found) => Ok(found),
@@ -194,10 +196,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// The term of an entry, as the storage says it.
+    /// Reads the term of an entry through the storage.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn term(&mut self, index: u64) -> Outcome<Result<u64, Stop>> {
         match self.ask(Input::Term(index))? {
             Effect::Term(term) => Ok(term),
@@ -205,10 +207,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// Asks for a round, by whatever makes one.
+    /// Sends an input that produces a round.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn round(&mut self, input: Input) -> Outcome<Round> {
         match self.ask(input)? {
             Effect::Round(round) => Ok(*round),
@@ -216,10 +218,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// Asks the peer for something; whether it was taken.
+    /// Sends a request to the peer, which may refuse it.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn taken(&mut self, input: Input) -> Outcome<Result<(), Refused>> {
         match self.ask(input)? {
             Effect::Taken(taken) => Ok(taken),
@@ -230,7 +232,7 @@ impl<'w, 'a> Bench<'w, 'a> {
     /// Applies entries.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn apply(&mut self, entries: Vec<Entry>) -> Outcome<Applied> {
         match self.ask(Input::Apply(entries))? {
             Effect::Outcome(Ok(outcome)) => Ok(outcome),
@@ -238,10 +240,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// A value of the data.
+    /// Reads the value of a raw key from the data.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn get(&mut self, key: &str) -> Outcome<Option<String>> {
         match self.ask(Input::Get(key.into()))? {
             Effect::Value(value) => Ok(value.map(|v| String::from_utf8_lossy(&v).into_owned())),
@@ -249,10 +251,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// Where the peer would cut its log: encoded header and command.
+    /// Asks the peer for a command that truncates its log. Returns the encoded header and command.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn log_gc(
         &mut self,
         entries: u64,
@@ -265,10 +267,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// Builds a snapshot in parts of about this size: its encoded label.
+    /// Builds a snapshot with parts of about this size. Returns its encoded label.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn build(&mut self, part_bytes: usize) -> Outcome<ByteBuf> {
         match self.ask(Input::Build(part_bytes))? {
             Effect::Built(Ok(label)) => Ok(label),
@@ -276,10 +278,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// The parts of the snapshot that was built.
+    /// Returns the parts of the snapshot that was built.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn parts(&mut self) -> Outcome<Vec<ByteBuf>> {
         match self.ask(Input::BuiltParts)? {
             Effect::Parts(Ok(parts)) => Ok(parts),
@@ -287,10 +289,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// Everything that the peer has in the data's file.
+    /// Returns all state of the peer in `kv.redb`.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn dump(&mut self) -> Outcome<Dump> {
         match self.ask(Input::Dump)? {
             Effect::Dump(dump) => Ok(dump),
@@ -298,15 +300,15 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// The generator of this run.
+    /// Returns the random number generator of this run.
     pub fn rng(&mut self) -> &mut Rng {
         &mut self.run.rng
     }
 
-    /// Starts the parts again on these disks.
+    /// Starts the parts again on these files.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn restart_on(&mut self, disks: [Vec<u8>; 2]) -> Outcome {
         self.link = self.run.start()?;
         self.disks = disks.clone().map(DiskImage::of);
@@ -314,30 +316,33 @@ impl<'w, 'a> Bench<'w, 'a> {
         self.done(Input::Open { kv, log })
     }
 
-    /// The power is gone: what was synced is there.
+    /// Cuts the power, and starts the parts again with the synced data.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn power_cut(&mut self) -> Outcome {
         let synced = self.disks.each_ref().map(|disk| disk.synced().to_vec());
         self.restart_on(synced)
     }
 
-    /// `raft.redb` was lost, and a new one is in its place. Whether the peer is opened.
+    /// Replaces `raft.redb` with a new file, and starts the parts again. Returns the result of
+    /// opening the storage.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn restart_with_a_new_log(&mut self) -> Outcome<Result<(), Stop>> {
         let kv = self.disks[0].synced().to_vec();
         self.restart_on([kv, Vec::new()])?;
         self.may_stop(Input::OpenStorage)
     }
 
-    /// Cuts the power at up to `most` places of the last input, which came upon the disks as they were `before`: at each
-    /// the parts are started again, and `check` looks at them. It is told whether the input had come to its end.
+    /// Cuts the power at up to `most` different points during the last input, and starts the parts
+    /// again after each cut. `before` is the state of the files before that input. After each
+    /// start, `check` verifies the result. Its second argument is true if the input was complete
+    /// before the power cut.
     ///
     /// # Errors
-    /// As [`Bench::new`], and what `check` says.
+    /// See [`Bench::new`]. Also returns the errors of `check`.
     pub fn sweep(
         &mut self,
         before: &[DiskImage; 2],
@@ -345,7 +350,7 @@ impl<'w, 'a> Bench<'w, 'a> {
         mut check: impl FnMut(&mut Self, bool) -> Outcome,
     ) -> Outcome {
         let ops = self.last_ops.clone();
-        // Between two effects, and behind the last one.
+        // The power can fail before each operation, and after the last one.
         let places = ops.len() + 1;
         let most = most.min(places);
         for visit in 0..most {
@@ -372,7 +377,7 @@ fn place(file: File) -> usize {
     }
 }
 
-/// What this client was told, if it was told something.
-pub fn told(all: &[(u32, Told)], number: u32) -> Option<&Told> {
+/// Returns the answer to this request, if it has one.
+pub fn told(all: &[(u32, ClientAnswer)], number: u32) -> Option<&ClientAnswer> {
     all.iter().find(|(of, _)| *of == number).map(|(_, told)| told)
 }

@@ -1,31 +1,31 @@
-//! A peer that leads, and everything round it done at once.
+//! A leading peer on the test bench, whose disk and followers respond at once.
 
 use proto::eraftpb::MessageType;
 use serde_bytes::ByteBuf;
 use sim::failure::Outcome;
 
 use super::bench::{Bench, INIT, Tester, must};
-use super::letters::{accept, of_kind, vote};
-use super::protocol::{Entry, Input, Round, Told};
+use super::messages::{accept, of_kind, vote};
+use super::protocol::{ClientAnswer, Entry, Input, Round};
 
-/// What came of a peer's Readys, when all was done that they wanted.
+/// The combined output of several Readys, after all their requested work was done.
 #[derive(Debug, Default)]
 pub struct Settled {
-    /// What was sent, at once or later.
+    /// The messages that were sent, both at once and after a write.
     pub sent: Vec<ByteBuf>,
-    /// What was handed out to be applied.
+    /// The entries that were passed on to be applied.
     pub apply: Vec<Entry>,
-    /// Who was told what.
-    pub told: Vec<(u32, Told)>,
+    /// The answers to requests, each with the number of its request.
+    pub told: Vec<(u32, ClientAnswer)>,
     /// The last round.
     pub last: Round,
 }
 
 impl<'w, 'a> Bench<'w, 'a> {
-    /// Peer 1 of a region with these members, on a first start.
+    /// Starts peer 1 of a new region with this number of members.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn peer(run: &'w mut Tester<'a>, members: u64) -> Outcome<Self> {
         let mut bench = Bench::region(run, members)?;
         bench.open()?;
@@ -33,10 +33,11 @@ impl<'w, 'a> Bench<'w, 'a> {
         Ok(bench)
     }
 
-    /// Peer 1, which leads term 6 and has done nothing yet: the mark of its term is in its log, not on its disk.
+    /// Starts peer 1 and lets it become leader of term 6. The empty entry of its term is in its
+    /// log, but not on its disk.
     ///
     /// # Errors
-    /// As [`Bench::new`], and when it does not lead.
+    /// See [`Bench::new`].
     pub fn elected(run: &'w mut Tester<'a>, members: u64) -> Outcome<Self> {
         let mut bench = Bench::peer(run, members)?;
         bench.done(Input::Campaign)?;
@@ -46,10 +47,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         Ok(bench)
     }
 
-    /// Takes Readys, makes each durable, and goes on until there is none; applies nothing.
+    /// Takes Readys and makes each one durable, until none is left. Applies nothing.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn persist_all(&mut self) -> Outcome<Settled> {
         let mut settled = Settled::default();
         for _ in 0..100 {
@@ -68,17 +69,17 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
         must(
             false,
-            "a peer does not come to rest",
-            "nothing more has happened to it",
-            "after a hundred Readys it has another",
+            "a peer produces Readys without end",
+            "it gets no new input",
+            "after 100 Readys, it has another one",
         )?;
         Ok(settled)
     }
 
-    /// The same, and applies what is handed out: the mark of a term, or puts.
+    /// Persists all Readys, and applies the committed entries, which must be empty or puts.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn settle(&mut self) -> Outcome<Settled> {
         let mut settled = Settled::default();
         loop {
@@ -95,10 +96,11 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
     }
 
-    /// Peer 1, which leads term 6; the mark of its term, entry 6, is committed and applied.
+    /// Starts peer 1 as leader of term 6. The empty entry of its term, entry 6, is committed and
+    /// applied.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn leader(run: &'w mut Tester<'a>, members: u64) -> Outcome<Self> {
         let mut bench = Bench::elected(run, members)?;
         bench.settle()?;
@@ -106,10 +108,10 @@ impl<'w, 'a> Bench<'w, 'a> {
         Ok(bench)
     }
 
-    /// All others have everything up to this index; what follows from that is done.
+    /// Lets all followers acknowledge the log up to this index, and settles.
     ///
     /// # Errors
-    /// As [`Bench::new`].
+    /// See [`Bench::new`].
     pub fn acknowledged(&mut self, members: u64, index: u64) -> Outcome<Settled> {
         for follower in 2..=members {
             self.done(accept(follower, INIT.1 + 1, index))?;
@@ -117,7 +119,7 @@ impl<'w, 'a> Bench<'w, 'a> {
         self.settle()
     }
 
-    /// The contexts of heartbeats in these messages, each once.
+    /// Returns the contexts of the heartbeats among these messages, without repetitions.
     pub fn contexts(sent: &[ByteBuf]) -> Vec<Vec<u8>> {
         let mut found: Vec<Vec<u8>> = of_kind(sent, MessageType::MsgHeartbeat)
             .into_iter()

@@ -1,11 +1,11 @@
-//! The small tests' tools.
+//! The tools of the part tests.
 //!
-//! - [`protocol`]: the vocabulary.
+//! - [`protocol`]: the inputs and effects of the parts.
 //! - [`bench`](mod@bench): the parts of a store on two simulated files.
-//! - [`letters`]: messages and entries.
+//! - [`messages`]: messages and entries.
 //! - [`leader`]: a peer that leads.
 
 pub mod bench;
 pub mod leader;
-pub mod letters;
+pub mod messages;
 pub mod protocol;

@@ -1,16 +1,17 @@
-//! What the judge says to the parts of a store, one at a time, and what they say back.
+//! The protocol between the judge and the parts of a store.
 //!
-//! The world of `sim` drives a whole store. That is too much at once for somebody who has written the first of ten
-//! functions; so here the parts are asked directly, in the order in which they are built: the log's file, the storage
-//! of a peer, a peer with its node, the data. All of them lie on two files, whose writes and syncs come back as
-//! effects, so that the judge can cut the power here as well.
+//! The world of `sim` drives a whole store. That is too much for a student who has written the
+//! first of ten functions. So here, the judge calls one part at a time, in the order in which
+//! students build them: the log's file, the storage of a peer, a peer with its node, the data. All
+//! parts use the same two files. Their writes and syncs come back as effects, so that the judge can
+//! cut the power here, too.
 
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use sim::disk::DiskOp;
 use sim::seam::Protocol;
 
-/// The vocabulary.
+/// The protocol of the part tests.
 pub struct Parts;
 
 impl Protocol for Parts {
@@ -18,7 +19,7 @@ impl Protocol for Parts {
     type Effect = Effect;
 }
 
-/// Which of the two files.
+/// One of the two files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum File {
     /// `kv.redb`
@@ -27,14 +28,14 @@ pub enum File {
     Log,
 }
 
-/// A log entry; without data it is the mark of a new leader.
+/// A log entry. An entry without data is the one with which a leader begins its term.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// Its index.
+    /// The entry's index.
     pub index: u64,
-    /// Its term.
+    /// The entry's term.
     pub term: u64,
-    /// Its command.
+    /// The encoded command.
     #[serde(with = "serde_bytes")]
     pub data: Vec<u8>,
 }
@@ -48,57 +49,57 @@ impl std::fmt::Debug for Entry {
 /// `RaftLocalState`
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
-    /// The term.
+    /// The current term.
     pub term: u64,
-    /// Who has the vote; 0: nobody.
+    /// The peer that got the vote in this term, or 0.
     pub vote: u64,
     /// The commit index.
     pub commit: u64,
-    /// The last index.
+    /// The last index of the log.
     pub last: u64,
 }
 
-/// `RaftApplyState`; an index is followed by its term.
+/// `RaftApplyState`. Pairs are an index and its term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApplyState {
-    /// Everything up to here is in the data.
+    /// The highest applied index.
     pub applied: u64,
-    /// The log starts behind this entry.
+    /// The last truncated entry. The log starts after it.
     pub truncated: (u64, u64),
     /// The last entry that is known to be committed.
     pub commit: (u64, u64),
 }
 
-/// `LogOp`, of a region.
+/// `LogOp`. The first field is the region.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Op {
-    /// These entries end the log.
+    /// Appends these entries, and removes all old entries from their first index on.
     Append(u64, Vec<Entry>),
-    /// The region's state.
+    /// Sets the region's raft state.
     State(u64, State),
-    /// Entries up to this index may go.
+    /// Removes entries up to this index.
     Compact(u64, u64),
-    /// All goes.
+    /// Removes the region's log and state.
     Clear(u64),
 }
 
-/// What a client's request says about where it wants to go.
+/// The header of a client's request.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
-    /// The region.
+    /// The region's id.
     pub region: u64,
-    /// Peer and store.
+    /// The ids of the peer and its store.
     pub peer: Option<(u64, u64)>,
     /// `conf_ver` and `version`.
     pub epoch: Option<(u64, u64)>,
-    /// 0: any.
+    /// The expected term. 0 allows any.
     pub term: u64,
 }
 
-/// What the judge says.
+/// An input from the judge.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Input {
-    /// Open the two files with these bytes (none: new ones).
+    /// Open the two files with these contents. Empty ones are created.
     Open {
         /// `kv.redb`
         #[serde(with = "serde_bytes")]
@@ -109,82 +110,85 @@ pub enum Input {
     },
     /// `LogStore::commit`
     Commit {
-        /// What.
+        /// The operations.
         ops: Vec<Op>,
-        /// Durably.
+        /// True if the commit must be durable.
         sync: bool,
     },
-    /// `LogStore::entries` of a region.
+    /// `LogStore::entries`: region, first index, end index, and limit in bytes.
     ReadLog(u64, u64, u64, u64),
     /// `LogStore::state` of region 1.
     ReadState,
     /// `peer_storage::create`, for the first region with these members.
     Create(Vec<u64>),
-    /// Puts an apply state into the data, as an earlier life might have left it.
+    /// Write this apply state to the data, as an earlier run could have left it.
     PutApplyState(ApplyState),
-    /// Puts the copy of the raft state there which an installed snapshot leaves.
+    /// Write the copy of the raft state that an installed snapshot leaves.
     PutCopy(State),
-    /// Notes that the peer is being filled by a snapshot.
+    /// Record that a snapshot is being installed for the peer.
     PutApplying,
     /// `peer_storage::open`
     OpenStorage,
-    /// `PeerStorage::append` into a batch that is committed now, or with the next that is.
+    /// `PeerStorage::append` into a batch. The batch is committed now, or together with the next
+    /// append that commits.
     Append {
         /// The entries.
         entries: Vec<Entry>,
-        /// Term, vote, commit.
+        /// The term, the vote and the commit index.
         hard: Option<(u64, u64, u64)>,
-        /// Whether to commit the batch, durably.
+        /// True to commit the batch now, durably.
         commit: bool,
     },
     /// `Storage::entries`
     Entries(u64, u64, u64),
     /// `Storage::term`
     Term(u64),
-    /// A node on the opened storage, and a peer round it; this is its id.
+    /// Start a node on the opened storage, and a peer with it.
     StartPeer {
-        /// The peer, and its store.
+        /// The id of the peer and of its store.
         me: u64,
-        /// The most bytes that may wait uncommitted.
+        /// The maximum size of uncommitted entries, in bytes.
         max_uncommitted: u64,
     },
-    /// The node campaigns.
+    /// Let the node campaign.
     Campaign,
-    /// `Peer::tick`, so many times, at this time.
+    /// `Peer::tick`: the number of calls, and the time.
     Tick(u64, u64),
     /// `Peer::step` with this encoded `RaftMessage`.
     Step(ByteBuf),
     /// `Peer::propose`: puts of these keys and values.
     Propose {
-        /// Names the request.
+        /// The number of the request.
         number: u32,
-        /// Where to.
+        /// The header.
         header: Header,
-        /// User keys, and values.
+        /// Raw keys and values.
         puts: Vec<(Vec<u8>, ByteBuf)>,
-        /// Until when.
+        /// The deadline, in microseconds.
         deadline: u64,
     },
     /// `Peer::read`
     Read {
-        /// Names the request.
+        /// The number of the request.
         number: u32,
-        /// Where to.
+        /// The header.
         header: Header,
-        /// Until when.
+        /// The deadline, in microseconds.
         deadline: u64,
     },
     /// `Peer::handle_ready`, once.
     Ready,
-    /// Commits what the rounds so far want in the log, durably.
+    /// `Peer::handle_ready`, without ending the round: the next `Ready` adds to it.
+    ReadyAndMore,
+    /// Commit the log operations of all rounds so far, durably.
     CommitRound,
     /// `Peer::on_persisted`
     Persisted(u64),
     /// `Apply::apply`, and the commit of its batch.
     Apply(Vec<Entry>),
-    /// `Peer::on_applied`: all these entries (index, term) were applied.
+    /// `Peer::on_applied`: these entries (index, term) were applied.
     Applied(Vec<(u64, u64)>),
-    /// The value of a user's raw key in `default`.
+    /// Read the value of a raw key in `default`.
     Get(Vec<u8>),
     /// `Peer::on_compacted`
     Compacted(u64, u64),
@@ -194,82 +198,82 @@ pub enum Input {
         entries: u64,
         /// The limit in bytes.
         bytes: u64,
-        /// Up to where the data is durable.
+        /// The highest applied index whose data is durable.
         durable: u64,
     },
-    /// `SnapSource::build`; the source is kept.
+    /// `SnapSource::build`, with this size of parts. The source is kept.
     Build(usize),
-    /// The parts of the kept source.
+    /// Return the parts of the kept source.
     BuiltParts,
-    /// Stages these parts' bodies as they come from the network, durably.
+    /// Stage the bodies of these parts, durably, as if they came from the network.
     Stage(Vec<ByteBuf>),
     /// `Install::run`
     Install {
         /// The encoded snapshot.
         label: ByteBuf,
-        /// The raft state that belongs to it.
+        /// The raft state that belongs to the snapshot.
         state: State,
-        /// Up to so many bytes at once.
+        /// The largest snapshot that is installed in one transaction, in bytes.
         at_once: u64,
-        /// How many are staged.
+        /// The number of staged bytes.
         bytes: u64,
     },
     /// `snapshot::resume`
     Resume,
-    /// Everything that a peer has in the data's file.
+    /// Return all state of the peer in `kv.redb`.
     Dump,
 }
 
-/// Why a request was not served.
+/// The refusal of a request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refused {
     /// `Refusal::is_definite`
     pub definite: bool,
-    /// The encoded region error, if it is one.
+    /// The encoded region error, if there is one.
     pub region_error: Option<ByteBuf>,
-    /// Whether it is `Refusal::Later`.
+    /// True for `Refusal::Later`.
     pub later: bool,
-    /// Its text.
+    /// The text of the refusal.
     pub text: String,
 }
 
-/// What a client was told.
+/// The answer to a client.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Told {
-    /// The write is done.
+pub enum ClientAnswer {
+    /// The write was applied.
     Written,
-    /// It may read this region, in this term.
+    /// The read was granted in this region and term.
     Granted(u64, u64),
-    /// It was refused.
+    /// The request was refused.
     Refused(Refused),
-    /// Its callback was dropped without an answer.
+    /// The callback was dropped without an answer.
     Abandoned,
 }
 
-/// What a peer wanted done, and how it stands afterwards.
+/// The output of a peer, and its state after that.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Round {
-    /// `handle_ready`: there was a Ready.
+    /// True if `handle_ready` returned true: there was a Ready.
     pub more: bool,
-    /// Encoded `RaftMessage`s, to be sent at once.
+    /// Encoded `RaftMessage`s to send at once.
     pub sent: Vec<ByteBuf>,
-    /// To be written to the log.
+    /// Operations to write to the log.
     pub ops: Vec<Op>,
-    /// Durably.
+    /// True if the write of `ops` must be synced.
     pub sync: bool,
-    /// The last Ready that this makes durable.
+    /// The number of the last Ready that this write makes durable.
     pub ready: Option<u64>,
-    /// To be applied.
+    /// Entries to apply.
     pub apply: Vec<Entry>,
-    /// Who was told what.
-    pub told: Vec<(u32, Told)>,
-    /// The peer.
+    /// The answers to requests, each with the number of its request.
+    pub told: Vec<(u32, ClientAnswer)>,
+    /// True if the peer leads.
     pub leads: bool,
-    /// Its term.
+    /// The peer's term.
     pub term: u64,
-    /// The last index of its log.
+    /// The last index of the peer's log.
     pub last: u64,
-    /// What it knows to be committed.
+    /// The peer's commit index.
     pub commit: u64,
     /// `Peer::persisted`
     pub persisted: u64,
@@ -277,45 +281,46 @@ pub struct Round {
     pub applied: u64,
 }
 
-/// A storage that was opened.
+/// The state of an opened storage.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Opened {
-    /// The raft state, as the storage says it.
+    /// The raft state, as the storage reports it.
     pub state: State,
     /// The first index of the log.
     pub first: u64,
-    /// Its last index.
+    /// The last index of the log.
     pub last: u64,
-    /// How far the data is.
+    /// The apply state of the data.
     pub apply: ApplyState,
 }
 
-/// What became of applied entries.
+/// The result of applying entries.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
     /// `applied_index`
     pub applied: u64,
-    /// Index, term, and the refusal of each that was refused.
+    /// For each entry: its index, its term, and its refusal, if it was refused.
     pub entries: Vec<(u64, u64, Option<Refused>)>,
-    /// Where admin commands have cut the log.
+    /// The entries (index, term) up to which admin commands have truncated the log.
     pub cuts: Vec<(u64, u64)>,
 }
 
-/// A pair of the data: the place of its column family (`default`, `lock`, `write`), engine key, value.
+/// A pair of the data: the number of its column family (0 `default`, 1 `lock`, 2 `write`), the
+/// engine key, and the value.
 pub type Pair = (u8, ByteBuf, ByteBuf);
 
-/// What a peer has in the data's file.
+/// All state of a peer in `kv.redb`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dump {
-    /// Its data.
+    /// The region's data.
     pub pairs: Vec<Pair>,
-    /// `Normal`, `Applying`, ..., or empty.
+    /// The state of the peer (`Normal`, `Applying`, ...), or empty.
     pub peer: String,
-    /// How far its data is.
+    /// The apply state.
     pub apply: Option<ApplyState>,
     /// The copy of the raft state.
     pub copy: Option<State>,
-    /// How many parts are staged.
+    /// The number of staged parts.
     pub staged: usize,
 }
 
@@ -326,7 +331,7 @@ impl std::fmt::Debug for Dump {
     }
 }
 
-/// Pairs for people: ` default ra=1 lock ra=2`.
+/// Formats pairs for failure texts: ` default ra=1 lock ra=2`.
 pub fn show_pairs(pairs: &[Pair]) -> String {
     let one = |(cf, key, value): &Pair| {
         let cf = ["default", "lock", "write"].get(usize::from(*cf)).unwrap_or(&"?");
@@ -335,38 +340,38 @@ pub fn show_pairs(pairs: &[Pair]) -> String {
     pairs.iter().map(one).collect()
 }
 
-/// An error that stops a store, as text.
+/// The text of an error that stops a store.
 pub type Stop = String;
 
-/// What the parts say.
+/// An effect of an input on the parts.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Effect {
-    /// This happened to a file, before what follows in the list.
+    /// An operation on a file. It happened before the effects that follow in the list.
     Disk(File, DiskOp),
-    /// An [`Input`] that gives nothing was carried out.
+    /// The end of an [`Input`] that returns no value.
     Done(Result<(), Stop>),
     /// Entries.
     Entries(Result<Vec<Entry>, Stop>),
     /// A raft state.
     State(Result<Option<State>, Stop>),
-    /// A storage was opened.
+    /// The state of an opened storage.
     Opened(Result<Opened, Stop>),
     /// A term.
     Term(Result<u64, Stop>),
-    /// A request was taken, or not.
+    /// The acceptance or refusal of a request.
     Taken(Result<(), Refused>),
     /// A round.
     Round(Box<Round>),
-    /// Entries were applied.
+    /// The result of applying entries.
     Outcome(Result<Outcome, Stop>),
     /// A value.
     Value(Option<ByteBuf>),
-    /// `log_gc`: encoded header and command.
+    /// `log_gc`: the encoded header and command.
     Cut(Option<(ByteBuf, ByteBuf)>),
-    /// A snapshot: its encoded label.
+    /// The encoded label of a snapshot.
     Built(Result<ByteBuf, Stop>),
     /// Encoded parts.
     Parts(Result<Vec<ByteBuf>, Stop>),
-    /// What there is.
+    /// All state of a peer in `kv.redb`.
     Dump(Dump),
 }

@@ -1,10 +1,10 @@
-//! Committed entries become data.
+//! Tests of applying committed entries to the data.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
 use crate::parts::bench::{Bench, INIT, Tester, must, same};
-use crate::parts::letters::{delete, mark, put, put_in};
+use crate::parts::messages::{delete, mark, put, put_in};
 use crate::parts::protocol::{ApplyState, Entry, Input, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
@@ -19,9 +19,12 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
     )
 }
 
-/// Entries are applied one after the other, over the borders of tasks: a later one finds what an earlier one left.
+// graded: 2B after 2B.apply, chapter-2b.md#apply
+/// Entries are applied in the order of the log.
 ///
-/// Hint: `apply_entry`, for each.
+/// A later entry overwrites the effect of an earlier one, even if they come in different tasks.
+///
+/// Hint: call `apply_entry` for each entry.
 fn entries_become_data_in_their_order(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -30,30 +33,33 @@ fn entries_become_data_in_their_order(run: &mut Tester<'_>) -> Outcome {
         put(7, 6, &[("a", "2")]),
         delete(8, 6, "b"),
     ])?;
-    same("a task is applied up to another entry", "it ends with", &8, &outcome.applied)?;
-    let fates: Vec<_> =
+    same("the applied index is wrong", "the task ends with entry", &8, &outcome.applied)?;
+    let results: Vec<_> =
         outcome.entries.iter().map(|(index, term, no)| (*index, *term, no.is_none())).collect();
     same(
-        "entries have another fate",
-        "(index, term, done) are",
+        "the results of entries are wrong",
+        "the task has three valid entries; (index, term, applied) is",
         &vec![(6, 6, true), (7, 6, true), (8, 6, true)],
-        &fates,
+        &results,
     )?;
     same(
-        "the data is another",
+        "a value is incorrect",
         "a was set to 1, then 2:",
         &Some("2".to_owned()),
         &bench.get("a")?,
     )?;
-    same("the data is another", "b was set, then removed:", &None, &bench.get("b")?)?;
+    same("a value is incorrect", "b was set, then removed:", &None, &bench.get("b")?)?;
     bench.apply(vec![put(9, 7, &[("b", "3")])])?;
-    same("the data is another", "b was set again:", &Some("3".to_owned()), &bench.get("b")?)
+    same("a value is incorrect", "b was set again:", &Some("3".to_owned()), &bench.get("b")?)
 }
 
-/// An entry without data is how a leader opens its term. Nobody waits for it, and it has no command; but it has its place, and the
-/// commands round it keep theirs.
+// graded: 2B after 2B.apply, chapter-2b.md#apply
+/// An empty entry changes no data, but it counts as applied.
 ///
-/// Hint: `apply_entry` knows it; count it like any other.
+/// A leader begins its term with an empty entry. It has no command, and no client waits for it. The
+/// entries before and after it keep their indexes.
+///
+/// Hint: `apply_entry` handles it; count it like any other entry.
 fn the_mark_of_a_leader_is_no_command(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -65,33 +71,39 @@ fn the_mark_of_a_leader_is_no_command(run: &mut Tester<'_>) -> Outcome {
     ])?;
     let places: Vec<_> = outcome.entries.iter().map(|(index, term, _)| (*index, *term)).collect();
     same(
-        "an entry is missing among those that were applied",
+        "the list of applied entries is wrong",
         "they are",
         &vec![(6, 6), (7, 6), (8, 7), (9, 7)],
         &places,
     )?;
-    same("the data is another", "a was set to 1, then 2:", &Some("2".to_owned()), &bench.get("a")?)
+    same("a value is incorrect", "a was set to 1, then 2:", &Some("2".to_owned()), &bench.get("a")?)
 }
 
-/// The apply state lies in the data's file: applied index, and the commit index and term that go with it (R2; a snapshot's label
-/// needs the term).
+// graded: 2B after 2B.apply, chapter-2b.md#apply
+/// After each task, the apply state in the data names the last applied entry.
 ///
-/// Hint: `Apply::save`, when the task is done.
+/// It has the applied index, and the commit index with its term (R2). The label of a snapshot needs
+/// that term.
+///
+/// Hint: call `Apply::save` at the end of the task.
 fn the_apply_state_says_how_far_the_data_is(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
     bench.apply(vec![mark(6, 6), put(7, 8, &[("a", "1")])])?;
     let wanted = ApplyState { applied: 7, truncated: INIT, commit: (7, 8) };
     same(
-        "the data's file has another apply state",
-        "it must be",
+        "the apply state in the data is wrong",
+        "after entry 7 of term 8 it must be",
         &Some(wanted),
         &bench.dump()?.apply,
     )
 }
 
-/// The power goes at any moment of the commit. Either the entry's data is there *and* the applied index counts it, or neither: else it
-/// would be applied twice, or never.
+// graded: 2B after 2B.apply, seeds 4, chapter-2b.md#apply
+/// The data of an entry and the applied index are committed together.
+///
+/// The power may fail at any moment of the commit. Afterward, the data must have both or neither.
+/// Otherwise the entry would be applied twice, or never.
 ///
 /// Hint: save the apply state into the batch that you were given.
 fn data_and_apply_state_are_one_commit(run: &mut Tester<'_>) -> Outcome {
@@ -111,37 +123,44 @@ fn data_and_apply_state_are_one_commit(run: &mut Tester<'_>) -> Outcome {
         };
         must(
             fits,
-            "a power cut left data and applied index that do not fit",
+            "after a power cut, the data and the applied index do not match",
             "entries 7 and 8 set a, b and c, in one commit with the applied index",
             format!("after a power cut the applied index is {applied}, and (a, b, c) is {data:?}"),
         )
     })
 }
 
-/// An entry that cannot be applied (here: a column family that there is not) is refused as a whole, and alike on every replica. Its
-/// place counts, and those behind it are applied.
+// graded: 2B after 2B.apply, chapter-2b.md#apply
+/// An entry that cannot be applied is refused as a whole, and later entries are still applied.
 ///
-/// Hint: a refusal is the entry's answer, not an error of the store.
+/// Here, the entry names an unknown column family. All replicas refuse it in the same way. It
+/// counts as applied.
+///
+/// Hint: a refusal is the result of the entry, not an error of the store.
 fn a_bad_entry_is_refused_as_a_whole(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
     let bad = put_in(6, 6, &[("default", "a", "1"), ("no such family", "b", "1")]);
     let outcome = bench.apply(vec![bad, put(7, 6, &[("c", "1")])])?;
     let refused: Vec<bool> = outcome.entries.iter().map(|(.., no)| no.is_some()).collect();
-    same("a bad entry has another fate", "refused are", &vec![true, false], &refused)?;
-    same("a bad entry was applied in part", "a is", &None, &bench.get("a")?)?;
+    same("the wrong entry was refused", "entries 6 and 7 refused", &vec![true, false], &refused)?;
+    same("a refused entry was applied in part", "a is", &None, &bench.get("a")?)?;
     same(
-        "an entry behind a bad one was not applied",
+        "an entry after a refused one was not applied",
         "c is",
         &Some("1".to_owned()),
         &bench.get("c")?,
     )?;
-    same("a refused entry does not count as applied", "applied is", &7, &outcome.applied)
+    same("a refused entry must count as applied", "the applied index is", &7, &outcome.applied)
 }
 
-/// Bytes that do not decode came from a peer that is newer, or wrong. All replicas refuse them alike and go on.
+// graded: 2B after 2B.apply, chapter-2b.md#apply
+/// An entry that cannot be decoded is refused, and later entries are still applied.
 ///
-/// Hint: nothing to do beyond `apply_entry`'s answer.
+/// Such an entry comes from a peer with a newer or a faulty version. All replicas refuse it in the
+/// same way and continue.
+///
+/// Hint: the result of `apply_entry` is all that you need.
 fn bytes_that_are_no_command_do_no_harm(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -149,17 +168,20 @@ fn bytes_that_are_no_command_do_no_harm(run: &mut Tester<'_>) -> Outcome {
     let outcome = bench.apply(vec![rubbish, put(7, 6, &[("c", "1")])])?;
     must(
         outcome.entries.first().is_some_and(|(.., no)| no.is_some()),
-        "rubbish was applied",
-        "twenty bytes 0xff are no command",
+        "an entry without a valid command was applied",
+        "entry 6 has 20 bytes 0xff, which cannot be decoded",
         format!("{:?}", outcome.entries),
     )?;
-    same("an entry behind it was not applied", "c is", &Some("1".to_owned()), &bench.get("c")?)
+    same("a later entry was not applied", "c is", &Some("1".to_owned()), &bench.get("c")?)
 }
 
-/// An entry that does not follow the last one means that this store has lost something. Going on would make it another machine than
-/// its peers.
+// graded: 2B after 2B.apply, chapter-2b.md#apply
+/// A gap between applied entries stops the store.
 ///
-/// Hint: `Error::Corrupt`.
+/// An entry that does not follow the last applied one means that this store has lost a part of its
+/// state. If it continued, its data would differ from that of the other replicas.
+///
+/// Hint: return `Error::Corrupt`.
 fn a_gap_stops_the_store(run: &mut Tester<'_>) -> Outcome {
     for next in [8, 6, 5] {
         let mut bench = Bench::region(run, 3)?;
@@ -168,9 +190,9 @@ fn a_gap_stops_the_store(run: &mut Tester<'_>) -> Outcome {
         let stopped = bench.may_stop(Input::Apply(vec![put(next, 6, &[("a", "2")])]))?;
         must(
             stopped.is_err(),
-            "a gap between entries was passed over",
-            format!("6 is applied; then came {next}"),
-            "it was applied",
+            "the store continued after a gap between entries",
+            format!("entry 6 is applied; the next one was {next}"),
+            "the store applied it: return `Error::Corrupt`",
         )?;
     }
     Ok(())

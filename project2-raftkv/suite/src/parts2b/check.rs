@@ -1,10 +1,10 @@
-//! Who may be served, and what the others are told.
+//! Tests of the checks before a request is served, and of their errors.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
 use crate::parts::bench::{Bench, Tester, must, same};
-use crate::parts::letters::{header, heartbeat, kind, read, region_error};
+use crate::parts::messages::{header, heartbeat, kind, read, region_error};
 use crate::parts::protocol::{Header, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
@@ -27,8 +27,8 @@ fn table(bench: &mut Bench<'_, '_>, cases: &[(Header, &'static str)]) -> Outcome
     for (header, wanted) in cases {
         let told = verdict(bench, header.clone())?;
         same(
-            "a request got another answer than the contract's",
-            format!("for {header:?} it is"),
+            "a request got the wrong answer",
+            format!("the error contract's answer for {header:?} is"),
             wanted,
             &told,
         )?;
@@ -36,7 +36,10 @@ fn table(bench: &mut Bench<'_, '_>, cases: &[(Header, &'static str)]) -> Outcome
     Ok(())
 }
 
-/// Only a leader serves. Everybody else answers `NotLeader`: a definite error, the client goes on elsewhere.
+// graded: 2B after 2B.check, chapter-2b.md#who-is-served
+/// Only a leader serves requests; followers and candidates answer `NotLeader`.
+///
+/// The error is definite, so the client tries another store.
 ///
 /// Hint: `status().is_leader()`.
 fn who_does_not_lead_says_so(run: &mut Tester<'_>) -> Outcome {
@@ -45,10 +48,14 @@ fn who_does_not_lead_says_so(run: &mut Tester<'_>) -> Outcome {
     bench.done(crate::parts::protocol::Input::Campaign)?;
     same("a candidate served", "it must answer", &"NotLeader", &verdict(&mut bench, header())?)?;
     let mut leader = Bench::elected(run, 3)?;
-    same("a leader did not serve", "it must be", &"taken", &verdict(&mut leader, header())?)
+    same("a leader refused a request", "it must be", &"taken", &verdict(&mut leader, header())?)
 }
 
-/// Clients follow a hint without a pause. So there is one only if the peer has heard that leader itself; a candidate names nobody.
+// graded: 2B after 2B.check, chapter-2b.md#who-is-served
+/// `NotLeader` names a leader only if the peer has recently received a message from that leader.
+///
+/// Clients go to the named store without a pause, so a wrong name costs them time. A candidate
+/// names no leader.
 ///
 /// Hint: `certain_leader`.
 fn a_hint_is_given_only_by_who_is_sure(run: &mut Tester<'_>) -> Outcome {
@@ -58,17 +65,20 @@ fn a_hint_is_given_only_by_who_is_sure(run: &mut Tester<'_>) -> Outcome {
         let error = refused.as_ref().map(region_error).unwrap_or_default();
         Ok(error.not_leader.and_then(|not| not.leader).map(|peer| peer.store_id))
     };
-    same("a hint was made up", "nobody leads; the hint is", &None, &hint(&mut bench)?)?;
+    same("NotLeader has a false hint", "no peer leads; the hint is", &None, &hint(&mut bench)?)?;
     bench.done(heartbeat(2, 6, 5))?;
     same(
-        "a known leader was not named",
-        "peer 2 said that it leads; the hint is",
+        "NotLeader does not name the known leader",
+        "peer 2 has sent a heartbeat as leader; the hint is",
         &Some(2),
         &hint(&mut bench)?,
     )
 }
 
-/// A store answers only for regions that it has. The empty tail behind the first region counts: the same peer answers for it.
+// graded: 2B after 2B.check, chapter-2b.md#who-is-served
+/// A request for a region that is not on this store gets `RegionNotFound`.
+///
+/// The empty tail after the first region is a region, too. The same peer serves it.
 ///
 /// Hint: `region::TAIL_REGION`, `region::tail_of`.
 fn a_region_that_is_not_here_is_not_found(run: &mut Tester<'_>) -> Outcome {
@@ -80,9 +90,12 @@ fn a_region_that_is_not_here_is_not_found(run: &mut Tester<'_>) -> Outcome {
     )
 }
 
-/// A client that means another peer on this store has an old map.
+// graded: 2B after 2B.check, chapter-2b.md#who-is-served
+/// A request for another peer on this store gets `MismatchPeerId`.
 ///
-/// Hint: only if the peer that it names is on our store, and is not us.
+/// Its client has an old region map.
+///
+/// Hint: refuse only if the named peer is on this store and has another id.
 fn another_peer_is_not_this_one(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::elected(run, 1)?;
     let to = |peer| Header { peer, ..header() };
@@ -92,8 +105,11 @@ fn another_peer_is_not_this_one(run: &mut Tester<'_>) -> Outcome {
     )
 }
 
-/// A handler that reads and then writes names the term of its read: if the leadership has changed in between, somebody else may
-/// have written. `StaleCommand` is definite.
+// graded: 2B after 2B.check, chapter-2b.md#who-is-served
+/// A request that names another term than the current one gets `StaleCommand`.
+///
+/// A handler that reads before it writes names the term of its read. If the leader has changed
+/// since, another client may have written. `StaleCommand` is definite.
 ///
 /// Hint: 0 means any term.
 fn a_term_that_is_over_is_refused(run: &mut Tester<'_>) -> Outcome {
@@ -105,7 +121,10 @@ fn a_term_that_is_over_is_refused(run: &mut Tester<'_>) -> Outcome {
     )
 }
 
-/// A client that knows the region in another shape is told the shape that it has now, so that it need not ask PD.
+// graded: 2B after 2B.check, chapter-2b.md#who-is-served
+/// A request with another epoch gets `EpochNotMatch`, with the current region.
+///
+/// The client then need not ask PD.
 ///
 /// Hint: `region::check_epoch`.
 fn an_old_epoch_is_answered_with_the_region(run: &mut Tester<'_>) -> Outcome {
@@ -120,16 +139,19 @@ fn an_old_epoch_is_answered_with_the_region(run: &mut Tester<'_>) -> Outcome {
     let regions = error.epoch_not_match.map(|e| e.current_regions).unwrap_or_default();
     must(
         regions.iter().any(|region| region.id == 1),
-        "an EpochNotMatch says nothing about the region",
+        "EpochNotMatch does not have the current region",
         "clients retry without a pause after an empty list: it must name region 1",
         format!("it names {} regions", regions.len()),
     )
 }
 
-/// A client may be wrong in several ways at once. It is told the one that helps it on: where the region is, before who leads it,
-/// before how it looks.
+// graded: 2B after 2B.check, chapter-2b.md#who-is-served
+/// A request with several mistakes gets the error of the first check that fails.
 ///
-/// Hint: the order stands in the function's doc comment.
+/// The order of the checks is: region, peer, leader, term, epoch. So the client learns first where
+/// the region is, then which peer leads it, and then its current range.
+///
+/// Hint: the doc comment of the function has the order.
 fn mistakes_are_told_in_order(run: &mut Tester<'_>) -> Outcome {
     let all_wrong = Header { region: 9, peer: Some((7, 1)), epoch: Some((0, 0)), term: 3 };
     let wrong_peer = Header { region: 1, ..all_wrong.clone() };

@@ -1,12 +1,12 @@
-//! What becomes of a proposal, and what its client is told.
+//! Tests of the results of proposals, and of the answers to their clients.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
 use crate::parts::bench::{Bench, INIT, Tester, must, same, told};
 use crate::parts::leader::Settled;
-use crate::parts::letters::{append, header, kind, mark, propose, put, vote};
-use crate::parts::protocol::{Header, Input, Parts, Told};
+use crate::parts::messages::{append, header, kind, mark, propose, put, vote};
+use crate::parts::protocol::{ClientAnswer, Header, Input, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("fate.rs":
@@ -18,12 +18,12 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
     )
 }
 
-fn verdict(told: &Told) -> &'static str {
+fn verdict(told: &ClientAnswer) -> &'static str {
     match told {
-        Told::Written => "written",
-        Told::Granted(..) => "granted",
-        Told::Refused(refused) => kind(refused),
-        Told::Abandoned => "no answer",
+        ClientAnswer::Written => "written",
+        ClientAnswer::Granted(..) => "granted",
+        ClientAnswer::Refused(refused) => kind(refused),
+        ClientAnswer::Abandoned => "no answer",
     }
 }
 
@@ -31,9 +31,12 @@ fn verdicts(settled: &Settled) -> Vec<(u32, &'static str)> {
     settled.told.iter().map(|(number, told)| (*number, verdict(told))).collect()
 }
 
-/// A client is told that its write is done when it is applied: then it is on a majority's disks, and the next read sees it.
+// graded: 2B after 2B.applied, chapter-2b.md#the-fate-of-a-proposal
+/// A write is answered when its entry is applied.
 ///
-/// Hint: the proposal waits under the entry's index and term.
+/// The entry is then on the disks of a majority, and the next read sees it.
+///
+/// Hint: keep the proposal under its entry's index and term.
 fn a_write_is_answered_when_it_is_applied(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     bench.taken(propose(1, header(), "k", "v"))?.ok();
@@ -46,22 +49,25 @@ fn a_write_is_answered_when_it_is_applied(run: &mut Tester<'_>) -> Outcome {
     )?;
     let after = bench.acknowledged(3, 7)?;
     same(
-        "a write that is applied is not answered",
-        "entry 7 is on all disks, and applied",
+        "a write was not answered when its entry was applied",
+        "entry 7 is on all disks and applied; the answers are",
         &vec![(1, "written")],
         &verdicts(&after),
     )?;
     same(
-        "a write that was answered cannot be read",
-        "k is",
+        "an answered write cannot be read",
+        "k was written; the value is",
         &Some("v".to_owned()),
         &bench.get("k")?,
     )
 }
 
-/// Several writes wait. Each is answered once, and the mark of the term takes nobody's answer.
+// graded: 2B after 2B.applied, chapter-2b.md#the-fate-of-a-proposal
+/// Each waiting write is answered once, when its own entry is applied.
 ///
-/// Hint: `split_off` gives what is left.
+/// The empty entry of the leader's term completes none of them.
+///
+/// Hint: `split_off` returns the rest of a map.
 fn each_write_gets_its_own_answer(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::elected(run, 3)?;
     for number in 1..=4u32 {
@@ -72,29 +78,32 @@ fn each_write_gets_its_own_answer(run: &mut Tester<'_>) -> Outcome {
     must(
         early.told.is_empty(),
         "a client was answered before its entry was committed",
-        "nothing is acknowledged",
+        "no follower has acknowledged an entry",
         format!("{:?}", early.told),
     )?;
     let first = bench.acknowledged(3, 8)?;
     same(
-        "other clients were answered than those whose entries are applied",
-        "entries up to 8 are; the writes are 7 to 10",
+        "the wrong writes were answered",
+        "the writes are entries 7 to 10, applied up to 8; the answers are",
         &vec![(1, "written"), (2, "written")],
         &verdicts(&first),
     )?;
     let rest = bench.acknowledged(3, 10)?;
     same(
-        "other clients were answered than those whose entries are applied",
-        "entries up to 10 are",
+        "the wrong writes were answered",
+        "the rest is applied, up to 10; the answers are",
         &vec![(3, "written"), (4, "written")],
         &verdicts(&rest),
     )
 }
 
-/// A leader was deposed, and another's entries took the place of its own. The writes that stood there have not happened and never
-/// will: `StaleCommand`, which is definite, and the client may try again without a second thought.
+// graded: 2B after 2B.applied, chapter-2b.md#the-fate-of-a-proposal
+/// A write gets `StaleCommand` when another leader's entry is applied at its index.
 ///
-/// Hint: same index, other term.
+/// A leader was deposed, and entries of the next leader replaced its own. The replaced writes have
+/// not happened and never will. `StaleCommand` is definite, so the client may try again.
+///
+/// Hint: compare the terms at the same index.
 fn a_write_that_lost_its_place_is_stale(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     for number in 1..=2 {
@@ -105,59 +114,68 @@ fn a_write_that_lost_its_place_is_stale(run: &mut Tester<'_>) -> Outcome {
     bench.done(append(2, 7, (6, 6), new, 8))?;
     let after = bench.settle()?;
     same(
-        "writes that lost their place got another answer",
-        "entries 7 and 8 of term 7 are applied where those of term 6 stood",
+        "replaced writes were not answered with StaleCommand",
+        "entries 7 and 8 of term 7 have replaced those of term 6; the answers are",
         &vec![(1, "StaleCommand"), (2, "StaleCommand")],
         &verdicts(&after),
     )?;
     let definite = after
         .told
         .iter()
-        .all(|(_, told)| matches!(told, Told::Refused(refused) if refused.definite));
+        .all(|(_, told)| matches!(told, ClientAnswer::Refused(refused) if refused.definite));
     must(
         definite,
         "StaleCommand is not definite",
-        "their place is taken for good",
+        "the entries were replaced and can never be committed",
         format!("{:?}", after.told),
     )?;
-    same("a write happened that was refused", "k is", &Some("new".to_owned()), &bench.get("k")?)
+    same("a refused write changed the data", "k is", &Some("new".to_owned()), &bench.get("k")?)
 }
 
-/// A peer that led term 6 leads again in term 8: two of its own proposals wait at one index. The entry of term 8 is applied: the one
-/// is done, the other never will be.
+// graded: 2B after 2B.applied, chapter-2b.md#the-fate-of-a-proposal
+/// An applied entry confirms a proposal only if both the index and the term match.
 ///
-/// Hint: the key is (index, term). By the index alone the second would overwrite the first, whose client then waits for ever.
+/// A peer that led term 6 leads again in term 8. Its proposals of term 6 still wait. The empty
+/// entry of term 8 takes the index of one of them, which must get `StaleCommand`.
+///
+/// Hint: the key is (index, term). With the index alone, a new proposal could also overwrite an old
+/// one, whose client would then get no answer.
 fn two_terms_at_one_index_are_told_apart(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     for number in 1..=2 {
         bench.taken(propose(number, header(), "k", "old"))?.ok();
     }
     bench.settle()?;
-    // Term 7's leader replaces 7, and 8 is gone with it; nothing of that is committed.
+    // The leader of term 7 replaces entry 7 and removes entry 8. The new entry is not committed.
     bench.done(append(2, 7, (6, 6), vec![mark(7, 7)], 6))?;
     bench.settle()?;
     bench.done(Input::Campaign)?;
     bench.settle()?;
     bench.done(vote(3, 8))?;
-    // The mark of term 8 is entry 8, the write entry 9; the proposal of term 6 at 8 is decided by the mark.
+    // The empty entry of term 8 is entry 8, and the write is entry 9. The empty entry decides the
+    // proposal of term 6 at index 8.
     bench.taken(propose(3, header(), "k", "new"))?.ok();
     bench.settle()?;
     for follower in 2..=3 {
-        bench.done(crate::parts::letters::accept(follower, 8, 9))?;
+        bench.done(crate::parts::messages::accept(follower, 8, 9))?;
     }
     let after = bench.settle()?;
     let mut seen = verdicts(&after);
     seen.sort_unstable();
     same(
-        "proposals of two terms were confused",
-        "7@7, 8@8 and 9@8 are applied; waiting were 7@6, 8@6 and 9@8",
+        "proposals of two terms were mixed up",
+        "7@7, 8@8 and 9@8 are applied; the writes were 7@6, 8@6 and 9@8; the answers are",
         &vec![(1, "StaleCommand"), (2, "StaleCommand"), (3, "written")],
         &seen,
     )
 }
 
-/// A deposed leader does not know the fate of what it proposed, as long as nothing is applied in its place: it may have reached a
-/// majority. It must not say `StaleCommand`. At the deadline it says that nobody knows.
+// graded: 2B after 2B.applied, chapter-2b.md#the-fate-of-a-proposal
+/// A write is not answered with `StaleCommand` as long as its entry may still be committed.
+///
+/// A deposed leader does not know whether its entry has reached a majority. It learns that only
+/// when an entry is applied at the same index. At the deadline it answers that the result is
+/// unknown.
 ///
 /// Hint: only an applied entry decides. (`Peer::tick` does the rest.)
 fn a_write_that_is_undecided_waits(run: &mut Tester<'_>) -> Outcome {
@@ -166,26 +184,26 @@ fn a_write_that_is_undecided_waits(run: &mut Tester<'_>) -> Outcome {
     let puts = vec![(b"k".to_vec(), b"v".to_vec().into())];
     bench.taken(Input::Propose { number: 1, header: header(), puts, deadline })?.ok();
     bench.settle()?;
-    bench.done(crate::parts::letters::heartbeat(2, 7, INIT.0))?;
+    bench.done(crate::parts::messages::heartbeat(2, 7, INIT.0))?;
     let deposed = bench.settle()?;
     must(
         deposed.told.is_empty(),
-        "a client was told a fate that is not decided",
-        "entry 7 of term 6 is in the log, and nothing is applied in its place",
+        "a write was answered before its result was known",
+        "entry 7 of term 6 is in the log, and no entry is applied at index 7",
         format!("{:?}", deposed.told),
     )?;
     let early = bench.round(Input::Tick(1, deadline - 1))?;
     must(
         early.told.is_empty(),
-        "a client was told a fate that is not decided",
-        "its deadline is not over",
+        "a write was answered before its result was known",
+        "its deadline has not passed",
         format!("{:?}", early.told),
     )?;
     let late = bench.round(Input::Tick(1, deadline))?;
     let said = told(&late.told, 1).map(verdict);
     same(
-        "a client was told something else at its deadline",
-        "nobody knows the fate of its write",
+        "a write got the wrong answer at its deadline",
+        "its result is unknown; the answer is",
         &Some("Unknown"),
         &said,
     )

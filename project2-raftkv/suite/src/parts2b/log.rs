@@ -1,10 +1,10 @@
-//! The log's file.
+//! Tests of the log's file.
 
 use sim::failure::{Failure, Outcome};
 use sim::harness::Test;
 
 use crate::parts::bench::{Bench, REGION, Tester, must, same};
-use crate::parts::letters::{entries, entry};
+use crate::parts::messages::{entries, entry};
 use crate::parts::protocol::{Effect, Entry, Input, Op, Parts, State};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
@@ -26,17 +26,20 @@ fn expect(bench: &mut Bench<'_, '_>, low: u64, wanted: &[Entry], story: &str) ->
     let high = low + wanted.len() as u64;
     let found = bench.read_log(low, high, u64::MAX)?;
     same(
-        "the log's file gives other entries than were appended",
+        "the log's file does not return the entries that were appended",
         story,
         &Ok(wanted.to_vec()),
         &found,
     )
 }
 
-/// What was appended is read back: from any index, to any index, over the borders of rounds. A limit on the size gives as
-/// many entries as fit, but at least one.
+// graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
+/// Every range of appended entries can be read back.
 ///
-/// Hint: one value under the key of the first entry; `encode` makes it.
+/// A range may begin and end anywhere, also within a round or across several. A size limit returns
+/// as many entries as fit, but at least one.
+///
+/// Hint: store one value per round, under the key of its first entry; `encode` builds it.
 fn appended_entries_are_read_back(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::new(run)?;
     bench.commit(vec![append(entries(6..=9, 6))])?;
@@ -51,21 +54,27 @@ fn appended_entries_are_read_back(run: &mut Tester<'_>) -> Outcome {
         }
     }
     let found = bench.read_log(6, 13, 1)?;
-    same("a small limit gives nothing", "at least one entry", &Ok(entries(6..=6, 6)), &found)
+    same("a limit of 1 byte fails", "it must return one entry", &Ok(entries(6..=6, 6)), &found)
 }
 
+// graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
 /// An append without entries changes nothing.
 fn no_append_is_no_change(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::new(run)?;
     bench.commit(vec![append(Vec::new())])?;
     bench.commit(vec![append(entries(6..=8, 6))])?;
     bench.commit(vec![append(Vec::new())])?;
-    expect(&mut bench, 6, &entries(6..=8, 6), "6..=8 were appended, and nothing before and after")
+    expect(&mut bench, 6, &entries(6..=8, 6), "6..=8 and two empty lists were appended; 6..9 is")
 }
 
-/// The entries of a new leader end the log: what stood at and behind their first index is gone.
+// graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
+/// New entries replace all old entries from their first index on.
 ///
-/// Hint: what starts at or behind the first new entry must go; what starts before it may stay, since reading clips it.
+/// A new leader's entries may be fewer than the old ones. The log then ends with the last new
+/// entry.
+///
+/// Hint: remove every round that starts at the first new entry or later. A round that starts
+/// earlier may stay, because reading clips it.
 fn a_new_tail_replaces_the_old_one(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::new(run)?;
     bench.commit(vec![append(entries(5..=6, 6))])?;
@@ -75,7 +84,7 @@ fn a_new_tail_replaces_the_old_one(run: &mut Tester<'_>) -> Outcome {
     expect(&mut bench, 5, &wanted, "6..=7 of term 7 have replaced 6..=9 of term 6; 5..8 is")?;
     match bench.read_log(5, 10, u64::MAX)? {
         Ok(found) if found.iter().any(|entry| entry.index > 7) => Err(Failure::broke(
-            "an entry that lost is still in the log",
+            "a replaced entry is still in the log",
             "6..=7 of term 7 have replaced 6..=9 of term 6: the log ends with 7",
             format!("reading 5..10 gives {found:?}"),
         )),
@@ -83,9 +92,11 @@ fn a_new_tail_replaces_the_old_one(run: &mut Tester<'_>) -> Outcome {
     }
 }
 
-/// Entries that were replaced do not come back when the log grows beyond them again.
+// graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
+/// Replaced entries never come back, even when the log becomes longer again.
 ///
-/// Hint: remove the old rounds when you replace them; a shorter round in front of them does not hide them for ever.
+/// Hint: remove the old rounds when you replace them. A shorter new round does not hide them
+/// forever.
 fn the_old_tail_never_comes_back(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::new(run)?;
     for old in 6..=12u64 {
@@ -100,9 +111,12 @@ fn the_old_tail_never_comes_back(run: &mut Tester<'_>) -> Outcome {
     expect(&mut bench, 6, &[vec![entry(6, 6)], entries(7..=14, 7)].concat(), "the whole log is")
 }
 
-/// One file holds the logs of many regions. What is appended to one leaves the others alone.
+// graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
+/// An append to one region's log does not change other regions.
 ///
-/// Hint: `keys::log_range` with no upper bound ends with the region.
+/// One file has the logs of many regions.
+///
+/// Hint: `keys::log_range` without an upper bound ends at the end of the region.
 fn a_log_touches_no_other_regions(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::new(run)?;
     let state = State { term: 6, vote: 2, commit: 5, last: 9 };
@@ -129,9 +143,10 @@ fn a_log_touches_no_other_regions(run: &mut Tester<'_>) -> Outcome {
     Ok(())
 }
 
-/// Whatever the power cut interrupts: the raft state names a last index, and every entry up to it is there.
+// graded: 2B after 2B.log_append, seeds 4, chapter-2b.md#the-log-on-disk
+/// After a power cut, the log has every entry up to the last index in its raft state.
 ///
-/// Hint: one batch of changes is one commit of the engine.
+/// Hint: write one batch in one commit of the engine.
 fn a_batch_is_there_as_a_whole_or_not_at_all(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::new(run)?;
     let state = |last| State { term: 6, vote: 0, commit: 5, last };
@@ -143,9 +158,9 @@ fn a_batch_is_there_as_a_whole_or_not_at_all(run: &mut Tester<'_>) -> Outcome {
         let right = if done { last == 11 } else { last == 8 || last == 11 };
         must(
             right,
-            "a commit of the log came out as neither the old state nor the new one",
+            "after a power cut, the log has neither the old state nor the new one",
             "the last index was 8, and one commit made it 11",
-            format!("after a power cut it is {last}; the commit had ended: {done}"),
+            format!("after a power cut it is {last}; the commit was complete: {done}"),
         )?;
         expect(
             bench,

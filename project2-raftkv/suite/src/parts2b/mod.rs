@@ -1,4 +1,4 @@
-//! Stage 2B, one part at a time: each hole has tests of its own, which turn green before a whole store runs.
+//! Stage 2B, one part at a time. Each hole has its own tests, which pass before a whole store runs.
 
 mod apply;
 mod check;
@@ -14,7 +14,7 @@ use sim::harness::Test;
 
 use crate::parts::protocol::Parts;
 
-/// The tests, in course order.
+/// Returns the tests, in course order.
 pub fn tests() -> Vec<Test<Parts>> {
     [
         log::tests(),

@@ -1,10 +1,10 @@
-//! A Ready's entries and hard state, on their way to the log.
+//! Tests of writing a Ready's entries and hard state to the log.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
 use crate::parts::bench::{Bench, INIT, Tester, must, same};
-use crate::parts::letters::{entries, entry};
+use crate::parts::messages::{entries, entry};
 use crate::parts::protocol::{Input, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
@@ -26,10 +26,12 @@ fn hard(term: u64, vote: u64, commit: u64, now: bool) -> Input {
     Input::Append { entries: Vec::new(), hard: Some((term, vote, commit)), commit: now }
 }
 
-/// Consensus reads back what it has handed out, long before the log writer has committed it: a leader sends entries which its own
-/// disk does not have yet.
+// graded: 2B after 2B.persist, chapter-2b.md#persist
+/// Entries can be read as soon as they are appended, before they are on the disk.
 ///
-/// Hint: the cache has what the disk has not.
+/// Consensus needs them at once: a leader sends entries that its own disk does not have yet.
+///
+/// Hint: the cache has the entries that the disk does not have.
 fn what_was_handed_out_is_readable_at_once(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -37,23 +39,24 @@ fn what_was_handed_out_is_readable_at_once(run: &mut Tester<'_>) -> Outcome {
     bench.done(append(9..=9, 7, false))?;
     let all = [entries(6..=8, 6), entries(9..=9, 7)].concat();
     same(
-        "entries cannot be read that were handed out",
+        "entries cannot be read before they are on the disk",
         "6..10 is",
         &Ok(all),
         &bench.entries(6, 10)?,
     )?;
     for (index, term) in [(6, 6), (8, 6), (9, 7)] {
-        same("a term is wrong", format!("entry {index} has"), &Ok(term), &bench.term(index)?)?;
+        same("a term is wrong", format!("entry {index} has term"), &Ok(term), &bench.term(index)?)?;
     }
     must(
         bench.term(10)?.is_err(),
-        "there is a term behind the end of the log",
+        "the storage returns a term after the end of the log",
         "the log ends with 9",
         "term(10) is known",
     )
 }
 
-/// What was committed with a sync is there after a power cut.
+// graded: 2B after 2B.persist, chapter-2b.md#persist
+/// Entries, term and vote that were committed with a sync survive a power cut.
 ///
 /// Hint: `LogOp::Append` for the entries, `LogOp::State` for the last index.
 fn entries_survive_a_power_cut(run: &mut Tester<'_>) -> Outcome {
@@ -67,19 +70,22 @@ fn entries_survive_a_power_cut(run: &mut Tester<'_>) -> Outcome {
     bench.done(append(9..=10, 6, true))?;
     bench.power_cut()?;
     let opened = bench.open()?;
-    same("a restart found another last index", "the log ended with", &10, &opened.last)?;
+    same("the last index after a restart is wrong", "the log ended with", &10, &opened.last)?;
     same(
-        "a restart found other entries",
+        "the entries after a restart are wrong",
         "6..11 is",
         &Ok(entries(6..=10, 6)),
         &bench.entries(6, 11)?,
     )?;
-    same("the vote is gone", "(term, vote) was", &(6, 2), &(opened.state.term, opened.state.vote))
+    same("the vote was lost", "(term, vote) was", &(6, 2), &(opened.state.term, opened.state.vote))
 }
 
-/// A vote is a promise. It is on the disk before anybody hears of it, even if no entry came with it (paper, figure 2).
+// graded: 2B after 2B.persist, chapter-2b.md#persist
+/// A new term or vote is written to the disk, even if no entry comes with it.
 ///
-/// Hint: a hard state whose term or vote is new needs a write of its own.
+/// A vote is a promise. It must be durable before any other node learns of it (paper, figure 2).
+///
+/// Hint: a hard state with a new term or vote needs a write of its own.
 fn a_term_and_a_vote_survive_a_power_cut(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -88,15 +94,19 @@ fn a_term_and_a_vote_survive_a_power_cut(run: &mut Tester<'_>) -> Outcome {
         bench.power_cut()?;
         let state = bench.open()?.state;
         let fact = "a hard state was persisted; after a power cut (term, vote) is";
-        same("a term or a vote was forgotten", fact, &(term, vote), &(state.term, state.vote))?;
+        same("a power cut lost a term or a vote", fact, &(term, vote), &(state.term, state.vote))?;
     }
     Ok(())
 }
 
-/// Fewer entries of a new leader replace more of an old one. The log is shorter now, in memory and on the disk: with a tail that
-/// lost, of an old term, it would vote after a restart for logs that lack what it has acknowledged.
+// graded: 2B after 2B.persist, chapter-2b.md#persist
+/// After a shorter tail has replaced a longer one, the log ends with its last new entry.
 ///
-/// Hint: the last index is that of the last new entry, not the larger of old and new.
+/// That holds in memory and on the disk. Suppose that the old tail came back after a restart. The
+/// store would then compare candidates with the wrong last entry. It could vote for a log that
+/// lacks entries which it has acknowledged.
+///
+/// Hint: use the index of the last new entry, even if the old last index was larger.
 fn a_log_that_became_shorter_ends_there(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -112,21 +122,21 @@ fn a_log_that_became_shorter_ends_there(run: &mut Tester<'_>) -> Outcome {
         let fact = "7..=8 of term 7 have replaced 7..=12 of term 6: the log ends with 8";
         must(
             beyond.is_err(),
-            "the log goes on behind its end",
+            "the log has entries after its end",
             fact,
             format!("{when} entry 9 has term {beyond:?}"),
         )?;
         same(
-            "the log has other entries",
+            "the log has the wrong entries",
             format!("{when} 6..9 is"),
             &Ok(log.clone()),
             &bench.entries(6, 9)?,
         )?;
-        same("the last entry's term", format!("{when} it is"), &Ok(7), &bench.term(8)?)?;
+        same("the last entry's term is wrong", format!("{when} it is"), &Ok(7), &bench.term(8)?)?;
         bench.power_cut()?;
         let opened = bench.open()?;
         same(
-            "the log goes on behind its end",
+            "the log has entries after its end",
             format!("{fact}; after a power cut the last index is"),
             &8,
             &opened.last,
@@ -135,10 +145,14 @@ fn a_log_that_became_shorter_ends_there(run: &mut Tester<'_>) -> Outcome {
     Ok(())
 }
 
-/// At whatever moment the power goes: the state on disk names a last index, and each entry up to it can be read.
+// graded: 2B after 2B.persist, seeds 4, chapter-2b.md#persist
+/// The raft state and the entries of one Ready are written together.
 ///
-/// Hint: entries and state in one batch. In two, a crash between them leaves a state that names entries which are not there, or
-/// entries that nobody knows.
+/// Whenever the power fails, the state on the disk names a last index, and every entry up to it can
+/// be read.
+///
+/// Hint: put entries and state into one batch. With two batches, a crash between them leaves a
+/// state that names missing entries, or entries that no state names.
 fn every_entry_that_the_state_names_is_there(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -157,7 +171,7 @@ fn every_entry_that_the_state_names_is_there(run: &mut Tester<'_>) -> Outcome {
         let wanted = if opened.last == 11 { &new } else { &old };
         must(
             found.as_ref() == Ok(wanted) && (opened.last == 9 || opened.last == 11),
-            "a power cut left a state and entries that do not fit",
+            "after a power cut, the raft state and the entries do not match",
             format!("the log was {old:?}, and became {new:?} in one write"),
             format!(
                 "after a power cut the last index is {}, and the log is {found:?}",
@@ -168,16 +182,17 @@ fn every_entry_that_the_state_names_is_there(run: &mut Tester<'_>) -> Outcome {
         let fits = if opened.last == 11 { promised == (7, 3) } else { promised.0 < 7 };
         must(
             fits,
-            "a power cut left a hard state and entries that do not fit",
+            "after a power cut, the hard state and the entries do not match",
             "both came with one Ready",
             format!("term and vote are {promised:?}, the last index is {}", opened.last),
         )
     })
 }
 
-/// A commit index alone is not worth a write: it is remembered, and goes with whatever is written next (R2).
+// graded: 2B after 2B.persist, chapter-2b.md#persist
+/// A new commit index needs no write of its own: it is written with the next change (R2).
 ///
-/// Hint: take the hard state over before you ask whether something is to be written.
+/// Hint: store the new hard state before you check whether anything must be written.
 fn a_commit_index_goes_with_the_next_write(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -191,8 +206,8 @@ fn a_commit_index_goes_with_the_next_write(run: &mut Tester<'_>) -> Outcome {
     bench.power_cut()?;
     let state = bench.open()?.state;
     same(
-        "a commit index was forgotten",
-        "it became 8, and then an entry was written; after a power cut it is",
+        "a power cut has lost a commit index",
+        "it became 8 before an entry was written; after a power cut it is",
         &8,
         &state.commit,
     )

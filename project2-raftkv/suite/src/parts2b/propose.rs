@@ -1,10 +1,10 @@
-//! A write becomes an entry, or comes back.
+//! Tests of proposing writes.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
 use crate::parts::bench::{Bench, Tester, must, same};
-use crate::parts::letters::{header, kind, propose};
+use crate::parts::messages::{header, kind, propose};
 use crate::parts::protocol::{Header, Input, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
@@ -18,12 +18,13 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
     )
 }
 
-// A tick changes nothing here, and shows how the peer stands.
+// Zero ticks change nothing, and return the state of the peer.
 fn last(bench: &mut Bench<'_, '_>) -> Outcome<u64> {
     Ok(bench.round(Input::Tick(0, 0))?.last)
 }
 
-/// Each write that is taken is one entry at the end of the leader's log.
+// graded: 2B after 2B.propose, chapter-2b.md#proposals
+/// Each accepted write becomes one entry at the end of the leader's log.
 ///
 /// Hint: `node.propose` appends at `status().last_index`.
 fn a_write_is_appended_to_the_leaders_log(run: &mut Tester<'_>) -> Outcome {
@@ -48,7 +49,10 @@ fn a_write_is_appended_to_the_leaders_log(run: &mut Tester<'_>) -> Outcome {
     Ok(())
 }
 
-/// That an entry is in the leader's log means nothing: another leader may replace it. Its client waits until it is applied.
+// graded: 2B after 2B.propose, chapter-2b.md#proposals
+/// A write is not answered when the leader has only appended it.
+///
+/// Another leader may still replace the entry. The client must wait until it is applied.
 ///
 /// Hint: keep the callback under (index, term); `on_applied` completes it.
 fn nobody_is_answered_when_the_leader_has_appended(run: &mut Tester<'_>) -> Outcome {
@@ -63,9 +67,12 @@ fn nobody_is_answered_when_the_leader_has_appended(run: &mut Tester<'_>) -> Outc
     )
 }
 
-/// Whoever is refused can be sure that nothing happened: there is no entry, and the answer is definite.
+// graded: 2B after 2B.propose, chapter-2b.md#proposals
+/// A refused write appends no entry, and its error is definite.
 ///
-/// Hint: check everything before `node.propose`.
+/// The client can then be sure that nothing has happened.
+///
+/// Hint: make all checks before `node.propose`.
 fn a_refused_write_appends_nothing(run: &mut Tester<'_>) -> Outcome {
     let cases = [
         (Header { region: 9, ..header() }, "RegionNotFound"),
@@ -77,7 +84,7 @@ fn a_refused_write_appends_nothing(run: &mut Tester<'_>) -> Outcome {
     for (number, (header, wanted)) in (1..).zip(cases) {
         let refused = bench.taken(propose(number, header, "k", "v"))?.err();
         let told = refused.as_ref().map_or("taken", kind);
-        same("a bad write got another answer", "it must be", &wanted, &told)?;
+        same("an invalid write got the wrong answer", "it must be", &wanted, &told)?;
         must(
             refused.is_some_and(|refused| refused.definite),
             "a refusal is not definite",
@@ -89,30 +96,36 @@ fn a_refused_write_appends_nothing(run: &mut Tester<'_>) -> Outcome {
     let mut follower = Bench::peer(run, 3)?;
     let refused = follower.taken(propose(1, header(), "k", "v"))?.err();
     same(
-        "a follower took a write",
+        "a follower accepted a write",
         "it must answer",
         &"NotLeader",
         &refused.as_ref().map_or("taken", kind),
     )
 }
 
-/// A key that is not in the region has no place in its log: here, any key under the tail's header.
+// graded: 2B after 2B.propose, chapter-2b.md#proposals
+/// A write to a key outside its region is refused with `KeyNotInRegion`.
 ///
-/// Hint: `cmd::fit`, with the region that `check` has found.
+/// Here, the header names the empty tail, which has no keys.
+///
+/// Hint: call `cmd::fit` with the region that `check` returned.
 fn a_key_of_another_region_is_refused(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::elected(run, 3)?;
     let before = last(&mut bench)?;
     let refused = bench.taken(propose(1, Header { region: 2, ..header() }, "k", "v"))?.err();
     same(
-        "a key outside of its region was taken",
-        "the tail has no key k; the answer is",
+        "a write to a key outside its region was accepted",
+        "the tail has no key k; the answer must be",
         &"KeyNotInRegion",
         &refused.as_ref().map_or("taken", kind),
     )?;
     same("a refused write was appended", "the last index stays", &before, &last(&mut bench)?)
 }
 
-/// An entry that is too large would hold up everybody behind it, on every replica. The client must split it.
+// graded: 2B after 2B.propose, chapter-2b.md#proposals
+/// A write that is too large for one entry is refused.
+///
+/// It would delay all later entries, on every replica. The client must split it.
 ///
 /// Hint: `cmd::encode` knows the limit.
 fn a_write_that_is_too_large_is_refused(run: &mut Tester<'_>) -> Outcome {
@@ -122,7 +135,7 @@ fn a_write_that_is_too_large_is_refused(run: &mut Tester<'_>) -> Outcome {
     let huge = Input::Propose { number: 1, header: header(), puts, deadline: u64::MAX };
     let refused = bench.taken(huge)?.err();
     same(
-        "a write of 9 MiB got another answer",
+        "a write of 9 MiB got the wrong answer",
         "it must be",
         &"Invalid",
         &refused.as_ref().map_or("taken", kind),
@@ -130,29 +143,32 @@ fn a_write_that_is_too_large_is_refused(run: &mut Tester<'_>) -> Outcome {
     same("a refused write was appended", "the last index stays", &before, &last(&mut bench)?)
 }
 
-/// When followers do not answer, what waits in the leader's memory has a limit. A write beyond it is held at the edge for a moment
-/// (`Later`); it is not lost, and not an error.
+// graded: 2B after 2B.propose, chapter-2b.md#proposals
+/// A write is refused with `Later` while the uncommitted entries exceed their limit.
 ///
-/// Hint: a node that refuses a proposal is asked again in a moment.
+/// If followers do not respond, uncommitted entries accumulate in the leader's memory. A write
+/// beyond the limit is held and tried again a moment later. Its client gets no error.
+///
+/// Hint: return `Later` if the node refuses a proposal.
 fn too_much_that_waits_is_held_back(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
     bench.done(Input::StartPeer { me: 1, max_uncommitted: 1_000 })?;
     bench.done(Input::Campaign)?;
-    bench.done(crate::parts::letters::vote(2, 6))?;
+    bench.done(crate::parts::messages::vote(2, 6))?;
     let value = "v".repeat(700);
     let first = bench.taken(propose(1, header(), "a", &value))?;
     must(
         first.is_ok(),
-        "a leader with nothing to do refused a write",
-        "nothing waits",
+        "an idle leader refused a write",
+        "no other write waits",
         format!("{first:?}"),
     )?;
     let before = last(&mut bench)?;
     let second = bench.taken(propose(2, header(), "b", &value))?.err();
     same(
-        "a write over the limit got another answer",
-        "700 bytes wait, the limit is 1000; it must be",
+        "a write over the limit got the wrong answer",
+        "700 bytes are uncommitted, and the limit is 1000; it must be",
         &"Later",
         &second.as_ref().map_or("taken", kind),
     )?;

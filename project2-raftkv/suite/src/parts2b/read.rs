@@ -1,4 +1,4 @@
-//! Reads that never go through the log.
+//! Tests of reads, which do not go through the log.
 
 use proto::eraftpb::MessageType;
 use proto::errorpb::NotLeader;
@@ -6,8 +6,10 @@ use sim::failure::Outcome;
 use sim::harness::Test;
 
 use crate::parts::bench::{Bench, Tester, must, same};
-use crate::parts::letters::{header, heard, heartbeat, kind, of_kind, propose, read, region_error};
-use crate::parts::protocol::{Header, Input, Parts, Told};
+use crate::parts::messages::{
+    header, heard, heartbeat, kind, of_kind, propose, read, region_error,
+};
+use crate::parts::protocol::{ClientAnswer, Header, Input, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("read.rs":
@@ -23,24 +25,28 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
     )
 }
 
-/// A leader that was cut off does not know that it was deposed. So it asks: when a majority has answered a heartbeat that it sent
-/// after the read came, it led at that moment (thesis, 6.4).
+// graded: 2B after 2B.read, chapter-2b.md#reads
+/// A leader grants a read only after a majority has confirmed its leadership.
 ///
-/// Hint: `node.read_index` with the group's number, then wait for the `ReadState`.
+/// A leader that is cut off does not know that it was deposed. So it sends a heartbeat after the
+/// read has arrived. If a majority responds to it, this peer still led at that moment
+/// (thesis, 6.4).
+///
+/// Hint: call `node.read_index` with the group's number, then wait for the `ReadState`.
 fn a_read_is_granted_by_a_majority(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     bench.taken(read(1, header()))?.ok();
     let asked = bench.settle()?;
     must(
         asked.told.is_empty(),
-        "a read was served on the leader's word alone",
-        "nobody has answered since the read came",
+        "a read was granted without a confirmation",
+        "no follower has responded since the read arrived",
         format!("{:?}", asked.told),
     )?;
     let contexts = Bench::contexts(&asked.sent);
     must(
         !contexts.is_empty(),
-        "nobody was asked",
+        "no confirmation was requested",
         "a read waits",
         "no heartbeat with a context was sent",
     )?;
@@ -48,15 +54,18 @@ fn a_read_is_granted_by_a_majority(run: &mut Tester<'_>) -> Outcome {
     let after = bench.settle()?;
     same(
         "a confirmed read was not granted",
-        "peer 2 has answered: a majority of three",
-        &vec![(1, Told::Granted(1, 6))],
+        "peer 2 has responded, which makes a majority of three; the answers are",
+        &vec![(1, ClientAnswer::Granted(1, 6))],
         &after.told,
     )
 }
 
-/// A thousand reads in one round cost one question.
+// graded: 2B after 2B.read, chapter-2b.md#reads
+/// All reads of one round share one confirmation.
 ///
-/// Hint: ask once for all that are fresh.
+/// Otherwise a thousand reads would cost a thousand rounds of heartbeats.
+///
+/// Hint: ask once for all fresh reads.
 fn reads_of_one_round_are_asked_for_together(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     for number in 1..=20 {
@@ -67,8 +76,8 @@ fn reads_of_one_round_are_asked_for_together(run: &mut Tester<'_>) -> Outcome {
     let beats = of_kind(&asked.sent, MessageType::MsgHeartbeat).len();
     must(
         beats <= 4,
-        "each read asks for itself",
-        "twenty reads came in one round, and there are two others to ask",
+        "each read sends its own heartbeats",
+        "20 reads arrived in one round, and there are two followers",
         format!("{beats} heartbeats were sent"),
     )?;
     if let Some(context) = contexts.last() {
@@ -77,23 +86,27 @@ fn reads_of_one_round_are_asked_for_together(run: &mut Tester<'_>) -> Outcome {
     let granted = bench.settle()?.told;
     same(
         "not all reads of a round were granted",
-        "all twenty waited for one answer; granted are",
+        "one response confirms all 20; granted are",
         &20,
         &granted.len(),
     )
 }
 
-/// The answer names an index: what was committed when the read came. The data must have come as far before anybody looks.
+// graded: 2B after 2B.read, chapter-2b.md#reads
+/// A confirmed read waits until the data has reached its index.
 ///
-/// Hint: `reads.at`, by index; granted when `applied` has reached it.
+/// The `ReadState` names the commit index from the time when the read arrived. The peer must have
+/// applied it before it reads.
+///
+/// Hint: keep the reads in `reads.at`, by index, and grant them when `applied` has reached it.
 fn a_read_waits_until_its_index_is_applied(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     bench.taken(propose(1, header(), "k", "v"))?.ok();
     bench.persist_all()?;
-    bench.done(crate::parts::letters::accept(2, 6, 7))?;
-    // Committed, and handed out; not applied.
+    bench.done(crate::parts::messages::accept(2, 6, 7))?;
+    // The entry is committed and passed on, but not applied yet.
     let handed = bench.persist_all()?;
-    same("entry 7 was not handed out", "it is on a majority's disks", &1, &handed.apply.len())?;
+    same("entry 7 was not applied", "a majority has it; to apply", &1, &handed.apply.len())?;
     bench.taken(read(2, header()))?.ok();
     let asked = bench.persist_all()?;
     if let Some(context) = Bench::contexts(&asked.sent).last() {
@@ -103,19 +116,22 @@ fn a_read_waits_until_its_index_is_applied(run: &mut Tester<'_>) -> Outcome {
     must(
         confirmed.told.is_empty(),
         "a read was granted before the data was there",
-        "its index is 7, and 6 is applied",
+        "its index is 7, and the applied index is 6",
         format!("{:?}", confirmed.told),
     )?;
     bench.apply(handed.apply)?;
     let after = bench.round(Input::Applied(vec![(7, 6)]))?;
-    let granted = after.told.contains(&(2, Told::Granted(1, 6)));
-    must(granted, "a read is stuck", "its index, 7, is applied now", format!("{:?}", after.told))
+    let granted = after.told.contains(&(2, ClientAnswer::Granted(1, 6)));
+    must(granted, "a read is blocked", "its index, 7, is applied now", format!("{:?}", after.told))
 }
 
-/// Another leads a later term: it may have committed writes that this peer knows nothing of. All its reads are over, and their clients
-/// are told who leads.
+// graded: 2B after 2B.read, chapter-2b.md#reads
+/// A deposed leader refuses all waiting reads with `NotLeader`.
 ///
-/// Hint: `drop_reads_of_the_deposed` does it, if all that wait are in `reads`.
+/// The next leader may have committed writes that this peer does not know. The error names the new
+/// leader.
+///
+/// Hint: `drop_reads_of_the_deposed` refuses all reads in `reads`.
 fn a_deposed_leader_grants_nothing(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     bench.taken(read(1, header()))?.ok();
@@ -129,50 +145,59 @@ fn a_deposed_leader_grants_nothing(run: &mut Tester<'_>) -> Outcome {
         .told
         .iter()
         .map(|(number, told)| match told {
-            Told::Refused(refused) => (*number, kind(refused)),
+            ClientAnswer::Refused(refused) => (*number, kind(refused)),
             _ => (*number, "granted"),
         })
         .collect();
     same(
-        "a deposed leader's read got another answer",
-        "peer 2 leads term 7",
+        "a read of a deposed leader got the wrong answer",
+        "peer 2 leads term 7; the answers are",
         &vec![(1, "NotLeader")],
         &said,
     )
 }
 
-/// A leader that was cut off asks, and nobody answers. When the read's time is over its client hears `NotLeader`, and no name: it follows a
-/// name without a pause, and would come back at once, for as long as nobody answers.
+// graded: 2B after 2B.read, chapter-2b.md#reads
+/// A read that is not confirmed before its deadline gets `NotLeader` without a name.
 ///
-/// Hint: `refuse_reads` does it, if all that wait are in `reads`.
+/// The leader is cut off, so no follower responds. Clients go to a named leader without a pause.
+/// With a name, they would come back at once, again and again.
+///
+/// Hint: `Peer::tick` does this for all reads in `reads`.
 fn a_leader_that_reaches_nobody_names_nobody(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     let deadline = 5_000_000;
     bench.taken(Input::Read { number: 1, header: header(), deadline })?.ok();
     let early = bench.settle()?;
-    same("a read ended before its time", "nobody has answered yet", &Vec::new(), &early.told)?;
+    same("a read was answered too early", "no follower has responded", &Vec::new(), &early.told)?;
     let late = bench.round(Input::Tick(1, deadline))?;
     let said: Vec<_> = late
         .told
         .iter()
         .map(|(number, told)| match told {
-            Told::Refused(refused) => (*number, kind(refused), region_error(refused).not_leader),
+            ClientAnswer::Refused(refused) => {
+                (*number, kind(refused), region_error(refused).not_leader)
+            }
             _ => (*number, "granted", None),
         })
         .collect();
     let nobody = NotLeader { region_id: 1, leader: None };
     same(
-        "a read whose time is over got another answer",
-        "peer 1 leads, and nobody has answered it",
+        "a read got the wrong answer at its deadline",
+        "peer 1 leads, and no follower has responded; the answers are",
         &vec![(1, "NotLeader", Some(nobody))],
         &said,
     )
 }
 
-/// A new leader's commit index may be old: until the mark of its term is committed it cannot say what a read must see. Reads that come
-/// before wait, and are asked for again.
+// graded: 2B after 2B.read, chapter-2b.md#reads
+/// A read that arrives before the leader's first commit waits, and is confirmed later.
 ///
-/// Hint: if consensus refuses, leave them fresh.
+/// The commit index of a new leader may be out of date. Until the empty entry of its term is
+/// committed, it does not know which writes a read must see. So consensus refuses the request, and
+/// the peer must ask again.
+///
+/// Hint: if consensus refuses, leave the reads fresh.
 fn a_read_that_came_too_early_is_asked_for_again(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::elected(run, 3)?;
     bench.taken(read(1, header()))?.ok();
@@ -180,33 +205,37 @@ fn a_read_that_came_too_early_is_asked_for_again(run: &mut Tester<'_>) -> Outcom
     must(
         early.told.is_empty(),
         "a read was granted too early",
-        "the mark of term 6 is not committed",
+        "the empty entry of term 6 is not committed",
         format!("{:?}", early.told),
     )?;
     let mut after = bench.acknowledged(3, 6)?;
-    // The next round asks.
+    // The next round requests the confirmation.
     let asked = bench.settle()?;
     after.sent.extend(asked.sent);
     let contexts = Bench::contexts(&after.sent);
     must(
         !contexts.is_empty(),
-        "a read was forgotten",
-        "the mark of the term is committed now",
-        "nobody is asked for the read that waits",
+        "a waiting read was forgotten",
+        "the empty entry of the term is committed now",
+        "no heartbeat requests a confirmation for the read",
     )?;
     bench.done(heard(2, 6, &contexts[contexts.len() - 1]))?;
     let granted = bench.settle()?.told;
     same(
-        "a read was forgotten",
-        "a majority has answered",
-        &vec![(1, Told::Granted(1, 6))],
+        "a waiting read was forgotten",
+        "a majority has responded; the answers are",
+        &vec![(1, ClientAnswer::Granted(1, 6))],
         &granted,
     )
 }
 
-/// Two groups of reads wait, and only the second question is answered. That answer came later: it is good for both.
+// graded: 2B after 2B.read, chapter-2b.md#reads
+/// The confirmation of a later group of reads also confirms all earlier groups.
 ///
-/// Hint: everything up to the number that is answered.
+/// Two groups wait, and followers respond only to the second heartbeat. They sent that response
+/// after both groups had arrived.
+///
+/// Hint: grant every group up to the confirmed number.
 fn a_later_answer_covers_earlier_questions(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     bench.taken(read(1, header()))?.ok();
@@ -216,44 +245,51 @@ fn a_later_answer_covers_earlier_questions(run: &mut Tester<'_>) -> Outcome {
     let contexts = Bench::contexts(&asked.sent);
     must(
         !contexts.is_empty(),
-        "nobody was asked",
+        "no confirmation was requested",
         "a second read waits",
         "no heartbeat with a context was sent",
     )?;
     bench.done(heard(2, 6, &contexts[contexts.len() - 1]))?;
     let granted = bench.settle()?.told;
     same(
-        "reads are stuck",
-        "the second question was answered",
-        &vec![(1, Told::Granted(1, 6)), (2, Told::Granted(1, 6))],
+        "confirmed reads were not granted",
+        "the second heartbeat was confirmed; the answers are",
+        &vec![(1, ClientAnswer::Granted(1, 6)), (2, ClientAnswer::Granted(1, 6))],
         &granted,
     )
 }
 
-/// Two groups of reads wait, and only the first question is answered. Whoever answered it may have followed another leader since,
-/// under which something was written that the second read must see.
+// graded: 2B after 2B.read, chapter-2b.md#reads
+/// The confirmation of an earlier group of reads does not confirm later groups.
 ///
-/// Hint: each question has a number of its own.
+/// Two groups wait, and followers respond only to the first heartbeat. They may have followed
+/// another leader since. The second group must see the writes of that leader.
+///
+/// Hint: give each group its own number.
 fn an_answer_does_not_cover_later_questions(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     bench.taken(read(1, header()))?.ok();
     let first = Bench::contexts(&bench.settle()?.sent);
     bench.taken(read(2, header()))?.ok();
     bench.settle()?;
-    must(!first.is_empty(), "nobody was asked", "a read waits", "no heartbeat with a context")?;
+    must(!first.is_empty(), "no request was sent", "a read waits", "no heartbeat with a context")?;
     bench.done(heard(2, 6, &first[first.len() - 1]))?;
     let granted = bench.settle()?.told;
     same(
-        "a read was granted by an older answer",
-        "of two questions the first was answered",
-        &vec![(1, Told::Granted(1, 6))],
+        "a read was granted by an older confirmation",
+        "only the first of two heartbeats was confirmed; the answers are",
+        &vec![(1, ClientAnswer::Granted(1, 6))],
         &granted,
     )
 }
 
-/// The same peer answers for the empty tail behind its region. Whoever asked for the tail must not be given the region's keys.
+// graded: 2B after 2B.read, chapter-2b.md#reads
+/// A read is granted for the region that its header names.
 ///
-/// Hint: part the granted reads by the region that their header names.
+/// The same peer serves the region and the empty tail after it. A read of the tail must not return
+/// keys of the region.
+///
+/// Hint: separate the granted reads by the region in their headers.
 fn a_read_of_the_tail_gets_the_tail(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 1)?;
     let tail = Header { region: 2, peer: None, epoch: None, term: 0 };
@@ -262,9 +298,9 @@ fn a_read_of_the_tail_gets_the_tail(run: &mut Tester<'_>) -> Outcome {
     let mut granted = bench.settle()?.told;
     granted.sort_by_key(|(number, _)| *number);
     same(
-        "reads were granted for other regions",
-        "read 1 was for region 2, read 2 for region 1",
-        &vec![(1, Told::Granted(2, 6)), (2, Told::Granted(1, 6))],
+        "reads were granted for the wrong regions",
+        "read 1 was for region 2, read 2 for region 1; the answers are",
+        &vec![(1, ClientAnswer::Granted(2, 6)), (2, ClientAnswer::Granted(1, 6))],
         &granted,
     )
 }

@@ -1,11 +1,12 @@
-//! One Ready, taken apart: what goes to the disk, what leaves at once, what must wait.
+//! Tests of handling a Ready: the writes to the disk, the messages that are sent at once, and those
+//! that must wait.
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
 use crate::parts::bench::{Bench, INIT, REGION, Tester, must, same};
-use crate::parts::letters::{
+use crate::parts::messages::{
     append, entries, header, heartbeat, of_kind, opened, propose, show, vote_request,
 };
 use crate::parts::protocol::{Input, Op, Parts};
@@ -14,6 +15,7 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("ready.rs":
         what_a_ready_brings_goes_to_the_log,
         a_vote_waits_for_the_disk,
+        one_ready_that_needs_a_sync_is_enough,
         an_acknowledgement_waits_for_the_disk,
         a_promise_leaves_when_it_is_durable,
         promises_leave_in_their_order,
@@ -25,18 +27,20 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
     )
 }
 
-/// Entries and hard state of a Ready go into the round's one write of the log, in one batch, with a sync.
+// graded: 2B after 2B.ready, chapter-2b.md#one-ready
+/// The entries and the hard state of a Ready are written to the log in one synced batch.
 ///
-/// Hint: `storage_mut().append` with the round's log; `must_sync` and the Ready's number belong to the same write.
+/// Hint: call `storage_mut().append` with `round.log`. If the Ready has `must_sync`, also set
+/// `round.log.sync` and `round.ready`.
 fn what_a_ready_brings_goes_to_the_log(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     bench.done(append(2, 6, INIT, entries(6..=7, 6), 5))?;
     let round = bench.round(Input::Ready)?;
     must(
         round.more,
-        "there was a Ready, and it was not taken",
-        "a leader has sent two entries",
-        "handle_ready said false",
+        "handle_ready did not take a Ready",
+        "a leader has sent entries 6 and 7",
+        "it returned false",
     )?;
     let appended = round
         .ops
@@ -45,7 +49,7 @@ fn what_a_ready_brings_goes_to_the_log(run: &mut Tester<'_>) -> Outcome {
     must(
         appended,
         "the entries of a Ready are not written",
-        "6..=7 of term 6 came",
+        "the leader has sent 6..=7 of term 6",
         format!("the round writes {:?}", round.ops),
     )?;
     let stated = round
@@ -60,21 +64,25 @@ fn what_a_ready_brings_goes_to_the_log(run: &mut Tester<'_>) -> Outcome {
     )?;
     must(
         round.sync,
-        "a write that must be synced is not",
+        "the write of a Ready is not synced",
         "term and log have changed",
         "sync is false",
     )?;
     must(
         round.ready.is_some(),
-        "nobody will learn when the Ready is durable",
-        "the write of the round makes it durable",
+        "the peer will not learn that the Ready is durable",
+        "`round.ready` must contain the number of the Ready",
         "`round.ready` is None",
     )
 }
 
-/// A vote that leaves before it is on the disk can be given twice: the power goes, and the voter does not remember.
+// graded: 2B after 2B.ready, chapter-2b.md#one-ready
+/// A vote is sent only after it is on the disk.
 ///
-/// Hint: `persisted_messages` go into `unpersisted`, not into the round.
+/// Otherwise a voter can vote twice in one term: the power fails, and the voter has forgotten its
+/// vote.
+///
+/// Hint: put `persisted_messages` into `unpersisted`, not into the round.
 fn a_vote_waits_for_the_disk(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     bench.done(vote_request(2, 6, INIT))?;
@@ -82,7 +90,7 @@ fn a_vote_waits_for_the_disk(run: &mut Tester<'_>) -> Outcome {
     let votes = of_kind(&round.sent, MessageType::MsgRequestVoteResponse);
     must(
         votes.is_empty(),
-        "a vote left before it was durable",
+        "a vote was sent before it was durable",
         "peer 2 asked for a vote in term 6; nothing is on the disk yet",
         show(&round.sent),
     )?;
@@ -92,15 +100,46 @@ fn a_vote_waits_for_the_disk(run: &mut Tester<'_>) -> Outcome {
         .any(|op| matches!(op, Op::State(REGION, state) if (state.term, state.vote) == (6, 2)));
     must(
         stated && round.sync,
-        "a vote is not written, with a sync",
-        "peer 2 was voted for in term 6",
+        "a vote is not written with a sync",
+        "the peer votes for peer 2 in term 6",
         format!("the round writes {:?}, sync: {}", round.ops, round.sync),
     )
 }
 
-/// "I have these entries" is what a leader counts. It waits until they are on the disk.
+// graded: 2B after 2B.ready, chapter-2b.md#one-ready
+/// If one Ready of a round needs a sync, the round's write of the log is synced.
 ///
-/// Hint: as for votes.
+/// A store collects several Readys and writes them with one commit. Here, the first one has a vote.
+/// The second one has the response to a heartbeat, and writes nothing.
+///
+/// Hint: a Ready adds to the current content of the round. Never reset `round.log.sync` or
+/// `round.ready`.
+fn one_ready_that_needs_a_sync_is_enough(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::peer(run, 3)?;
+    bench.done(vote_request(2, 6, INIT))?;
+    bench.done(Input::ReadyAndMore)?;
+    bench.done(heartbeat(2, 6, 5))?;
+    let round = bench.round(Input::Ready)?;
+    must(
+        round.sync,
+        "the vote of an earlier Ready is written without a sync",
+        "one round holds two Readys: the first has a vote for peer 2, the second writes nothing",
+        "`round.log.sync` is false",
+    )?;
+    must(
+        round.ready.is_some(),
+        "a vote is never sent",
+        "one round holds two Readys: the first has a vote for peer 2, the second writes nothing",
+        "`round.ready` is None, so the peer never learns that the vote is durable",
+    )
+}
+
+// graded: 2B after 2B.ready, chapter-2b.md#one-ready
+/// An acknowledgement is sent only after its entries are on the disk.
+///
+/// The leader counts the acknowledgement as a durable copy.
+///
+/// Hint: put `persisted_messages` into `unpersisted`, as for votes.
 fn an_acknowledgement_waits_for_the_disk(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     bench.done(append(2, 6, INIT, entries(6..=8, 6), 5))?;
@@ -108,15 +147,16 @@ fn an_acknowledgement_waits_for_the_disk(run: &mut Tester<'_>) -> Outcome {
     let answers = of_kind(&round.sent, MessageType::MsgAppendResponse);
     must(
         answers.is_empty(),
-        "an acknowledgement left before its entries were durable",
+        "an acknowledgement was sent before its entries were durable",
         "peer 2 sent 6..=8; nothing is on the disk yet",
         show(&round.sent),
     )
 }
 
-/// When the write is durable, the answer leaves, in an envelope that says from whom and to whom.
+// graded: 2B after 2B.persisted, chapter-2b.md#one-ready
+/// A vote is sent when its write is durable, in an envelope with sender and receiver.
 ///
-/// Hint: `unpersisted`; send the messages of the Readys that are covered.
+/// Hint: `unpersisted` has the messages. Send those of all Readys up to the durable one.
 fn a_promise_leaves_when_it_is_durable(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     bench.done(vote_request(2, 6, INIT))?;
@@ -126,8 +166,8 @@ fn a_promise_leaves_when_it_is_durable(run: &mut Tester<'_>) -> Outcome {
     let votes = of_kind(&sent, MessageType::MsgRequestVoteResponse);
     must(
         votes.len() == 1 && votes.iter().all(|vote| !vote.reject),
-        "a vote does not leave",
-        "it is durable, and peer 2 waits for it",
+        "a durable vote was not sent",
+        "peer 2 waits for it",
         show(&sent),
     )?;
     let addressed = opened(&sent).iter().all(|envelope| {
@@ -138,15 +178,18 @@ fn a_promise_leaves_when_it_is_durable(run: &mut Tester<'_>) -> Outcome {
     });
     must(
         addressed,
-        "an envelope has no proper address",
-        "region 1, from peer 1 to peer 2",
+        "an envelope has the wrong addresses",
+        "the message goes from peer 1 to peer 2 in region 1",
         format!("{:?}", opened(&sent)),
     )
 }
 
-/// Two writes are on their way. The first is durable: its answer leaves, and no other.
+// graded: 2B after 2B.persisted, chapter-2b.md#one-ready
+/// A durable write releases the messages of its own and earlier Readys, and no others.
 ///
-/// Hint: from the front of `unpersisted`, as far as the number goes.
+/// Three writes are under way. When the first one is durable, only its acknowledgement is sent.
+///
+/// Hint: take Readys from the front of `unpersisted`, up to the reported number.
 fn promises_leave_in_their_order(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     let mut readys = Vec::new();
@@ -157,8 +200,8 @@ fn promises_leave_in_their_order(run: &mut Tester<'_>) -> Outcome {
     }
     must(
         readys.len() == 3,
-        "three Readys were not three",
-        "each brought an entry",
+        "three Readys with entries did not get three numbers",
+        "each has an entry to write",
         format!("their numbers: {readys:?}"),
     )?;
     bench.done(Input::CommitRound)?;
@@ -167,27 +210,31 @@ fn promises_leave_in_their_order(run: &mut Tester<'_>) -> Outcome {
     };
     let first = bench.round(Input::Persisted(readys[0]))?;
     same(
-        "other answers left than those that are covered",
+        "the wrong acknowledgements were sent",
         "entry 6 is durable; acknowledged are",
         &vec![6],
         &indexes(&first.sent),
     )?;
-    same("the peer does not know how far its log is durable", "it is up to", &6, &first.persisted)?;
-    // One report may cover several.
+    same("the peer's durable index is wrong", "it must be", &6, &first.persisted)?;
+    // One report may cover several writes.
     let rest = bench.round(Input::Persisted(readys[2]))?;
     same(
-        "other answers left than those that are covered",
+        "the wrong acknowledgements were sent",
         "entries 7 and 8 are durable; acknowledged are",
         &vec![7, 8],
         &indexes(&rest.sent),
     )?;
-    same("the peer does not know how far its log is durable", "it is up to", &8, &rest.persisted)
+    same("the peer's durable index is wrong", "it must be", &8, &rest.persisted)
 }
 
-/// A Ready that writes nothing is durable when those before it are: what it says may rest on them. Here the answer to a heartbeat
-/// waits for a new term.
+// graded: 2B after 2B.persisted, chapter-2b.md#one-ready
+/// A Ready without a write counts as durable only when all earlier Readys are.
 ///
-/// Hint: one that needs no sync and is alone is durable at once; one behind others goes with the last of them.
+/// Its messages may depend on the data of the earlier ones. Here, the response to a heartbeat must
+/// wait until the new term is durable.
+///
+/// Hint: a Ready that needs no sync is durable at once if no other one waits. Otherwise it becomes
+/// durable with the last one before it.
 fn a_ready_without_a_write_waits_for_those_before_it(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     bench.done(append(2, 6, INIT, entries(6..=6, 6), 5))?;
@@ -197,31 +244,34 @@ fn a_ready_without_a_write_waits_for_those_before_it(run: &mut Tester<'_>) -> Ou
     let early = bench.round(Input::Ready)?.sent;
     must(
         of_kind(&early, kind).is_empty(),
-        "an answer left under a term that is not durable",
+        "a response was sent before its term was durable",
         "the term rose to 6 in the Ready before, which is not durable",
         show(&early),
     )?;
     bench.done(Input::CommitRound)?;
     let sent = bench.round(Input::Persisted(ready))?.sent;
     same(
-        "an answer is stuck",
-        "all before it is durable; answers to heartbeats:",
+        "a response was not sent",
+        "all earlier Readys are durable; responses to heartbeats:",
         &1,
         &of_kind(&sent, kind).len(),
     )?;
     bench.done(heartbeat(2, 6, 5))?;
     let sent = bench.round(Input::Ready)?.sent;
     same(
-        "an answer is stuck that waits for nothing",
-        "nothing is on its way to the disk; answers to heartbeats:",
+        "a response waits although nothing is being written",
+        "all Readys are durable; responses to heartbeats:",
         &1,
         &of_kind(&sent, kind).len(),
     )
 }
 
-/// A leader's appends leave at once: its followers' disks work while its own does (thesis, 10.2.1).
+// graded: 2B after 2B.applied, chapter-2b.md#one-ready
+/// A leader sends new entries to its followers before its own disk has them.
 ///
-/// Hint: `messages` go into the round.
+/// So all disks write at the same time (thesis, 10.2.1).
+///
+/// Hint: put `messages` into the round.
 fn a_leader_sends_before_its_own_disk_has_it(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::elected(run, 3)?;
     bench.settle()?;
@@ -232,22 +282,25 @@ fn a_leader_sends_before_its_own_disk_has_it(run: &mut Tester<'_>) -> Outcome {
     let appends = of_kind(&round.sent, MessageType::MsgAppend);
     same(
         "a leader waits for its own disk before it sends",
-        "entry 7 was proposed; appends with it that leave at once:",
+        "entry 7 was proposed; appends that send it at once:",
         &2,
         &appends.iter().filter(|m| carries(m)).count(),
     )?;
     must(
         round.ready.is_some() && round.persisted < 7,
-        "a leader counts what its disk does not have",
-        "entry 7 was handed out a moment ago",
-        format!("the peer takes the log for durable up to {}", round.persisted),
+        "a leader counts an entry as durable that its disk does not have",
+        "entry 7 is not written yet",
+        format!("the peer's durable index is {}", round.persisted),
     )
 }
 
-/// Entry 6 of term 6 becomes durable while its replacement, of term 7, is still on its way. Then entry 6 is *not* durable: what
-/// the log's file has there is gone in a moment.
+// graded: 2B after 2B.persisted, chapter-2b.md#one-ready
+/// An entry does not count as durable if a later Ready has replaced it.
 ///
-/// Hint: the log is durable up to before the first entry of any Ready that is still on its way.
+/// Entry 6 of term 6 reaches the disk while its replacement, of term 7, is still being written. The
+/// old entry will be overwritten in a moment.
+///
+/// Hint: the durable index is lower than the first entry of every Ready that is not durable yet.
 fn what_is_replaced_is_not_durable(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     bench.done(append(2, 6, INIT, entries(6..=8, 6), 5))?;
@@ -257,24 +310,28 @@ fn what_is_replaced_is_not_durable(run: &mut Tester<'_>) -> Outcome {
     bench.done(Input::CommitRound)?;
     let round = bench.round(Input::Persisted(first))?;
     same(
-        "the peer takes a replaced entry for durable",
-        "6..=8 of term 6 arrived on the disk, 6 of term 7 has not; durable is",
+        "the peer counts a replaced entry as durable",
+        "the disk has 6..=8 of term 6, but not yet 6 of term 7; the durable index is",
         &5,
         &round.persisted,
     )?;
     let round = bench.round(Input::Persisted(second))?;
     same(
-        "the peer does not know how far its log is durable",
-        "both writes have arrived; durable is",
+        "the peer's durable index is wrong",
+        "both writes are done; it must be",
         &6,
         &round.persisted,
     )
 }
 
-/// R1: what is applied must be found in this store's log after a crash. A group of one commits an entry when its own disk has it,
-/// and not before.
+// graded: 2B after 2B.persisted, chapter-2b.md#one-ready
+/// A store applies an entry only after the entry is durable in the store's own log (R1).
 ///
-/// Hint: committed entries come out of a Ready only after `on_persist_ready`; call it in `on_persisted`, and nowhere else.
+/// After a crash, the store must find the entry in its log. A group of one commits an entry when
+/// its own disk has it, and not before.
+///
+/// Hint: a Ready has committed entries only after `on_persist_ready`. Call that in `on_persisted`
+/// and nowhere else.
 fn nothing_is_applied_before_it_is_durable(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::elected(run, 1)?;
     let mut ready = None;
@@ -283,8 +340,8 @@ fn nothing_is_applied_before_it_is_durable(run: &mut Tester<'_>) -> Outcome {
         must(
             round.apply.is_empty() && round.commit < 6,
             "an entry was applied before it was durable",
-            "entry 6 is on its way to the disk, and there is nobody else",
-            format!("commit index {}, to be applied: {:?}", round.commit, round.apply),
+            "the group has one member, and its disk does not have entry 6 yet",
+            format!("commit index {}, entries to apply: {:?}", round.commit, round.apply),
         )?;
         ready = ready.max(round.ready);
         if !round.more {
@@ -296,16 +353,17 @@ fn nothing_is_applied_before_it_is_durable(run: &mut Tester<'_>) -> Outcome {
     let apply = bench.persist_all()?.apply;
     let places: Vec<(u64, u64)> = apply.iter().map(|entry| (entry.index, entry.term)).collect();
     same(
-        "an entry that is durable is not applied",
-        "entry 6 is on the only disk; to be applied is",
+        "a durable entry of a group of one is not applied",
+        "the only disk has entry 6; entries to apply:",
         &vec![(6, 6)],
         &places,
     )
 }
 
-/// Committed entries are handed out in order, without a gap, each once.
+// graded: 2B after 2B.persisted, chapter-2b.md#one-ready
+/// Committed entries are passed on to be applied in order, without a gap, and each only once.
 ///
-/// Hint: all of `committed_entries`, in one `ApplyTask`.
+/// Hint: put all `committed_entries` into one `ApplyTask`.
 fn what_is_committed_is_handed_out_once(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     let mut seen = Vec::new();
@@ -315,8 +373,8 @@ fn what_is_committed_is_handed_out_once(run: &mut Tester<'_>) -> Outcome {
         let settled = bench.persist_all()?;
         seen.extend(settled.apply.iter().map(|entry| entry.index));
         same(
-            "other entries were handed out than are committed",
-            format!("the commit index is {commit}; handed out:"),
+            "the wrong entries were passed on to be applied",
+            format!("the commit index is {commit}; all entries so far:"),
             &(6..=commit).collect::<Vec<_>>(),
             &seen,
         )?;

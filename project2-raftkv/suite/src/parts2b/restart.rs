@@ -1,10 +1,10 @@
-//! A restart: two files, written at different times, become one peer again.
+//! Tests of a restart, which restores one peer from two files that were written at different times.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
 use crate::parts::bench::{Bench, INIT, REGION, Tester, must, same};
-use crate::parts::letters::entries;
+use crate::parts::messages::entries;
 use crate::parts::protocol::{ApplyState, Input, Op, Parts, State};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
@@ -18,22 +18,24 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
     )
 }
 
-/// A region that was just made: nothing in its log, everything up to the initial entry applied.
+// graded: 2B after 2B.restart, chapter-2b.md#restart
+/// A new region starts with an empty log after the initial entry, which counts as applied.
 ///
-/// Hint: the term of the last entry is the truncated entry's if there is no other.
+/// Hint: if the log has no entry, the term of the last entry is that of the truncated one.
 fn a_first_start_is_behind_the_initial_entry(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     let opened = bench.open()?;
     let state = State { term: INIT.1, vote: 0, commit: INIT.0, last: INIT.0 };
-    same("a new peer has another raft state", "it is that of `create`", &state, &opened.state)?;
+    same("the raft state of a new peer is wrong", "`create` has written", &state, &opened.state)?;
     let apply = ApplyState { applied: INIT.0, truncated: INIT, commit: INIT };
-    same("a new peer has another apply state", "it is that of `create`", &apply, &opened.apply)?;
+    same("the apply state of a new peer is wrong", "`create` has written", &apply, &opened.apply)?;
     let bounds = (opened.first, opened.last);
-    same("a new log has another beginning", "(first, last) is", &(INIT.0 + 1, INIT.0), &bounds)?;
-    same("the term of the initial entry", "is", &Ok(INIT.1), &bench.term(INIT.0)?)
+    same("the bounds of a new log are wrong", "(first, last) is", &(INIT.0 + 1, INIT.0), &bounds)?;
+    same("the term of the initial entry is wrong", "it must be", &Ok(INIT.1), &bench.term(INIT.0)?)
 }
 
-/// Term, vote, commit index, entries and the last entry's term are found again.
+// graded: 2B after 2B.restart, chapter-2b.md#restart
+/// A restart restores the term, the vote, the commit index and the whole log.
 ///
 /// Hint: `LogStore::state` for the state, `term_on_disk` for the term.
 fn a_restart_finds_the_log(run: &mut Tester<'_>) -> Outcome {
@@ -43,29 +45,32 @@ fn a_restart_finds_the_log(run: &mut Tester<'_>) -> Outcome {
     bench.commit(vec![Op::Append(REGION, log.clone()), Op::State(REGION, state)])?;
     bench.power_cut()?;
     let opened = bench.open()?;
-    same("a restart lost a part of the raft state", "on disk was", &state, &opened.state)?;
+    same("the raft state after a restart is wrong", "the disk had", &state, &opened.state)?;
     same(
-        "a restart found other bounds",
+        "the bounds of the log after a restart are wrong",
         "(first, last) is",
         &(6, 9),
         &(opened.first, opened.last),
     )?;
-    same("a restart found other entries", "6..10 is", &Ok(log), &bench.entries(6, 10)?)?;
+    same("the entries after a restart are wrong", "6..10 is", &Ok(log), &bench.entries(6, 10)?)?;
     for (index, term) in [(5, 5), (6, 6), (8, 7), (9, 7)] {
         let fact = format!("the term of entry {index} is");
-        same("a restart found another term", fact, &Ok(term), &bench.term(index)?)?;
+        same("an entry's term after a restart is wrong", fact, &Ok(term), &bench.term(index)?)?;
     }
     must(
         bench.term(10)?.is_err(),
-        "there is a term behind the end of the log",
+        "the storage returns a term after the end of the log",
         "the log ends with 9",
         "term(10) is known",
     )
 }
 
-/// R2: a commit index is not worth an fsync, so that either file may know the larger one.
+// graded: 2B after 2B.restart, chapter-2b.md#restart
+/// After a restart, the commit index is the larger one of the two files.
 ///
-/// Hint: the raft state's, or the apply state's, whichever is larger.
+/// A commit index is not worth an fsync (R2), so either file may have the newer one.
+///
+/// Hint: compare the raft state with the apply state.
 fn the_larger_commit_index_counts(run: &mut Tester<'_>) -> Outcome {
     for (log, data) in [(7u64, 9u64), (9, 7)] {
         let mut bench = Bench::region(run, 3)?;
@@ -74,10 +79,10 @@ fn the_larger_commit_index_counts(run: &mut Tester<'_>) -> Outcome {
         let applied = ApplyState { applied: data, truncated: INIT, commit: (data, 6) };
         bench.done(Input::PutApplyState(applied))?;
         let opened = bench.open()?;
-        let fact = format!("raft.redb says {log}, kv.redb says {data}; the commit index is");
-        same("a restart forgot that an entry is committed", fact, &9, &opened.state.commit)?;
+        let fact = format!("raft.redb has {log}, kv.redb has {data}; the commit index is");
+        same("the commit index after a restart is wrong", fact, &9, &opened.state.commit)?;
         same(
-            "a restart does not know how far the data is",
+            "the applied index after a restart is wrong",
             "applied is",
             &data,
             &opened.apply.applied,
@@ -86,10 +91,13 @@ fn the_larger_commit_index_counts(run: &mut Tester<'_>) -> Outcome {
     Ok(())
 }
 
-/// The power went after a snapshot was installed, and before the log's file knew. The copy of the raft state beside the data is
-/// ahead: it is the truth, and the old log goes, durably.
+// graded: 2B after 2B.restart, chapter-2b.md#restart
+/// If the copy of the raft state is newer than the log, it replaces the log, durably.
 ///
-/// Hint: look at the copy before you look at anything that a log says.
+/// The power failed after a snapshot was installed, and before the log's file was updated. The copy
+/// is next to the data, and matches it.
+///
+/// Hint: check the copy before you use anything from the log.
 fn a_snapshot_that_the_log_has_missed_takes_its_place(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     let old = State { term: 6, vote: 2, commit: 8, last: 9 };
@@ -101,20 +109,20 @@ fn a_snapshot_that_the_log_has_missed_takes_its_place(run: &mut Tester<'_>) -> O
     for start in ["the first start", "the start after that, following a power cut"] {
         let opened = bench.open()?;
         let fact = format!("on {start} the raft state is that of the snapshot");
-        same("an installed snapshot was forgotten", fact, &copy, &opened.state)?;
+        same("a restart has lost an installed snapshot", fact, &copy, &opened.state)?;
         same(
-            "the log begins elsewhere",
+            "the bounds of the log after a snapshot are wrong",
             "(first, last) is",
             &(21, 20),
             &(opened.first, opened.last),
         )?;
-        same("the term of the snapshot's entry", "is", &Ok(7), &bench.term(20)?)?;
-        same("the log's file was not told", "it says", &Some(copy), &bench.read_state()?)?;
+        same("the term of the snapshot's entry is wrong", "it is", &Ok(7), &bench.term(20)?)?;
+        same("the log's file was not updated", "it must have", &Some(copy), &bench.read_state()?)?;
         let left = bench.read_log(6, 10, u64::MAX)?;
         must(
             left.is_err(),
             "the old log is still there",
-            "a snapshot took its place",
+            "a snapshot has replaced it",
             format!("6..10 is {left:?}"),
         )?;
         bench.power_cut()?;
@@ -122,7 +130,10 @@ fn a_snapshot_that_the_log_has_missed_takes_its_place(run: &mut Tester<'_>) -> O
     Ok(())
 }
 
-/// The copy stays where it is, long after the log has gone on. It must not take anything back.
+// graded: 2B after 2B.restart, chapter-2b.md#restart
+/// A copy of the raft state that is older than the log changes nothing.
+///
+/// The copy stays on the disk while the log continues.
 ///
 /// Hint: compare the commit indexes.
 fn an_old_copy_changes_nothing(run: &mut Tester<'_>) -> Outcome {
@@ -134,18 +145,22 @@ fn an_old_copy_changes_nothing(run: &mut Tester<'_>) -> Outcome {
         let state = State { term: 9, vote: 1, commit, last: 23 };
         bench.commit(vec![Op::Append(REGION, entries(21..=23, 8)), Op::State(REGION, state)])?;
         let opened = bench.open()?;
-        let fact = "the log's file says";
-        same("an old copy of the raft state came back", fact, &state, &opened.state)?;
+        let fact = "the log's file has";
+        same("an old copy of the raft state replaced the newer one", fact, &state, &opened.state)?;
         let kept = &bench.entries(21, 24)?;
-        same("entries are gone", "21..24 is", &Ok(entries(21..=23, 8)), kept)?;
+        same("a restart has lost entries", "21..24 is", &Ok(entries(21..=23, 8)), kept)?;
     }
     Ok(())
 }
 
-/// What was applied was durable in the log before (R1). If it is not there, a file was lost or replaced; a store that went on
-/// would serve data without the log that it came from, and vote without remembering its votes.
+// graded: 2B after 2B.restart, chapter-2b.md#restart
+/// A store whose data is ahead of its log refuses to start.
 ///
-/// Hint: `Error::Corrupt`.
+/// An entry is applied only after it is durable in the log (R1). If the log lacks it, a file was
+/// lost or replaced. The store would serve data without its log, and vote without remembering its
+/// votes.
+///
+/// Hint: return `Error::Corrupt`.
 fn data_ahead_of_its_log_is_refused(run: &mut Tester<'_>) -> Outcome {
     let state = State { term: 6, vote: 0, commit: 8, last: 8 };
     let log = || vec![Op::Append(REGION, entries(6..=8, 6)), Op::State(REGION, state)];
@@ -158,17 +173,17 @@ fn data_ahead_of_its_log_is_refused(run: &mut Tester<'_>) -> Outcome {
         let opened = bench.may_stop(Input::OpenStorage)?;
         must(
             opened.is_err(),
-            "a store that has lost a file goes on",
+            "a store whose data is ahead of its log has started",
             format!("the log ends with 8, and {what}"),
-            "it was opened",
+            "it was opened: return `Error::Corrupt`",
         )?;
     }
     let mut bench = Bench::region(run, 3)?;
     let lost = bench.restart_with_a_new_log()?;
     must(
         lost.is_err(),
-        "a store without a log goes on",
+        "a store that has lost its log has started",
         "kv.redb has a region, raft.redb is new",
-        "it was opened",
+        "it was opened: return `Error::Corrupt`",
     )
 }

@@ -1,4 +1,4 @@
-//! A snapshot is built: one moment of the data, and a label that tells which.
+//! Tests of building a snapshot: the data of one moment, and a label that describes it.
 
 use prost::Message as _;
 use proto::eraftpb::Snapshot;
@@ -8,7 +8,7 @@ use sim::failure::{Failure, Outcome};
 use sim::harness::Test;
 
 use crate::parts::bench::{Bench, Tester, must, same};
-use crate::parts::letters::{mark, put, put_in};
+use crate::parts::messages::{mark, put, put_in};
 use crate::parts::protocol::{Input, Pair, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
@@ -22,21 +22,22 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
     )
 }
 
-/// The label of a built snapshot.
+/// Decodes the label of a built snapshot.
 pub(super) fn label(bytes: &ByteBuf) -> Outcome<(Snapshot, RaftSnapshotData)> {
     let snapshot = Snapshot::decode(&bytes[..]);
     let data = snapshot.as_ref().ok().and_then(|s| RaftSnapshotData::decode(s.data.clone()).ok());
     match (snapshot, data) {
         (Ok(snapshot), Some(data)) => Ok((snapshot, data)),
         _ => Err(Failure::broke(
-            "a snapshot has no label",
-            "its data is a RaftSnapshotData",
-            "the bytes do not decode",
+            "the label of a snapshot is invalid",
+            "it must be a Snapshot whose data is a RaftSnapshotData",
+            "the bytes cannot be decoded",
         )),
     }
 }
 
-/// The pairs in these parts: number, how many, checksum, then the column family and pairs with their lengths.
+/// Returns the pairs in these parts, sorted. A part begins with its number, the number of parts and
+/// a checksum (12 bytes). Then come the column family, and the pairs with their lengths.
 pub(super) fn pairs(parts: &[ByteBuf]) -> Option<Vec<Pair>> {
     let mut found = Vec::new();
     for part in parts {
@@ -66,8 +67,11 @@ fn some_data(bench: &mut Bench<'_, '_>) -> Outcome {
     Ok(())
 }
 
-/// Index and term on the label are those of the last entry whose effect is in the data: no more, or the receiver would skip entries; no
-/// less, or it would apply some twice.
+// graded: 2CB after 2CB.snap_build, chapter-2c.md#building-a-snapshot
+/// The label of a snapshot has the index and term of the last entry that was applied to its data.
+///
+/// With a larger index, the receiver would skip entries. With a smaller one, it would apply some
+/// twice.
 ///
 /// Hint: read the apply state through the same view as the data.
 fn the_label_is_that_of_its_data(run: &mut Tester<'_>) -> Outcome {
@@ -77,16 +81,19 @@ fn the_label_is_that_of_its_data(run: &mut Tester<'_>) -> Outcome {
     let (snapshot, _) = label(&built)?;
     let metadata = snapshot.metadata.unwrap_or_default();
     same(
-        "a snapshot says that it is of another moment",
-        "entry 8 of term 7 was the last to be applied; the label says",
+        "the label of a snapshot has the wrong index or term",
+        "the last applied entry is 8 of term 7; the label must have",
         &(8, 7),
         &(metadata.index, metadata.term),
     )
 }
 
-/// The members go with the snapshot: its receiver counts votes among them from then on (paper, section 7).
+// graded: 2CB after 2CB.snap_build, chapter-2c.md#building-a-snapshot
+/// The label of a snapshot has the region and its members.
 ///
-/// Hint: `conf_state`, and the region in the data.
+/// The receiver counts votes among these members from then on (paper, section 7).
+///
+/// Hint: set `conf_state`, and the region in the data.
 fn the_label_names_the_members(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     some_data(&mut bench)?;
@@ -94,20 +101,23 @@ fn the_label_names_the_members(run: &mut Tester<'_>) -> Outcome {
     let (snapshot, data) = label(&built)?;
     let voters =
         snapshot.metadata.and_then(|metadata| metadata.conf_state).unwrap_or_default().voters;
-    same("the label names other voters", "they are", &vec![1, 2, 3], &voters)?;
+    same("the label has the wrong voters", "they are", &vec![1, 2, 3], &voters)?;
     let region = data.region.unwrap_or_default();
     same(
-        "the label names another region",
+        "the label has the wrong region",
         "(id, peers) is",
         &(1, 3),
         &(region.id, region.peers.len()),
     )
 }
 
-/// All pairs of all three column families are in the parts, and nothing else: what a store notes for itself is not the region's. Sizes and
-/// checksums on the label are those of the parts, however they are cut.
+// graded: 2CB after 2CB.snap_build, chapter-2c.md#building-a-snapshot
+/// The parts of a snapshot have exactly the region's pairs, and the label has their sizes.
 ///
-/// Hint: add up each body as it comes.
+/// All three column families belong to the snapshot, and the store's own keys do not. The size of
+/// the parts does not matter.
+///
+/// Hint: add up each body as you read it.
 fn parts_and_label_agree(run: &mut Tester<'_>) -> Outcome {
     for part_bytes in [1 << 20, 8, 1] {
         let mut bench = Bench::region(run, 3)?;
@@ -118,35 +128,38 @@ fn parts_and_label_agree(run: &mut Tester<'_>) -> Outcome {
         let mut wanted = bench.dump()?.pairs;
         wanted.sort();
         same(
-            "a snapshot holds other data than the region",
-            format!("in parts of {part_bytes} bytes"),
+            "the pairs of a snapshot differ from the region's data",
+            format!("in parts of {part_bytes} bytes, they must be"),
             &Some(wanted),
             &pairs(&parts),
         )?;
         let sizes: u64 = parts.iter().map(|part| part.len() as u64 - 12).sum();
         same(
-            "the label says another size",
-            "the parts' bodies together have",
+            "the label has the wrong size",
+            "the total size of the parts' bodies is",
             &sizes,
             &data.file_size,
         )?;
         let files = data.meta.unwrap_or_default().cf_files;
         let families: Vec<&str> = files.iter().map(|file| file.cf.as_str()).collect();
         same(
-            "the label names other column families",
+            "the label has the wrong column families",
             "they are",
             &vec!["default", "lock", "write"],
             &families,
         )?;
         let of_files: u64 = files.iter().map(|file| file.size).sum();
-        same("the sizes on the label do not add up", "they are, together", &sizes, &of_files)?;
+        same("the sizes on the label are wrong", "their sum must be", &sizes, &of_files)?;
     }
     Ok(())
 }
 
-/// Entries go on being applied while a snapshot is sent. It stays what it was.
+// graded: 2CB after 2CB.snap_build, chapter-2c.md#building-a-snapshot
+/// A snapshot does not change when later entries are applied.
 ///
-/// Hint: keep the view, and walk it again for the parts.
+/// Entries are applied while the snapshot is being sent.
+///
+/// Hint: keep the view, and read it again for the parts.
 fn a_snapshot_keeps_its_moment(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     some_data(&mut bench)?;
@@ -157,17 +170,20 @@ fn a_snapshot_keeps_its_moment(run: &mut Tester<'_>) -> Outcome {
     let found = pairs(&parts).unwrap_or_default();
     let later = found.iter().filter(|(.., value)| value.starts_with(b"later")).count();
     same(
-        "a snapshot shows what was applied after it was built",
-        "its label says 8; pairs of entry 9 in it:",
+        "a snapshot has data that was applied after it was built",
+        "its label has index 8; pairs of entry 9 in it:",
         &0,
         &later,
     )?;
-    same("a snapshot lost something", "pairs at its moment", &wanted, &found.len())
+    same("a snapshot lacks pairs", "pairs when it was built:", &wanted, &found.len())
 }
 
-/// Nothing was ever written: there is still a label, and a part to send.
+// graded: 2CB after 2CB.snap_build, chapter-2c.md#building-a-snapshot
+/// The snapshot of an empty region has a label and no pairs.
 ///
-/// Hint: `Parts` sees to it.
+/// It still has a part to send.
+///
+/// Hint: `Parts` takes care of that.
 fn an_empty_region_has_a_snapshot(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -175,8 +191,8 @@ fn an_empty_region_has_a_snapshot(run: &mut Tester<'_>) -> Outcome {
     let built = bench.build(1 << 20)?;
     let (snapshot, _) = label(&built)?;
     same(
-        "an empty region's snapshot is of another moment",
-        "entry 6 is applied",
+        "the label of an empty region's snapshot has the wrong index",
+        "the last applied entry is",
         &6,
         &snapshot.metadata.unwrap_or_default().index,
     )?;
@@ -189,9 +205,12 @@ fn an_empty_region_has_a_snapshot(run: &mut Tester<'_>) -> Outcome {
     )
 }
 
-/// While a snapshot is being installed the region's data is of no moment at all. It must not be handed on.
+// graded: 2CB after 2CB.snap_build, chapter-2c.md#building-a-snapshot
+/// No snapshot is built while another one is being installed in the region.
 ///
-/// Hint: the state of the peer, through the same view.
+/// The data is then incomplete, and must not be passed on.
+///
+/// Hint: read the state of the peer through the same view.
 fn half_of_a_region_is_no_snapshot(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     some_data(&mut bench)?;
@@ -199,7 +218,7 @@ fn half_of_a_region_is_no_snapshot(run: &mut Tester<'_>) -> Outcome {
     let built = bench.may_stop(Input::Build(1 << 20))?;
     must(
         built.is_err(),
-        "a snapshot was made of data that is not whole",
+        "a snapshot was built from incomplete data",
         "the peer is Applying: its data is being replaced",
         "it was built",
     )

@@ -1,10 +1,10 @@
-//! The front of a log goes: first by a command, then on the disk.
+//! Tests of truncating the log: the command first, then the log's file.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
 use crate::parts::bench::{Bench, REGION, Tester, must, same};
-use crate::parts::letters::{cut, entries, mark, put};
+use crate::parts::messages::{cut, entries, mark, put};
 use crate::parts::protocol::{Effect, Input, Op, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
@@ -18,61 +18,72 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
     )
 }
 
-/// All replicas cut at the same place, since it is an entry of the log that says so. The truncated state moves, in the same commit as the
-/// applied index, and the peer learns of it.
+// graded: 2CB after 2CB.compact_log, chapter-2c.md#cutting-the-log
+/// A `CompactLog` command updates the truncated state in the same commit as the applied index.
 ///
-/// Hint: `scope.state.truncated_state`, and an outcome.
+/// The truncated state is the index and term of the last truncated entry. The command is an entry
+/// of the log, so all replicas truncate their logs at the same index. The outcome tells the peer
+/// that it must truncate its log.
+///
+/// Hint: change `scope.state.truncated_state`, and return an outcome.
 fn a_command_moves_the_beginning_of_the_log(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
     let outcome = bench.apply(vec![mark(6, 6), put(7, 6, &[("a", "1")]), cut(8, 6, (7, 6))])?;
     same(
-        "the peer does not learn that its log was cut",
+        "the peer does not learn that its log was truncated",
         "outcomes are",
         &vec![(7, 6)],
         &outcome.cuts,
     )?;
     let state = bench.dump()?.apply;
     same(
-        "the beginning of the log has not moved",
-        "the log starts behind (index, term)",
+        "the truncated state was not updated",
+        "the last truncated entry (index, term) is",
         &Some((7, 6)),
         &state.map(|state| state.truncated),
     )
 }
 
-/// Two commands may overtake each other (a leader's, and its successor's). The log is not cut less by the later one.
+// graded: 2CB after 2CB.compact_log, chapter-2c.md#cutting-the-log
+/// A `CompactLog` command never moves the truncated state backward.
 ///
-/// Hint: compare with what is there; no outcome, and no error.
+/// The commands of a leader and its successor may arrive in any order. One with an index that is
+/// already truncated changes nothing.
+///
+/// Hint: compare with the truncated state. Return neither an outcome nor an error.
 fn the_beginning_never_moves_back(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
     bench.apply(vec![mark(6, 6), mark(7, 6), mark(8, 6), cut(9, 6, (8, 6))])?;
     let late = bench.apply(vec![cut(10, 6, (7, 6)), cut(11, 6, (8, 6))])?;
     same(
-        "a late command cuts the log again",
-        "8 was cut; then 7 and 8 came; outcomes are",
+        "a late command truncates the log again",
+        "the log is truncated up to 8; then come commands for 7 and 8; the outcomes are",
         &Vec::new(),
         &late.cuts,
     )?;
     must(
         late.entries.iter().all(|(.., no)| no.is_none()),
-        "a late command is an error",
-        "it has come too late to change anything, and that is all",
+        "a late command was refused",
+        "it must change nothing, without an error",
         format!("{:?}", late.entries),
     )?;
     let state = bench.dump()?.apply;
     same(
-        "the beginning of the log moved back",
+        "the truncated state has moved backward",
         "it is",
         &Some((8, 6)),
         &state.map(|state| state.truncated),
     )
 }
 
-/// Entries that are not applied are still needed. A command that cuts them is wrong, and refused alike by every replica.
+// graded: 2CB after 2CB.compact_log, chapter-2c.md#cutting-the-log
+/// A `CompactLog` command for entries that are not applied yet is refused.
 ///
-/// Hint: what is applied before this very entry?
+/// Those entries are still needed. All replicas refuse the command in the same way.
+///
+/// Hint: which index is applied before this entry?
 fn what_is_not_applied_cannot_be_cut(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -80,23 +91,26 @@ fn what_is_not_applied_cannot_be_cut(run: &mut Tester<'_>) -> Outcome {
     let outcome = bench.apply(vec![mark(6, 6), cut(7, 6, (7, 6)), cut(8, 6, (20, 6))])?;
     let refused: Vec<bool> = outcome.entries.iter().map(|(.., no)| no.is_some()).collect();
     same(
-        "the log was cut where nothing is applied",
-        "entry 7 cuts at 7, entry 8 at 20; refused are",
+        "the wrong commands were refused",
+        "entry 7 truncates up to 7, entry 8 up to 20; refused among 6, 7 and 8:",
         &vec![false, true, true],
         &refused,
     )?;
     same(
-        "the beginning of the log has moved",
+        "a refused command has changed the truncated state",
         "it is",
         &before,
         &bench.dump()?.apply.map(|state| state.truncated),
     )
 }
 
-/// After the log is cut behind 8, every entry from 9 on can be read, wherever the borders of rounds are. And the space is free: what lies
-/// wholly before is gone.
+// graded: 2CB after 2CB.log_compact, chapter-2c.md#cutting-the-log
+/// After a truncation, all later entries can be read, and all rounds before them are removed.
 ///
-/// Hint: the round that holds the first entry that is needed must stay, as a whole.
+/// A round is a group of entries that were written together. The index of the truncation may be
+/// anywhere within a round.
+///
+/// Hint: keep the whole round that has the first needed entry.
 fn exactly_the_needed_entries_stay(run: &mut Tester<'_>) -> Outcome {
     for index in 5..=12u64 {
         let mut bench = Bench::new(run)?;
@@ -107,8 +121,8 @@ fn exactly_the_needed_entries_stay(run: &mut Tester<'_>) -> Outcome {
         let needed = entries((index + 1).max(6)..=14, 6);
         let found = bench.read_log((index + 1).max(6), 15, u64::MAX)?;
         same(
-            "an entry is gone that is still needed",
-            format!("the log 6..=14 was cut behind {index}; the rest is"),
+            "the log lacks an entry that is still needed",
+            format!("the log 6..=14 was truncated up to {index}; the rest is"),
             &Ok(needed),
             &found,
         )?;
@@ -116,8 +130,8 @@ fn exactly_the_needed_entries_stay(run: &mut Tester<'_>) -> Outcome {
             let old = bench.read_log(6, 7, u64::MAX)?;
             must(
                 old.is_err(),
-                "a log that was cut is as large as before",
-                format!("it was cut behind {index}, and 6..=7 were a round of their own"),
+                "a truncation has not removed old entries",
+                format!("it was truncated up to {index}, and 6..=7 were a separate round"),
                 format!("entry 6 can be read: {old:?}"),
             )?;
         }
@@ -125,7 +139,10 @@ fn exactly_the_needed_entries_stay(run: &mut Tester<'_>) -> Outcome {
     Ok(())
 }
 
-/// One file holds the logs of many regions; one is cut.
+// graded: 2CB after 2CB.log_compact, chapter-2c.md#cutting-the-log
+/// A truncation of one region's log does not change other regions.
+///
+/// One file has the logs of many regions.
 ///
 /// Hint: the range begins with the region's first key.
 fn other_regions_keep_their_logs(run: &mut Tester<'_>) -> Outcome {
@@ -143,7 +160,7 @@ fn other_regions_keep_their_logs(run: &mut Tester<'_>) -> Outcome {
             _ => Ok(Vec::new()),
         };
         same(
-            "another region's log was cut",
+            "the log of another region was truncated",
             format!("region {region} has"),
             &Ok(entries(6..=9, 6)),
             &found,
@@ -152,9 +169,13 @@ fn other_regions_keep_their_logs(run: &mut Tester<'_>) -> Outcome {
     Ok(())
 }
 
-/// A log that is empty, or ends before the place of the cut, takes no harm: the snapshot that made it so may have overtaken the command.
+// graded: 2CB after 2CB.log_compact, chapter-2c.md#cutting-the-log
+/// A truncation beyond the end of the log does no harm.
 ///
-/// Hint: what if there is no round that holds the entry?
+/// The log may be empty or too short, because a snapshot has replaced it before the command was
+/// executed.
+///
+/// Hint: what if no round has the entry?
 fn a_cut_beyond_the_end_is_harmless(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::new(run)?;
     bench.commit(vec![Op::Compact(REGION, 20)])?;
@@ -163,8 +184,8 @@ fn a_cut_beyond_the_end_is_harmless(run: &mut Tester<'_>) -> Outcome {
     bench.commit(vec![Op::Append(REGION, entries(23..=24, 6)), Op::Compact(REGION, 22)])?;
     let found = bench.read_log(23, 25, u64::MAX)?;
     same(
-        "an entry is gone that is still needed",
-        "23..=24 were appended",
+        "the log lacks an entry that is still needed",
+        "the log was truncated up to 22 after 23..=24 were appended; 23..25 is",
         &Ok(entries(23..=24, 6)),
         &found,
     )

@@ -1,4 +1,4 @@
-//! Where a leader cuts its log.
+//! Tests of the index up to which a leader truncates its log.
 
 use prost::Message as _;
 use proto::raft_cmdpb::{AdminRequest, RaftRequestHeader};
@@ -6,7 +6,7 @@ use sim::failure::Outcome;
 use sim::harness::Test;
 
 use crate::parts::bench::{Bench, Tester, must, same};
-use crate::parts::letters::{accept, header, propose};
+use crate::parts::messages::{accept, header, propose};
 use crate::parts::protocol::{Input, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
@@ -19,7 +19,8 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
     )
 }
 
-/// A leader of three, whose log goes up to 26, all applied. Peer 2 has all of it, peer 3 up to `third`.
+/// Returns the leader of three peers. Its log ends with entry 26, and all entries are applied. Peer
+/// 2 has the whole log, and peer 3 has it up to `third`.
 fn long<'w, 'a>(run: &'w mut Tester<'a>, third: u64) -> Outcome<Bench<'w, 'a>> {
     let mut bench = Bench::leader(run, 3)?;
     for number in 7..=26u32 {
@@ -47,47 +48,54 @@ fn place(bench: &mut Bench<'_, '_>, limit: u64, durable: u64) -> Outcome<Option<
     Ok(found.and_then(|(_, admin)| at(&admin)))
 }
 
-/// A snapshot is dear. As long as the log is not twice as long as it may be, it is cut where the slowest follower is.
+// graded: 2CB after 2CB.log_gc, chapter-2c.md#where-to-cut
+/// Below twice the limit, the log is truncated only up to the slowest follower's last entry.
+///
+/// A follower that lacks truncated entries needs a snapshot, which is expensive.
 ///
 /// Hint: `status().slowest_match`.
 fn a_follower_that_is_a_little_behind_is_spared(run: &mut Tester<'_>) -> Outcome {
     let mut bench = long(run, 15)?;
     same(
-        "the log was cut at another place",
-        "the limit is 15, and peer 3 has entries up to 15; it is cut at",
+        "the log is truncated up to the wrong index",
+        "the limit is 15, and peer 3 has entries up to 15; the result must be",
         &Some((15, 6)),
         &place(&mut bench, 15, 26)?,
     )
 }
 
-/// A follower that is dead must not fill everybody's disks. At twice the limit it is given up, and will need a snapshot.
+// graded: 2CB after 2CB.log_gc, chapter-2c.md#where-to-cut
+/// At twice the limit, the log is truncated regardless of slow followers.
 ///
-/// Hint: by entries, or by bytes.
+/// Otherwise a failed follower would fill the disks of all others. It will need a snapshot when it
+/// returns.
+///
+/// Hint: check the number of entries and of bytes.
 fn a_dead_follower_is_given_up(run: &mut Tester<'_>) -> Outcome {
     let mut bench = long(run, 7)?;
     same(
-        "the log grows under a dead follower",
-        "the limit is 10, the log has 21 entries, peer 3 has up to 7; it is cut at",
+        "a failed follower keeps the log from being truncated",
+        "the limit is 10, the log has 21 entries, and peer 3 has up to 7; the result must be",
         &Some((26, 6)),
         &place(&mut bench, 10, 26)?,
     )?;
     let by_bytes = bench.log_gc(1_000, 10, 26)?;
     must(
         by_bytes.is_some(),
-        "the log grows under a dead follower",
+        "a failed follower keeps the log from being truncated",
         "the limit is 10 bytes, and twenty writes are in the log",
-        "it is not cut",
+        "there is no command",
     )?;
     let admin = by_bytes.map(|(_, admin)| admin).unwrap_or_default();
-    let fact = "the limit is 10 bytes; it is cut at";
-    same("the log grows under a dead follower", fact, &26, &index_of(&admin))?;
+    let fact = "the limit is 10 bytes; the index must be";
+    same("a failed follower keeps the log from being truncated", fact, &26, &index_of(&admin))?;
     let log = bench.read_log(7, 27, u64::MAX)?.unwrap_or_default();
     let bytes: u64 = log.iter().map(|entry| entry.data.len() as u64).sum();
     let once = bench.log_gc(1_000, bytes / 4 * 3, 26)?;
     let admin = once.map(|(_, admin)| admin).unwrap_or_default();
     same(
-        "a follower is given up too early",
-        "the log has once as many bytes as it may have, not twice; it is cut at",
+        "a slow follower is given up too early",
+        "the log has more bytes than the limit, but less than twice as many; the index must be",
         &7,
         &index_of(&admin),
     )
@@ -98,15 +106,18 @@ fn index_of(admin: &[u8]) -> u64 {
     compact.map_or(0, |compact| compact.compact_index)
 }
 
-/// R4: the log is what brings back applied data that a power cut takes. Behind the last index that is durable in the data, nothing may
-/// go, whatever the limits say.
+// graded: 2CB after 2CB.log_gc, chapter-2c.md#where-to-cut
+/// The log is never truncated after the last durable index of the data (R4).
 ///
-/// Hint: the smaller of the two.
+/// After a power cut, the log restores applied data that was not synced. So this rule takes
+/// precedence over the limits.
+///
+/// Hint: use the smaller one of the two indexes.
 fn nothing_is_cut_that_is_not_durable(run: &mut Tester<'_>) -> Outcome {
     let mut bench = long(run, 26)?;
     for (limit, durable) in [(10, 18), (2, 12)] {
         same(
-            "entries would go whose effect is not durable",
+            "the log would lose entries whose effect is not durable",
             format!("the limit is {limit}, the data is durable up to {durable}; the log is cut at"),
             &Some((durable, 6)),
             &place(&mut bench, limit, durable)?,
@@ -115,33 +126,37 @@ fn nothing_is_cut_that_is_not_durable(run: &mut Tester<'_>) -> Outcome {
     Ok(())
 }
 
-/// If the slowest follower needs everything that there is, or the log was cut already, there is nothing to do.
+// graded: 2CB after 2CB.log_gc, chapter-2c.md#where-to-cut
+/// There is no command if nothing new can be truncated.
 ///
-/// Hint: beyond the truncated index, or not at all.
+/// The slowest follower may need the whole log, or the log may already begin at the right place.
+///
+/// Hint: return an index after the truncated one, or `None`.
 fn a_log_that_is_cut_is_left_alone(run: &mut Tester<'_>) -> Outcome {
     let mut bench = long(run, 10)?;
     bench.done(Input::Compacted(10, 6))?;
     same(
-        "a log was cut where it begins already",
-        "it begins behind 10, and peer 3 has up to 10; the next cut is",
+        "the log is truncated again at the same index",
+        "the log is truncated up to 10, and peer 3 has up to 10; the result must be",
         &None,
         &place(&mut bench, 16, 26)?,
     )
 }
 
-/// It is a request like any other: it must find its region, and may only take effect in the term that has decided it.
+// graded: 2CB after 2CB.log_gc, chapter-2c.md#where-to-cut
+/// The header of the command has the current region, peer, epoch and term.
 ///
-/// Hint: region, peer, epoch and term of now.
+/// The command is a request like any other, and may be proposed only in its own term.
 fn the_command_names_its_region_and_term(run: &mut Tester<'_>) -> Outcome {
     let mut bench = long(run, 26)?;
     let (header, _) = bench.log_gc(10, u64::MAX / 4, 26)?.unwrap_or_default();
     let header = RaftRequestHeader::decode(&header[..]).unwrap_or_default();
     same(
-        "the command names another region, peer or term",
+        "the command has the wrong region, peer or term",
         "(region, peer, term) is",
         &(1, 1, 6),
         &(header.region_id, header.peer.map_or(0, |peer| peer.id), header.term),
     )?;
     let epoch = header.region_epoch.map(|epoch| (epoch.conf_ver, epoch.version));
-    same("the command names another epoch", "it is", &Some((1, 1)), &epoch)
+    same("the command has the wrong epoch", "it is", &Some((1, 1)), &epoch)
 }

@@ -1,4 +1,4 @@
-//! A snapshot is installed, and nobody ever sees half of it.
+//! Tests of installing a snapshot. A partly installed snapshot is never visible.
 
 use serde_bytes::ByteBuf;
 use sim::disk::DiskImage;
@@ -7,7 +7,7 @@ use sim::harness::Test;
 
 use super::build::label;
 use crate::parts::bench::{Bench, Tester, must, same};
-use crate::parts::letters::{mark, put, put_in};
+use crate::parts::messages::{mark, put, put_in};
 use crate::parts::protocol::{ApplyState, Dump, Input, Pair, Parts, State};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
@@ -25,7 +25,7 @@ struct Sent {
     pairs: Vec<Pair>,
 }
 
-/// A snapshot of somebody who has applied up to 9.
+/// Builds a snapshot of a peer that has applied entries up to 9.
 fn built(run: &mut Tester<'_>) -> Outcome<Sent> {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -41,7 +41,7 @@ fn built(run: &mut Tester<'_>) -> Outcome<Sent> {
 
 const STATE: State = State { term: 8, vote: 3, commit: 9, last: 9 };
 
-/// A peer with old data, and all parts staged.
+/// Returns a peer with old data, for which all parts are staged.
 fn receiver<'w, 'a>(run: &'w mut Tester<'a>, sent: &Sent) -> Outcome<Bench<'w, 'a>> {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -72,10 +72,14 @@ fn installed(sent: &Sent) -> Outcome<Dump> {
     })
 }
 
-/// The old data goes, in every column family; the new data comes; the apply state is the label's, the copy of the raft state stands
-/// beside it, and the staged parts are used up. Small or large: the end is the same.
+// graded: 2CB after 2CB.snap_install, chapter-2c.md#installing
+/// An installed snapshot replaces all old data, and sets the apply state and the raft state.
 ///
-/// Hint: `finish` writes what makes it valid.
+/// The old data is removed from every column family. The apply state has the label's index and
+/// term. The copy of the raft state is next to the data, and no staged parts are left. The result
+/// is the same for small and large snapshots, and durable.
+///
+/// Hint: `finish` writes the state that makes the data valid.
 fn the_new_data_takes_the_place_of_the_old(run: &mut Tester<'_>) -> Outcome {
     let sent = built(run)?;
     let wanted = installed(&sent)?;
@@ -84,16 +88,16 @@ fn the_new_data_takes_the_place_of_the_old(run: &mut Tester<'_>) -> Outcome {
         bench.done(install(&sent, at_once))?;
         let how = if at_once { "at once" } else { "in pieces" };
         same(
-            "an installed snapshot left something else",
-            format!("installed {how}, there must be"),
+            "the state after installing a snapshot is wrong",
+            format!("installed {how}, it must be"),
             &wanted,
             &bench.dump()?,
         )?;
-        // It was durable on return.
+        // The installation must be durable when it returns.
         bench.power_cut()?;
         same(
             "an installed snapshot did not survive a power cut",
-            format!("installed {how}, there must be"),
+            format!("installed {how}, it must be"),
             &wanted,
             &bench.dump()?,
         )?;
@@ -111,18 +115,22 @@ fn sweep(
     bench.sweep(before, 10, |bench, done| {
         let found = bench.dump()?;
         let found = resume(bench, &found)?;
-        // Parts that nobody will ask for are nobody's business.
+        // Ignore staged parts that no installation will use.
         let is_old = Dump { staged: 0, ..found.clone() } == Dump { staged: 0, ..old.clone() };
         must(
             found == *new || (is_old && !done),
-            "a power cut left half of a snapshot",
-            format!("before it there was {old:?}; after it {new:?}"),
-            format!("the installation had ended: {done}; a restart found {found:?}"),
+            "after a power cut, a part of a snapshot is visible",
+            format!("before the installation: {old:?}; after it: {new:?}"),
+            format!("the installation was complete: {done}; after a restart: {found:?}"),
         )
     })
 }
 
-/// A small snapshot is one transaction: after a power cut at any moment the old data is there, or the new, with all that belongs to it.
+// graded: 2CB after 2CB.snap_install, seeds 3, chapter-2c.md#installing
+/// A small snapshot is installed in one transaction.
+///
+/// After a power cut at any moment, the disk has either the old data or the new data, with the
+/// matching state.
 ///
 /// Hint: one batch, one `Engine::write`.
 fn a_small_snapshot_is_one_commit(run: &mut Tester<'_>) -> Outcome {
@@ -134,10 +142,13 @@ fn a_small_snapshot_is_one_commit(run: &mut Tester<'_>) -> Outcome {
     sweep(&mut bench, &before, &old, &new, |_, found| Ok(found.clone()))
 }
 
-/// A large snapshot takes many transactions. From the first of them until the last the peer is `Applying`, and nobody serves it: whenever
-/// a peer says that it is normal, its data is of one moment.
+// graded: 2CB after 2CB.snap_install, seeds 3, chapter-2c.md#installing
+/// While a large snapshot is being installed, the peer's state is `Applying`.
 ///
-/// Hint: that it is `Applying` must be durable before anything is cleared.
+/// The installation takes many transactions. An `Applying` peer serves no requests. Whenever the
+/// state is `Normal`, the data is complete.
+///
+/// Hint: make the state `Applying` durable before you remove any data.
 fn a_large_snapshot_is_never_half_visible(run: &mut Tester<'_>) -> Outcome {
     let sent = built(run)?;
     let new = installed(&sent)?;
@@ -145,25 +156,29 @@ fn a_large_snapshot_is_never_half_visible(run: &mut Tester<'_>) -> Outcome {
     let (old, before) = (bench.dump()?, bench.disks.clone());
     bench.done(install(&sent, false))?;
     sweep(&mut bench, &before, &old, &new, |_, found| {
-        // Not served: then it may look as it likes.
+        // No request is served in this state, so the data may be incomplete.
         Ok(if found.peer == "Applying" { new_if_applying(found, &sent)? } else { found.clone() })
     })
 }
 
-// What an `Applying` peer must have, so that the next start can finish it: the copy of the raft state.
+// Checks that an `Applying` peer has the copy of the raft state, which the next start needs to
+// finish the installation.
 fn new_if_applying(found: &Dump, sent: &Sent) -> Outcome<Dump> {
     must(
         found.copy == Some(STATE),
-        "a peer that is being filled does not know its raft state",
-        format!("with the first commit goes {STATE:?}"),
+        "an `Applying` peer lacks the copy of the raft state",
+        format!("the first commit must write {STATE:?}"),
         format!("{:?}", found.copy),
     )?;
     installed(sent)
 }
 
-/// A start after a power cut finishes what was begun, before anybody is served. It finds what it needs, wherever the cut was.
+// graded: 2CB after 2CB.snap_install, seeds 3, chapter-2c.md#installing
+/// After a power cut, the next start finishes an interrupted installation.
 ///
-/// Hint: the label and the raft state go with the first commit.
+/// The disk must have all state for this, whenever the power failed.
+///
+/// Hint: write the label and the raft state with the first commit.
 fn a_restart_finishes_what_was_begun(run: &mut Tester<'_>) -> Outcome {
     let sent = built(run)?;
     let new = installed(&sent)?;

@@ -9,7 +9,7 @@ use sim::harness::Test;
 
 use crate::parts::protocol::Parts;
 
-/// The tests, in course order.
+/// Returns the tests, in course order.
 pub fn tests() -> Vec<Test<Parts>> {
     [compact::tests(), gc::tests(), build::tests(), install::tests()]
         .into_iter()

@@ -1,4 +1,4 @@
-//! Three and five stores, one region, and everything that can go wrong around them.
+//! Tests of one region on one, three or five stores, with all kinds of faults.
 
 use sim::cluster::faults::{Chaos, Cut, Fault, Who};
 use sim::cluster::plan::Mix;
@@ -29,9 +29,10 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     )
 }
 
-/// A group of one needs nobody's leave, but its own disk's: entries are committed when they are durable here.
+// graded: 2B after 2B.round, chapter-2b.md#rounds
+/// A group of one store serves requests as soon as its own disk has the entries.
 ///
-/// Hint: with one voter a Ready's entries are committed by `on_persisted`, not before.
+/// Hint: with one voter, the entries of a Ready are committed by `on_persisted`, not before.
 fn a_group_of_one_serves(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 1)?;
     world.await_leader(5 * SECOND)?;
@@ -42,14 +43,19 @@ fn a_group_of_one_serves(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-/// What is written through the leader is read through the leader, and all stores come to the same data.
+// graded: 2B after 2B.round, seeds 2, chapter-2b.md#rounds
+/// Reads through the leader see all acknowledged writes, and all stores end with the same data.
 fn three_stores_serve(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(3).setup(), dialect).clients(3, 20).length(3 * SECOND).run(run)
 }
 
-/// A client that has its answer need not care what becomes of the stores: a majority has it on disk.
+// graded: 2B after 2B.round, seeds 2, chapter-2b.md#crashes
+/// An acknowledged write survives a power cut on all stores.
 ///
-/// Hint: what is applied may be lost from the data, and is found again by way of the log and the commit index (R1, R2).
+/// A majority has it on disk.
+///
+/// Hint: applied data may be lost. The store restores it from the log and the commit index (R1,
+/// R2).
 fn what_was_acknowledged_survives_the_end_of_all_stores(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     for round in 0..3u8 {
@@ -67,8 +73,10 @@ fn what_was_acknowledged_survives_the_end_of_all_stores(run: &mut Run<'_, Cluste
     world.finish()
 }
 
-/// The power goes between any two things that a store does: nothing that was promised may be lost, and nothing that was
-/// refused may happen.
+// graded: 2B after 2B.round, seeds 4, chapter-2b.md#crashes
+/// A power cut between any two steps of a store loses no acknowledged write.
+///
+/// Writes that were refused must not take effect, either.
 fn a_power_cut_at_any_point_loses_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(3).setup(), dialect)
         .clients(2, 6)
@@ -76,7 +84,10 @@ fn a_power_cut_at_any_point_loses_nothing(run: &mut Run<'_, Cluster>) -> Outcome
         .sweep(run, 6)
 }
 
-/// The same for a group of one: nobody else remembers.
+// graded: 2B after 2B.round, seeds 4, chapter-2b.md#crashes
+/// A power cut between any two steps of a lone store loses no acknowledged write.
+///
+/// No other store has a copy.
 fn a_power_cut_at_any_point_of_a_lone_store_loses_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(1).setup(), dialect)
         .clients(2, 6)
@@ -84,18 +95,22 @@ fn a_power_cut_at_any_point_of_a_lone_store_loses_nothing(run: &mut Run<'_, Clus
         .sweep(run, 6)
 }
 
-/// A leader that is cut off collects entries that nobody else has. When it comes back, fewer entries of the new leader
-/// take their place; then its power goes. Its log must end where the new leader's does: with a tail of an old term it
-/// would vote for logs that lack what it has acknowledged.
+// graded: 2B after 2B.round, seeds 4, chapter-2b.md#crashes
+/// After a crash, a log still ends where the current leader's log ends.
 ///
-/// Hint: what does the state on disk say about the last index, and what becomes of the entries behind it?
+/// A leader that is cut off appends entries that no other store has. When it returns, fewer entries
+/// of the new leader replace them; then its power fails. If the old tail came back, the store would
+/// compare candidates with the wrong last entry. It could vote for a log that lacks entries which
+/// it has acknowledged.
+///
+/// Hint: which last index is in the state on the disk, and what happens to the entries after it?
 fn a_long_tail_that_lost_is_gone_after_a_crash(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     let old = world.await_leader(5 * SECOND)?;
     expect(&mut world, old, Op::Put(b"a".to_vec(), b"1".to_vec()), &OpResult::Written)?;
     let away = world.fault(Fault::Isolate(Who::Node(old)), None)?;
     for number in 0..12u8 {
-        // A key each: writes to one key go one after the other.
+        // Use one key per write, because writes to the same key wait for each other.
         let op = Op::Put(vec![b'l', b'a' + number], b"lost".to_vec());
         world.begin(10 + u64::from(number), op, old);
     }
@@ -116,7 +131,8 @@ fn a_long_tail_that_lost_is_gone_after_a_crash(run: &mut Run<'_, Cluster>) -> Ou
     world.finish()
 }
 
-/// Stores crash, and come back with what was synced.
+// graded: 2B after 2B.round, seeds 4, chapter-2b.md#crashes
+/// No acknowledged write is lost when stores crash and restart with the synced data.
 fn crashes_lose_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(3).setup(), dialect)
         .clients(3, 25)
@@ -125,7 +141,9 @@ fn crashes_lose_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
         .run(run)
 }
 
-/// Messages are lost, doubled, late; links are cut in one direction or both.
+// graded: 2B after 2B.round, seeds 4, chapter-2b.md#leaders-come-and-go
+/// Stores stay correct when messages are lost, duplicated or late, or when links are cut in one or
+/// both directions.
 fn the_network_may_do_what_it_likes(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(3).setup(), dialect)
         .clients(3, 25)
@@ -134,7 +152,10 @@ fn the_network_may_do_what_it_likes(run: &mut Run<'_, Cluster>) -> Outcome {
         .run(run)
 }
 
-/// Five stores, crashes, cuts, storms, slow and failing disks, pauses.
+// graded: 2B after 2B.round, seeds 4, chapter-2b.md#crashes
+/// Five stores stay correct under all faults together.
+///
+/// There are crashes, partitions, message storms, slow and failing disks, and pauses.
 fn everything_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(5).setup(), dialect)
         .clients(4, 30)
@@ -144,7 +165,9 @@ fn everything_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
         .run(run)
 }
 
-/// A store takes its time and its luck from what it is given, and from nowhere else.
+// graded: 2B after 2B.round, chapter-2b.md#crashes
+/// The same seed gives the same run: a store uses only the clock and the random numbers that it is
+/// given.
 fn the_same_seed_gives_the_same_run(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(3).setup(), dialect)
         .clients(2, 10)

@@ -1,4 +1,4 @@
-//! Disks that are slow, and disks that fail.
+//! Tests with slow and failing disks.
 
 use sim::cluster::faults::{Chaos, Cut, Fault, Who};
 use sim::cluster::protocol::Cluster;
@@ -27,9 +27,12 @@ fn key(text: &str) -> Vec<u8> {
     text.as_bytes().to_vec()
 }
 
-/// One follower's disk takes two hundred times as long. The others are a majority: clients do not notice.
+// graded: 2B after 2B.round, chapter-2b.md#disks
+/// One slow follower does not delay writes.
 ///
-/// Hint: nothing that a leader does waits for a single follower.
+/// Its disk is 200 times slower than the others, which are a majority.
+///
+/// Hint: a leader never waits for one particular follower.
 fn a_slow_disk_holds_nobody_up(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     let leader = world.await_leader(5 * SECOND)?;
@@ -43,7 +46,7 @@ fn a_slow_disk_holds_nobody_up(run: &mut Run<'_, Cluster>) -> Outcome {
         let took = world.now() - begun;
         if took > 100 * MS {
             return Err(Failure::broke(
-                "a slow follower holds everybody up",
+                "a slow follower delays writes",
                 format!(
                     "the disk of n{slow} is slow; n{leader} and the third store are a majority"
                 ),
@@ -54,23 +57,26 @@ fn a_slow_disk_holds_nobody_up(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-/// The leader's own disk is the slow one. Its followers have the entry before it has: it is done when they have it, and the leader may
-/// lose its power without losing it.
+// graded: 2B after 2B.round, chapter-2b.md#disks
+/// A write that only the leader's disk has is not acknowledged.
 ///
-/// Hint: a leader counts its own copy like any other, when it is durable.
+/// The leader is cut off from its followers, and then its power fails. Its own copy is not a
+/// majority.
+///
+/// Hint: a leader counts its own copy like any other, once it is durable.
 fn what_a_leader_alone_has_is_not_done(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     let leader = world.await_leader(5 * SECOND)?;
     expect(&mut world, leader, Op::Put(key("k"), key("0")), &OpResult::Written)?;
     let cut = world.fault(Fault::Isolate(Who::Node(leader)), None)?;
-    // Its disk is fast, and it is alone.
+    // The leader's disk has the entry at once, but no follower gets it.
     let alone = world.begin(2, Op::Put(key("k"), key("1")), leader);
     world.run_for(SECOND / 5)?;
     if let Some(end) = world.ended(alone).filter(|end| end.result().is_some()) {
         return Err(Failure::broke(
-            "a client was answered for what one store has",
+            "a write was acknowledged that only one store has",
             format!("n{leader} is cut off from the two others"),
-            format!("200 ms later client 2 was told: {end:?}"),
+            format!("within 200 ms, client 2 got the answer {end:?}"),
         ));
     }
     world.fault(Fault::Crash(Who::Node(leader), Cut::Power), Some(2 * SECOND))?;
@@ -79,10 +85,13 @@ fn what_a_leader_alone_has_is_not_done(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-/// A write or a sync fails. Nobody knows then what is on the disk: the store stops, cleanly, and says so; nothing is promised on that
-/// ground. It comes back on a new disk with what was synced.
+// graded: 2B after 2B.round, seeds 4, chapter-2b.md#disks
+/// A store whose disk fails stops and reports it.
 ///
-/// Hint: pass every error on with `?`; after a failed sync a second one proves nothing.
+/// After a failed write or sync, the content of the disk is unknown, so the store must not promise
+/// anything based on it. It starts again on a new disk, with the synced data.
+///
+/// Hint: pass on every error with `?`. A successful sync after a failed one proves nothing.
 fn a_store_whose_disk_fails_stops_and_says_so(run: &mut Run<'_, Cluster>) -> Outcome {
     let call = if run.rng.chance(50) { DiskCall::Sync } else { DiskCall::Write };
     let nth = 1 + run.rng.below(4) as u64;
@@ -100,15 +109,16 @@ fn a_store_whose_disk_fails_stops_and_says_so(run: &mut Run<'_, Cluster>) -> Out
     let stopped = world.coverage().count(coverage::STOPS);
     if stopped == 0 {
         return Err(Failure::broke(
-            "a store whose disk has failed goes on",
+            "a store continues after its disk has failed",
             format!("{call:?} number {nth} on raft.wal of n{leader} failed (EIO)"),
-            "it never said that it stops",
+            "it did not report that it stops",
         ));
     }
     world.finish()
 }
 
-/// Disks fail, one after the other, while clients go on and stores crash.
+// graded: 2B after 2B.round, seeds 3, chapter-2b.md#disks
+/// No acknowledged write is lost when disks fail and stores crash, while clients continue.
 fn failing_disks_lose_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
     let chaos = Chaos { disk_errors: 2, crashes: 1, ..Chaos::NONE };
     Scenario::new(StoreConfig::new(3).setup(), dialect)

@@ -1,4 +1,4 @@
-//! Leaders that are cut off, deposed, or heard by half of the others.
+//! Tests with leaders that are cut off, deposed, or connected in one direction only.
 
 use sim::cluster::dialect::Answer;
 use sim::cluster::faults::{Chaos, Cut, Fault, Who};
@@ -33,7 +33,7 @@ fn key(text: &str) -> Vec<u8> {
     text.as_bytes().to_vec()
 }
 
-/// Who leads among the others, once somebody does.
+/// Waits until another store leads, and returns it.
 fn next_leader(world: &mut World<'_, '_>, old: u64) -> Outcome<u64> {
     let other = |world: &World<'_, '_>| world.leader(1).filter(|&leader| leader != old);
     if world.run_until(10 * SECOND, |world| other(world).is_some())? {
@@ -41,12 +41,13 @@ fn next_leader(world: &mut World<'_, '_>, old: u64) -> Outcome<u64> {
     }
     Err(Failure::broke(
         "a leader that is cut off is not replaced",
-        format!("n{old} led, and a majority cannot hear it"),
+        format!("n{old} led, and its messages do not reach a majority"),
         "ten seconds later none of the others leads",
     ))
 }
 
-/// Ten clients at once, five stores, nothing goes wrong: every write is done, and read by all.
+// graded: 2B after 2B.round, seeds 2, chapter-2b.md#rounds
+/// Without faults, five stores serve ten clients at once, and every write succeeds.
 fn many_clients_are_served_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(5).setup(), dialect)
         .clients(10, 10)
@@ -55,10 +56,14 @@ fn many_clients_are_served_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
         .run(run)
 }
 
-/// A leader that is cut off with one follower can neither write nor read for anybody; the other three go on, and what they did is what
-/// counts when the cut is healed.
+// graded: 2B after 2B.round, seeds 2, chapter-2b.md#leaders-come-and-go
+/// A leader in a minority serves neither reads nor writes.
 ///
-/// Hint: an answer needs an entry that is applied, and an entry is applied when a majority has it.
+/// It is cut off with one follower. The other three stores elect a new leader and continue, and
+/// their writes remain when the network is restored.
+///
+/// Hint: a write is answered when its entry is applied, and an entry is applied only after a
+/// majority has it.
 fn a_minority_serves_nobody(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 5)?;
     let old = world.await_leader(5 * SECOND)?;
@@ -76,7 +81,7 @@ fn a_minority_serves_nobody(run: &mut Run<'_, Cluster>) -> Outcome {
         return Err(Failure::broke(
             "a minority has served a write",
             format!("n{old} and n{with} are cut off from the three others"),
-            format!("client 2 was told: {end:?}"),
+            format!("client 2 got the answer {end:?}"),
         ));
     }
     world.heal(cut)?;
@@ -86,10 +91,14 @@ fn a_minority_serves_nobody(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-/// A leader was cut off, and another has been elected and has written. The old one does not know. Whoever asks it must not be given what
-/// it has: that is the past (thesis, 6.4).
+// graded: 2B after 2B.round, seeds 2, chapter-2b.md#leaders-come-and-go
+/// A deposed leader that does not know of its successor serves no reads.
 ///
-/// Hint: a read needs a majority's answer to a heartbeat that was sent after the read came.
+/// It is cut off, and the new leader has written since. So its own data is out of date
+/// (thesis, 6.4).
+///
+/// Hint: a read needs responses from a majority to a heartbeat that was sent after the read
+/// arrived.
 fn a_deposed_leader_serves_no_read(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     let old = world.await_leader(5 * SECOND)?;
@@ -101,7 +110,7 @@ fn a_deposed_leader_serves_no_read(run: &mut Run<'_, Cluster>) -> Outcome {
     if let Some(seen) = end.result() {
         return Err(Failure::broke(
             "a deposed leader has served a read",
-            format!("n{leader} was elected, and has set k to 2; that is done"),
+            format!("n{leader} was elected and has set k to 2, which was acknowledged"),
             format!("afterwards n{old}, which is cut off, answered a read of k with {seen}"),
         ));
     }
@@ -109,10 +118,13 @@ fn a_deposed_leader_serves_no_read(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-/// Clients wait at a leader that is cut off. When it comes back, each gets exactly one answer, in time: done, or stale if another
-/// leader's entry stands in the place of its own, or that nobody knows. Nobody is forgotten.
+// graded: 2B after 2B.round, seeds 2, chapter-2b.md#leaders-come-and-go
+/// Every write that waits at a deposed leader gets exactly one answer, before its deadline.
 ///
-/// Hint: `on_applied` decides about all proposals up to the index.
+/// When the old leader comes back, there are three possible answers: the write has happened, it is
+/// stale because another leader's entry has replaced it, or its result is unknown.
+///
+/// Hint: `on_applied` decides all proposals up to the applied index.
 fn every_write_is_answered_when_leaders_change(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     for round in 0..3u64 {
@@ -133,22 +145,25 @@ fn every_write_is_answered_when_leaders_change(run: &mut Run<'_, Cluster>) -> Ou
             let end = world.ended(call);
             if matches!(end, None | Some(CallEnd::TimedOut)) {
                 return Err(Failure::broke(
-                    "a client was forgotten when the leader changed",
+                    "a client got no answer after the leader changed",
                     format!(
-                        "it asked n{old}, which was cut off, replaced by n{leader}, and came back"
+                        "it asked n{old}, which was cut off, replaced by n{leader}, and is back now"
                     ),
-                    format!("it never had an answer: {end:?}"),
+                    format!("its request ended with {end:?}"),
                 ));
             }
             if let Some(CallEnd::Answered(Answer::Nonsense(what))) = end {
-                return Err(Failure::broke("a client got an answer that is none", "a write", what));
+                return Err(Failure::broke("a client got a wrong answer", "it sent a write", what));
             }
         }
     }
     world.finish()
 }
 
-/// A leader whose messages do not arrive is as good as dead: another is elected, and the old one follows when it hears of the new term.
+// graded: 2B after 2B.round, chapter-2b.md#leaders-come-and-go
+/// A leader whose messages do not arrive is replaced.
+///
+/// It becomes a follower when it learns of the new term.
 fn a_leader_that_is_not_heard_is_replaced(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     let old = world.await_leader(5 * SECOND)?;
@@ -160,16 +175,19 @@ fn a_leader_that_is_not_heard_is_replaced(run: &mut Run<'_, Cluster>) -> Outcome
     world.finish()
 }
 
-/// A leader that is heard, and hears nobody, keeps the others from electing another; it must still serve nobody, since it cannot know
-/// who has what. When it hears again, all goes on.
+// graded: 2B after 2B.round, chapter-2b.md#leaders-come-and-go
+/// A leader that receives no messages serves neither reads nor writes.
 ///
-/// Hint: nothing is committed without acknowledgements, and no read is granted without answers.
+/// The others still receive its heartbeats, so they elect no new leader. But the leader cannot know
+/// which entries they have. When it receives messages again, it continues.
+///
+/// Hint: no entry is committed without acknowledgements, and no read is granted without responses.
 fn a_leader_that_does_not_hear_serves_nobody(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     let leader = world.await_leader(5 * SECOND)?;
     expect(&mut world, leader, Op::Put(key("k"), key("1")), &OpResult::Written)?;
     let cut = world.fault(Fault::Half(Who::Node(leader), false), None)?;
-    // What was on its way arrives.
+    // Messages that are already under way still arrive.
     world.run_for(SECOND / 10)?;
     for (client, op) in [(2, Op::Put(key("k"), key("2"))), (3, Op::Get(key("k")))] {
         let text = op.to_string();
@@ -177,9 +195,9 @@ fn a_leader_that_does_not_hear_serves_nobody(run: &mut Run<'_, Cluster>) -> Outc
         world.run_for(SECOND)?;
         if let Some(end) = world.ended(call).filter(|end| end.result().is_some()) {
             return Err(Failure::broke(
-                "a leader that hears nobody has served a client",
+                "a leader that receives no messages has served a client",
                 format!(
-                    "n{leader} has heard nothing for more than 100 ms, then it was asked to {text}"
+                    "n{leader} has received nothing for more than 100 ms; it was asked to {text}"
                 ),
                 format!("it answered {end:?}"),
             ));
@@ -189,7 +207,8 @@ fn a_leader_that_does_not_hear_serves_nobody(run: &mut Run<'_, Cluster>) -> Outc
     world.finish()
 }
 
-/// Groups and single stores are cut off, again and again, while clients go on.
+// graded: 2B after 2B.round, seeds 3, chapter-2b.md#leaders-come-and-go
+/// Stores stay correct when the network is partitioned again and again, while clients continue.
 fn partitions_come_and_go(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(5).setup(), dialect)
         .clients(3, 25)
@@ -198,7 +217,8 @@ fn partitions_come_and_go(run: &mut Run<'_, Cluster>) -> Outcome {
         .run(run)
 }
 
-/// Links die in one direction, and stores that hear are not heard.
+// graded: 2B after 2B.round, seeds 3, chapter-2b.md#leaders-come-and-go
+/// Stores stay correct when links fail in only one direction.
 fn links_fail_in_one_direction(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(3).setup(), dialect)
         .clients(3, 25)
@@ -207,7 +227,10 @@ fn links_fail_in_one_direction(run: &mut Run<'_, Cluster>) -> Outcome {
         .run(run)
 }
 
-/// Stores crash while others are cut off; messages are lost and late. At the end all stores lose their power together.
+// graded: 2B after 2B.round, seeds 3, chapter-2b.md#leaders-come-and-go
+/// Stores stay correct under partitions and crashes together.
+///
+/// Messages are also lost and late. At the end, the power of all stores fails at once.
 fn partitions_and_crashes_together(run: &mut Run<'_, Cluster>) -> Outcome {
     let chaos = Chaos { partitions: 2, crashes: 2, crash_points: 2, storms: 1, ..Chaos::NONE };
     Scenario::new(StoreConfig::new(5).setup(), dialect)

@@ -1,7 +1,8 @@
-//! Reads by lease, on clocks that disagree and stores that fall asleep.
+//! Tests of reads by lease, with clocks that drift and stores that are paused.
 //!
-//! A lease is a bet on clocks: it is won as long as none runs more than a quarter faster than another. These worlds keep
-//! within that, and do all else that can make a leader believe too long in itself.
+//! Leases depend on clocks. They are safe as long as no clock runs more than a quarter faster than
+//! another. These worlds stay within that limit. They do everything else that can make a leader
+//! rely on an expired lease.
 
 use sim::cluster::faults::{Chaos, Fault, Who};
 use sim::cluster::plan::Mix;
@@ -25,14 +26,15 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     )
 }
 
-/// Three stores with leases, whose clocks run up to ten parts in a hundred wrong.
+/// Returns the setup of three stores with leases. Their clocks are up to 10 % too fast or too slow.
 fn leased() -> Setup {
     let config = StoreConfig { disciplined: true, lease_read: true, ..StoreConfig::new(3) };
     Setup { drift_ppm: 100_000, ..config.setup() }
 }
 
-/// Clocks run a tenth too fast or too slow, stores sleep and crash, links are cut: whatever a leader answers by its lease
-/// is what is true.
+/// Reads by lease return the current value, even if clocks drift by 10 %.
+///
+/// Stores also pause and crash, and links are cut.
 fn leases_stand_on_clocks_that_drift_and_stores_that_sleep(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(leased(), dialect)
         .clients(4, 40)
@@ -42,36 +44,39 @@ fn leases_stand_on_clocks_that_drift_and_stores_that_sleep(run: &mut Run<'_, Clu
         .run(run)
 }
 
-/// A leader sleeps. Meanwhile the others elect another, who writes. When the old one wakes up, the first thing that it
-/// hears is a client who reads, and its last tick was long ago: it must look at the clock, and not at its ticks.
+/// A leader that was paused does not use its expired lease.
 ///
-/// Hint: `set_now` before each request.
+/// Meanwhile, the others have elected a new leader, which has committed a write. The first event
+/// after the pause is a client's read, and the last tick was long ago. So the old leader must check
+/// the clock, not its ticks.
+///
+/// Hint: call `set_now` before each request.
 fn a_leader_that_slept_does_not_believe_in_its_lease(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, leased(), dialect())?;
     let old = world.await_leader(5 * SECOND)?;
     expect(&mut world, old, Op::Put(b"a".to_vec(), b"1".to_vec()), &OpResult::Written)?;
     world.run_for(SECOND)?;
     let asleep = world.fault(Fault::Pause(Who::Node(old)), None)?;
-    // It lies in the sleeper's inbox before anything else.
+    // This request is the first event after the pause.
     world.begin(7, Op::Get(b"a".to_vec()), old);
     world.run_for(2 * SECOND)?;
     let new = world.await_leader(5 * SECOND)?;
     if new == old {
         return Err(Failure::broke(
-            "two of three did not replace a leader that slept for two seconds",
+            "two of three stores did not replace a leader that was paused for two seconds",
             "an election timeout is less than a second",
             format!("n{old} still leads"),
         ));
     }
     expect(&mut world, new, Op::Put(b"a".to_vec(), b"2".to_vec()), &OpResult::Written)?;
-    // This one begins after the write was acknowledged: it must not see the value before.
+    // This read begins after the write was acknowledged, so it must not return the old value.
     world.begin(8, Op::Get(b"a".to_vec()), old);
     world.heal(asleep)?;
     world.run_for(SECOND)?;
     world.finish()
 }
 
-/// While the lease lasts, a read is answered although nobody else can be heard.
+/// While its lease is valid, a leader answers reads without any response from followers.
 fn a_lease_costs_no_message(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, leased(), dialect())?;
     let leader = world.await_leader(5 * SECOND)?;

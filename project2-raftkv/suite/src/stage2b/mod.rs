@@ -1,4 +1,4 @@
-//! Stage 2B: a region that is replicated, and stays right whatever crashes.
+//! Stage 2B: one replicated region that stays correct through crashes and network faults.
 
 mod cluster;
 mod disks;
@@ -14,22 +14,22 @@ use sim::world::World;
 use crate::config::StoreConfig;
 use crate::dialect::dialect;
 
-/// The tests, in course order.
+/// Returns the tests, in course order.
 pub fn tests() -> Vec<Test<Cluster>> {
     [cluster::tests(), leaders::tests(), disks::tests()].into_iter().flatten().collect()
 }
 
-/// Tests of what is extra credit: their core is a hole of stage 2X, so that they stand outside the points.
+/// Returns the extra-credit tests. They test a hole of stage 2X, so they earn no points here.
 pub fn extra_tests() -> Vec<Test<Cluster>> {
     leases::tests()
 }
 
-/// A world of so many stores.
+/// Creates a world with this number of stores.
 fn world<'w, 'a>(run: &'w mut Run<'a, Cluster>, count: u64) -> Outcome<World<'w, 'a>> {
     World::new(run, StoreConfig::new(count).setup(), dialect())
 }
 
-/// A request in a calm world, with its answer.
+/// Sends a request without any fault in the world, and checks its answer.
 fn expect(world: &mut World<'_, '_>, node: u64, op: Op, wanted: &OpResult) -> Outcome {
     let text = op.to_string();
     let end = world.call(1, op, node)?;
@@ -37,7 +37,7 @@ fn expect(world: &mut World<'_, '_>, node: u64, op: Op, wanted: &OpResult) -> Ou
         return Ok(());
     }
     Err(Failure::broke(
-        "a request in a calm world was not served as it must be",
+        "a request got the wrong answer, without any fault in the world",
         format!("client 1 asked n{node}, the leader, to {text}: the answer must be {wanted}"),
         format!("it was {end:?}"),
     ))

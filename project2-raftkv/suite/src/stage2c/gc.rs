@@ -1,8 +1,8 @@
-//! Logs that are cut while followers lag, and snapshots on bad roads.
+//! Tests of truncated logs with slow followers, and of snapshots over bad networks.
 
 use sim::cluster::faults::{Chaos, Cut, Fault, Who};
 use sim::cluster::protocol::{Channel, Cluster};
-use sim::cluster::setup::{MS, SECOND, Weather};
+use sim::cluster::setup::{MS, NetworkModel, SECOND};
 use sim::coverage;
 use sim::failure::{Failure, Outcome};
 use sim::harness::{Run, Test};
@@ -31,9 +31,12 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     )
 }
 
-/// A follower is dead for long. The others cut their logs anyway: at twice the limit it is given up, and will get a snapshot.
+// graded: 2CB after 2CB.snap_install, chapter-2c.md#on-the-way
+/// The log is truncated even if a follower has failed for a long time.
 ///
-/// Hint: what does `slowest_match` say about a dead follower, and for how long do you care?
+/// At twice the limit, the others no longer wait for it. It will get a snapshot when it returns.
+///
+/// Hint: what does `slowest_match` say about a failed follower, and how long does that matter?
 fn a_dead_follower_fills_no_disk(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, true).setup(), dialect())?;
     let leader = world.await_leader(5 * SECOND)?;
@@ -49,22 +52,26 @@ fn a_dead_follower_fills_no_disk(run: &mut Run<'_, Cluster>) -> Outcome {
         let kept = view.last - view.truncated.0;
         if kept > 40 {
             return Err(Failure::broke(
-                "a dead follower fills everybody's disks",
+                "a failed follower keeps the logs of all others from being truncated",
                 format!(
-                    "n{dead} is down; the limit is 8 entries, and twice that is the end of patience"
+                    "n{dead} is down; the limit is 8 entries, and n{dead} counts up to twice that"
                 ),
-                format!("after 120 writes n{node} keeps {kept} entries"),
+                format!("after 120 writes, n{node} has {kept} entries in its log"),
             ));
         }
     }
     world.finish()
 }
 
-/// Many clients write, roads and the disk of the data are slow, and the log is cut all the time. Nobody is deposed, so each write is
-/// done, and its client is told so. One who heard that another's entry took its place would write again, over whatever came between.
+// graded: 2CB after 2CB.log_gc, seeds 3, chapter-2c.md#where-to-cut
+/// A truncation of the log does not change the answers to writes.
 ///
-/// Hint: `Peer::answer` takes whoever waits before an entry for one who has lost its place. Who may be answered while the proposer
-/// of a cut still waits?
+/// Many clients write, the network and the data's disk are slow, and the log is truncated again and
+/// again. The leader never changes, so each write succeeds, and its client must learn that. A
+/// client that gets `StaleCommand` would write again, and could overwrite a later value.
+///
+/// Hint: `Peer::answer` treats each write before an answered entry as replaced. Which writes may be
+/// answered while the proposer of a truncation still waits?
 fn a_cut_of_the_log_takes_nobodys_place(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = config(3, true).setup();
     setup.times.apply = (20 * MS, 40 * MS);
@@ -72,7 +79,8 @@ fn a_cut_of_the_log_takes_nobodys_place(run: &mut Run<'_, Cluster>) -> Outcome {
     let leader = world.await_leader(5 * SECOND)?;
     let mut calls = Vec::new();
     for _ in 0..10 {
-        // What gathers on the leader meanwhile is committed at once, with a cut in the middle of it.
+        // The writes that the leader collects meanwhile are committed at once, with a truncation
+        // among them.
         let away = world.fault(Fault::Isolate(Who::Node(leader)), None)?;
         for write in 0..60 {
             if write == 20 {
@@ -89,10 +97,8 @@ fn a_cut_of_the_log_takes_nobodys_place(run: &mut Run<'_, Cluster>) -> Outcome {
         let end = world.ended(call);
         if end.and_then(CallEnd::result) != Some(&OpResult::Written) {
             return Err(Failure::broke(
-                "the client of a write that is done was told something else",
-                format!(
-                    "n{leader} leads, and nobody else ever did; client {client} wrote k{client}"
-                ),
+                "a write succeeded, but its client got another answer",
+                format!("n{leader} has been the only leader; client {client} wrote k{client}"),
                 format!("the answer was {end:?}"),
             ));
         }
@@ -100,9 +106,10 @@ fn a_cut_of_the_log_takes_nobodys_place(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-/// Logs are cut, and the power of all stores goes. What the logs do not have any more is in the data, durably (R4).
+// graded: 2CB after 2CB.log_gc, seeds 3, chapter-2c.md#where-to-cut
+/// Truncated entries are durable in the data, so a power cut on all stores loses nothing (R4).
 ///
-/// Hint: the log is cut behind what a *synced* commit of the data holds.
+/// Hint: truncate the log only up to the index of the last *synced* commit of the data.
 fn a_cut_log_survives_the_end_of_all_stores(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, true).setup(), dialect())?;
     for round in 0..3u32 {
@@ -120,7 +127,10 @@ fn a_cut_log_survives_the_end_of_all_stores(run: &mut Run<'_, Cluster>) -> Outco
     world.finish()
 }
 
-/// A follower that missed everything has, after its snapshot, every key: those that were set, and none of those that were removed.
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#on-the-way
+/// After a snapshot, a follower has exactly the leader's keys.
+///
+/// It has all keys that were set, and none that were deleted.
 fn a_snapshot_brings_all_data(run: &mut Run<'_, Cluster>) -> Outcome {
     let at_once = run.seed.is_multiple_of(2);
     let mut world = World::new(run, config(3, at_once).setup(), dialect())?;
@@ -128,14 +138,14 @@ fn a_snapshot_brings_all_data(run: &mut Run<'_, Cluster>) -> Outcome {
     let end = world.call(1, Op::Delete(b"k3".to_vec()), leader)?;
     if end.result() != Some(&OpResult::Written) {
         return Err(Failure::broke(
-            "a calm delete failed",
+            "a delete without faults failed",
             "client 1 deleted k3",
             format!("{end:?}"),
         ));
     }
     world.heal(away)?;
     expect_caught_up(&mut world, follower, leader)?;
-    // It alone has to lead and to answer for all of it.
+    // The follower must now lead, and serve all of the data.
     let other = (1..=3).find(|&node| node != follower && node != leader).unwrap_or(1);
     let cut = world.fault(Fault::Isolate(Who::Node(leader)), None)?;
     world.fault(Fault::Pause(Who::Node(other)), Some(SECOND / 2))?;
@@ -144,10 +154,13 @@ fn a_snapshot_brings_all_data(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-/// The way to a follower is slow, and writes go on. It is sent a snapshot when it needs one, and not one after the other: it would never
-/// come to an end.
+// graded: 2CB after 2CB.snap_install, chapter-2c.md#on-the-way
+/// A slow follower is not sent one snapshot after another while writes continue.
 ///
-/// Hint: while a snapshot is on its way, send nothing else; when it has arrived, go on behind it.
+/// With a new snapshot for each write, it would never catch up.
+///
+/// Hint: while a snapshot is under way, send nothing else. After it has arrived, continue with the
+/// entries after it.
 fn a_slow_follower_is_not_flooded_with_snapshots(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, true).setup(), dialect())?;
     let (follower, away, _) = leave_behind(&mut world)?;
@@ -156,7 +169,7 @@ fn a_slow_follower_is_not_flooded_with_snapshots(run: &mut Run<'_, Cluster>) -> 
     }
     let before = world.coverage().count(coverage::SNAPSHOTS);
     world.heal(away)?;
-    // It comes back with a higher term, so that the leader may change.
+    // The follower comes back with a higher term, so the leader may change.
     for number in 100..140u64 {
         let leader = world.leader(1).unwrap_or(1);
         world.begin(number, Op::Put(format!("l{number}").into(), vec![b'v'; 60]), leader);
@@ -166,8 +179,8 @@ fn a_slow_follower_is_not_flooded_with_snapshots(run: &mut Run<'_, Cluster>) -> 
     if installed > 20 {
         return Err(Failure::broke(
             "a follower is flooded with snapshots",
-            format!("the way to n{follower} takes 100 ms, and forty writes came in two seconds"),
-            format!("{installed} snapshots were installed meanwhile"),
+            format!("messages to n{follower} take 100 ms, and 40 writes came in two seconds"),
+            format!("{installed} snapshots were installed in that time"),
         ));
     }
     let leader = world.await_leader(10 * SECOND)?;
@@ -175,19 +188,23 @@ fn a_slow_follower_is_not_flooded_with_snapshots(run: &mut Run<'_, Cluster>) -> 
     world.finish()
 }
 
-/// A follower's disk is slow when an entry comes, and quick when a snapshot does: its data is in place before that old write of the log
-/// is done. What the write was for is behind the follower by then, and it takes nothing back of what the snapshot brought.
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#installing
+/// A log write that ends after a snapshot was installed does not change the snapshot's state.
 ///
-/// Hint: up to where is a log durable whose beginning is a snapshot, whatever becomes of older writes?
+/// The follower's disk is slow when an entry arrives, and fast when a snapshot does. So the
+/// snapshot is installed before the older write is done. That write no longer matters.
+///
+/// Hint: if the log begins with a snapshot, up to which index is it durable, regardless of older
+/// writes?
 fn a_late_write_of_the_log_takes_nothing_back(run: &mut Run<'_, Cluster>) -> Outcome {
-    // Nobody campaigns while the follower is away.
+    // No store campaigns while the follower is away.
     let mut setup = StoreConfig { election_tick: 200, ..config(3, true) }.setup();
     setup.times.log_write = (MS, 2 * MS);
     let mut world = World::new(run, setup, dialect())?;
     let leader = world.await_leader(60 * SECOND)?;
     put(&mut world, leader, 0)?;
     let follower = (1..=3).find(|&node| node != leader).unwrap_or(1);
-    // Five to ten seconds for one write.
+    // One write takes five to ten seconds.
     let slow = world.fault(Fault::SlowDisk(Who::Node(follower), 5_000), None)?;
     put(&mut world, leader, 1)?;
     world.run_for(20 * MS)?;
@@ -203,14 +220,23 @@ fn a_late_write_of_the_log_takes_nothing_back(run: &mut Run<'_, Cluster>) -> Out
     world.finish()
 }
 
-/// Parts and announcements come twice, out of order, and seconds late. An old snapshot never takes anything back.
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#on-the-way
+/// An old snapshot never replaces newer data.
 ///
-/// Hint: what is committed here already needs no snapshot.
+/// Parts and messages of snapshots arrive twice, out of order, and seconds late.
+///
+/// Hint: a store needs no snapshot up to an index that it has already committed.
 fn snapshots_come_twice_and_late(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, true).setup(), dialect())?;
     let (follower, away, leader) = leave_behind(&mut world)?;
-    let bad = Weather { loss: 5, duplicate: 50, reorder: 40, late: 2 * SECOND, ..Weather::CALM };
-    let storm = world.fault(Fault::Weather(bad), None)?;
+    let bad = NetworkModel {
+        loss: 5,
+        duplicate: 50,
+        reorder: 40,
+        late: 2 * SECOND,
+        ..NetworkModel::CALM
+    };
+    let storm = world.fault(Fault::Network(bad), None)?;
     world.heal(away)?;
     for number in 100..130u32 {
         world.begin(
@@ -228,7 +254,10 @@ fn snapshots_come_twice_and_late(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-/// The leader is gone while its snapshot is on its way. Its successor sends one of its own, and the first one's parts do no harm.
+// graded: 2CB after 2CB.snap_install, chapter-2c.md#on-the-way
+/// If a leader fails while it sends a snapshot, its successor sends a new one.
+///
+/// The parts of the first snapshot do no harm.
 fn a_new_leader_sends_what_the_old_one_began(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, false).setup(), dialect())?;
     let (follower, away, leader) = leave_behind(&mut world)?;
@@ -242,7 +271,10 @@ fn a_new_leader_sends_what_the_old_one_began(run: &mut Run<'_, Cluster>) -> Outc
     world.finish()
 }
 
-/// Whoever is to receive a snapshot crashes at every other step, and some of the parts are lost besides.
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#on-the-way
+/// A follower gets its snapshot even if it crashes several times while it receives or installs it.
+///
+/// Some parts are lost, too.
 fn a_receiver_crashes_again_and_again(run: &mut Run<'_, Cluster>) -> Outcome {
     let at_once = run.seed.is_multiple_of(2);
     let mut world = World::new(run, config(3, at_once).setup(), dialect())?;
@@ -260,17 +292,21 @@ fn a_receiver_crashes_again_and_again(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-/// Stores crash, with logs that are cut all the time.
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#on-the-way
+/// Stores stay correct through crashes while logs are truncated all the time.
 fn crashes_with_snapshots(run: &mut Run<'_, Cluster>) -> Outcome {
     chaos(run, 3, Chaos::CRASHES)
 }
 
-/// Messages are lost, doubled and late, with logs that are cut all the time.
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#on-the-way
+/// Stores stay correct while messages are lost, duplicated and late, and logs are truncated all the
+/// time.
 fn storms_with_snapshots(run: &mut Run<'_, Cluster>) -> Outcome {
     chaos(run, 3, Chaos { storms: 1, slow: 1, one_way: 1, ..Chaos::NONE })
 }
 
-/// Five stores are cut off and crash, many clients write, logs are cut all the time.
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#on-the-way
+/// Five stores stay correct through partitions and crashes, with many writes and truncated logs.
 fn partitions_and_crashes_with_snapshots(run: &mut Run<'_, Cluster>) -> Outcome {
     chaos(run, 5, Chaos { partitions: 2, crashes: 2, crash_points: 1, storms: 1, ..Chaos::NONE })
 }

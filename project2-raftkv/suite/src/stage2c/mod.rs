@@ -1,4 +1,4 @@
-//! Stage 2C: logs that are cut, and snapshots for those who then lack entries.
+//! Stage 2C: truncated logs, and snapshots for the followers that then lack entries.
 
 mod gc;
 mod snapshots;
@@ -6,7 +6,7 @@ mod snapshots;
 use sim::cluster::protocol::Cluster;
 use sim::harness::Test;
 
-/// The tests, in course order.
+/// Returns the tests, in course order.
 pub fn tests() -> Vec<Test<Cluster>> {
     [snapshots::tests(), gc::tests()].into_iter().flatten().collect()
 }

@@ -1,4 +1,5 @@
-//! Logs that are cut at every opportunity, so that who is away for a moment needs a snapshot.
+//! Tests with logs that are truncated early, so that a follower needs a snapshot after a short
+//! absence.
 
 use sim::cluster::faults::{Chaos, Cut, Fault, Who};
 use sim::cluster::plan::Mix;
@@ -24,7 +25,8 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     )
 }
 
-/// Stores that cut their logs after a few entries, and install snapshots at once or in pieces.
+/// Returns the settings of stores that truncate their logs after a few entries. They install
+/// snapshots in one transaction (`at_once`) or in several.
 pub(super) fn config(count: u64, at_once: bool) -> StoreConfig {
     let install_at_once = if at_once { 1 << 20 } else { 0 };
     StoreConfig { gc_entries: 8, install_at_once, ..StoreConfig::new(count) }
@@ -39,14 +41,14 @@ pub(super) fn put(world: &mut World<'_, '_>, leader: u64, number: u32) -> Outcom
         return Ok(());
     }
     Err(Failure::broke(
-        "a write in a calm world failed",
+        "a write without any fault in the world failed",
         format!("client 1 asked n{leader}, the leader, for write number {number}"),
         format!("the answer was {end:?}"),
     ))
 }
 
-/// Cuts off a follower until the others have cut their logs behind what it has. Returns the follower, and the fault that
-/// keeps it away.
+/// Isolates a follower until the others have truncated entries that it lacks. Returns the follower,
+/// the fault that isolates it, and the leader.
 pub(super) fn leave_behind(world: &mut World<'_, '_>) -> Outcome<(u64, usize, u64)> {
     let leader = world.await_leader(5 * SECOND)?;
     put(world, leader, 0)?;
@@ -59,7 +61,8 @@ pub(super) fn leave_behind(world: &mut World<'_, '_>) -> Outcome<(u64, usize, u6
     Ok((follower, away, leader))
 }
 
-/// Waits until the leader has cut off entries that the follower lacks. The limit is 8, and far more have been written.
+/// Waits until the leader has truncated entries that the follower lacks. The limit is 8 entries,
+/// and far more have been written.
 pub(super) fn await_cut(world: &mut World<'_, '_>, leader: u64, follower: u64) -> Outcome {
     let has = world.view(follower, 1).map_or(0, |view| view.last);
     let cut =
@@ -69,11 +72,11 @@ pub(super) fn await_cut(world: &mut World<'_, '_>, leader: u64, follower: u64) -
     }
     let applied = world.view(leader, 1).map_or(0, |view| view.applied);
     Err(Failure::broke(
-        "the log is never cut",
+        "the log is not truncated",
         format!(
-            "the limit is 8 entries, n{leader} has applied up to {applied}, and n{follower}, which is away, has {has}"
+            "the limit is 8; n{leader} has applied {applied}, and n{follower}, isolated, has {has}"
         ),
-        "ten seconds after the last write the leader still keeps everything behind that",
+        "ten seconds after the last write, the leader still has all entries after that",
     ))
 }
 
@@ -93,10 +96,13 @@ pub(super) fn expect_caught_up(world: &mut World<'_, '_>, follower: u64, leader:
     ))
 }
 
-/// A log must not grow for ever: when enough is applied, durably, its front goes.
+// graded: 2CB after 2CB.log_gc, chapter-2c.md#where-to-cut
+/// Old entries are removed from the log once their effect is durable in the data.
 ///
-/// Hint: the leader proposes `CompactLog`; whoever applies it moves the truncated state, and removes the entries when
-/// that is durable (R4).
+/// Otherwise the log would grow forever.
+///
+/// Hint: the leader proposes `CompactLog`. Each replica that applies it moves the truncated state,
+/// and removes the entries when that is durable (R4).
 fn logs_are_cut(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, true).setup(), dialect())?;
     let leader = world.await_leader(5 * SECOND)?;
@@ -109,16 +115,17 @@ fn logs_are_cut(run: &mut Run<'_, Cluster>) -> Outcome {
         let kept = view.last - view.truncated.0;
         if kept > 24 {
             return Err(Failure::broke(
-                "a log grows for ever",
-                "the limit is 8 entries; three times as many are plenty in a calm world",
-                format!("n{node} keeps {kept}, from {} to {}", view.truncated.0 + 1, view.last),
+                "a log grows without limit",
+                "the limit is 8 entries; without faults, 24 must be enough",
+                format!("n{node} has {kept}, from {} to {}", view.truncated.0 + 1, view.last),
             ));
         }
     }
     world.finish()
 }
 
-/// Who needs entries that nobody has any more gets the data itself (paper, section 7).
+// graded: 2CB after 2CB.snap_install, chapter-2c.md#on-the-way
+/// A follower that lacks truncated entries gets a snapshot (paper, section 7).
 fn who_was_away_for_too_long_gets_a_snapshot(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, true).setup(), dialect())?;
     let (follower, away, leader) = leave_behind(&mut world)?;
@@ -127,7 +134,8 @@ fn who_was_away_for_too_long_gets_a_snapshot(run: &mut Run<'_, Cluster>) -> Outc
     world.finish()
 }
 
-/// A snapshot that is lost on its way is sent again, soon.
+// graded: 2CB after 2CB.snap_install, chapter-2c.md#on-the-way
+/// A lost snapshot is soon sent again.
 fn a_lost_snapshot_is_sent_again(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, true).setup(), dialect())?;
     let (follower, away, leader) = leave_behind(&mut world)?;
@@ -139,8 +147,10 @@ fn a_lost_snapshot_is_sent_again(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-/// A snapshot that is too large for one transaction is installed in pieces. A crash in the middle is finished at the next
-/// start, and nobody ever sees half of it.
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#on-the-way
+/// A crash during the installation of a large snapshot never leaves a part of it visible.
+///
+/// Such a snapshot is installed in several transactions. The next start finishes the installation.
 fn a_snapshot_in_pieces_survives_crashes(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, false).setup(), dialect())?;
     let (follower, away, leader) = leave_behind(&mut world)?;
@@ -154,7 +164,9 @@ fn a_snapshot_in_pieces_survives_crashes(run: &mut Run<'_, Cluster>) -> Outcome 
     world.finish()
 }
 
-/// The power goes between any two things that a store does while logs are cut and snapshots are on their way.
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#on-the-way
+/// A power cut between any two steps loses nothing, while logs are truncated and snapshots are
+/// under way.
 fn a_power_cut_at_any_point_of_a_snapshot_loses_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
     let at_once = run.seed.is_multiple_of(2);
     Scenario::new(config(3, at_once).setup(), dialect)
@@ -164,7 +176,8 @@ fn a_power_cut_at_any_point_of_a_snapshot_loses_nothing(run: &mut Run<'_, Cluste
         .sweep(run, 6)
 }
 
-/// Everything at once, with logs that are cut all the time.
+// graded: 2CB after 2CB.snap_install, seeds 3, chapter-2c.md#on-the-way
+/// Stores stay correct under all faults together, while logs are truncated all the time.
 fn everything_at_once_with_snapshots(run: &mut Run<'_, Cluster>) -> Outcome {
     let at_once = run.seed.is_multiple_of(2);
     Scenario::new(config(3, at_once).setup(), dialect)

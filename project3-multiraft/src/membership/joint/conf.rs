@@ -1,4 +1,4 @@
-//! The arithmetic of joint configurations.
+//! Computes the members of a joint configuration after each change.
 
 use std::collections::BTreeSet;
 
@@ -10,17 +10,17 @@ use raftcore::NOBODY;
 use crate::membership::conf;
 use crate::membership::error::{Error, Result};
 
-/// Whether two halves decide together.
+/// Returns true if the group is in a joint configuration, where both halves must agree.
 pub fn is_joint(conf: &ConfState) -> bool {
     !conf.voters_outgoing.is_empty()
 }
 
-/// Whether this change ends a joint configuration.
+/// Returns true if this change ends a joint configuration.
 pub fn leaves(change: &ConfChangeV2) -> bool {
     change.changes.is_empty() && change.transition == i32::from(ConfChangeTransition::Auto)
 }
 
-/// A change of one member, as one of several.
+/// Converts a change of one member into the form that holds several changes.
 pub fn as_v2(change: &ConfChange) -> ConfChangeV2 {
     let single = ConfChangeSingle { change_type: change.change_type, node_id: change.node_id };
     ConfChangeV2 {
@@ -30,18 +30,19 @@ pub fn as_v2(change: &ConfChange) -> ConfChangeV2 {
     }
 }
 
-/// The group after this change.
+/// Returns the group after this change.
 ///
-/// | the change | what it does |
+/// | the change | its effect |
 /// |---|---|
 /// | no changes, `Auto` | leaves the joint configuration |
-/// | one change, `Auto` | what stage 3A does with it, without a joint configuration |
-/// | several changes, or `Implicit` | enters a joint configuration that ends by itself |
-/// | `Explicit` | enters one that stays until it is left |
+/// | one change, `Auto` | the same as in stage 3A, without a joint configuration |
+/// | several changes, or `Implicit` | enters a joint configuration that ends automatically |
+/// | `Explicit` | enters a joint configuration that lasts until a change ends it |
 ///
 /// # Errors
-/// [`Error::InJoint`] for anything but leaving while two halves decide. [`Error::BadChange`] for a change that no
-/// group can do. Deterministic: every replica finds the same.
+/// [`Error::InJoint`] for any change except leaving, while the group is in a joint configuration.
+/// [`Error::BadChange`] for a change that no group can make. Both are deterministic: every replica
+/// returns the same error.
 pub fn changed(conf: &ConfState, change: &ConfChangeV2) -> Result<ConfState> {
     let transition = ConfChangeTransition::try_from(change.transition);
     let transition = transition.map_err(|_| Error::BadChange("a transition that is not known"))?;
@@ -60,15 +61,20 @@ pub fn changed(conf: &ConfState, change: &ConfChangeV2) -> Result<ConfState> {
     }
 }
 
-/// The joint configuration that these changes lead into, from a simple one. The voters of now are its old half; the new
-/// half and the learners are what the changes make of them, one after the other as in stage 3A, but that a voter of the old
-/// half cannot be a learner yet: it waits in `learners_next`.
+/// Returns the joint configuration that these changes lead to, starting from a simple one.
 ///
-/// You will need sets of voters, of learners and of those that wait; the lists of the answer are in rising order.
-/// Node 0 is nobody.
+/// - The current voters become the old half (`voters_outgoing`).
+/// - The changes, applied in order as in stage 3A, produce the new half (`voters`) and the
+///   learners.
+/// - One case differs: a voter of the old half cannot be a learner yet. It waits in
+///   `learners_next`.
+/// - A change of node 0 does nothing.
+/// - All lists of the result are in ascending order.
+///
+/// You will need one set each for the voters, the learners and the waiting learners.
 ///
 /// # Errors
-/// [`Error::BadChange`] for a type that is not known, and if the new half would have no voter.
+/// [`Error::BadChange`] for an unknown type of change, and if the new half would have no voter.
 fn enter(conf: &ConfState, changes: &[ConfChangeSingle], auto_leave: bool) -> Result<ConfState> {
     // BEGIN SOLUTION 3X.enter
     let set = |ids: &[u64]| -> BTreeSet<u64> { ids.iter().copied().collect() };
@@ -105,12 +111,13 @@ fn enter(conf: &ConfState, changes: &[ConfChangeSingle], auto_leave: bool) -> Re
     // END SOLUTION
 }
 
-/// The group when the joint configuration is over: the new half alone. Who waited to be a learner is one.
+/// Returns the group after the joint configuration: the new half alone. Nodes in `learners_next`
+/// become learners. The lists of the result are in ascending order.
 ///
-/// You will need `is_joint`; the lists of the answer are in rising order.
+/// You will need `is_joint`.
 ///
 /// # Errors
-/// [`Error::BadChange`] if there is nothing to leave.
+/// [`Error::BadChange`] if the group is not in a joint configuration.
 fn leave(conf: &ConfState) -> Result<ConfState> {
     // BEGIN SOLUTION 3X.leave
     if !is_joint(conf) {

@@ -1,4 +1,4 @@
-//! The node: a [`MemberNode`], and what it takes to change several members at once.
+//! The joint node: a [`MemberNode`] that can also change several members at once.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -10,36 +10,37 @@ use super::quorum::Joint;
 use crate::membership::MemberNode;
 use crate::membership::error::{Error, Result};
 
-/// A Raft node whose members change by several at once. See the module.
+/// A Raft node that can change several members at once. See the module.
 ///
-/// Whatever is not here is done by the [`MemberNode`] inside: [`mut_member`](Self::mut_member). Its changes of one member
-/// are changes here, too: [`conf::as_v2`].
+/// The [`MemberNode`] inside does everything else; reach it with [`mut_member`](Self::mut_member).
+/// Convert changes of a single member with [`conf::as_v2`].
 #[derive(Debug)]
 pub struct JointNode<S: Storage> {
     member: MemberNode<S>,
 }
 
 impl<S: Storage> JointNode<S> {
-    /// A node that starts from what its storage holds, be it in the middle of a joint configuration.
+    /// Creates a node from the state in its storage, which may be in the middle of a joint
+    /// configuration.
     ///
     /// # Errors
-    /// A configuration that cannot be used, or a storage that failed.
+    /// The configuration cannot be used, or the storage failed.
     pub fn new(config: Config, store: S) -> raftcore::Result<Self> {
         let config = Config { quorum: Joint::of, ..config };
         Ok(JointNode { member: MemberNode::new(config, store)? })
     }
 
-    /// The node inside.
+    /// Returns the inner node.
     pub fn member(&self) -> &MemberNode<S> {
         &self.member
     }
 
-    /// As [`member`](Self::member).
+    /// Returns the inner node, mutably.
     pub fn mut_member(&mut self) -> &mut MemberNode<S> {
         &mut self.member
     }
 
-    /// One tick of the logical clock.
+    /// Advances the logical clock by one tick.
     ///
     /// # Errors
     /// The storage failed.
@@ -48,7 +49,7 @@ impl<S: Storage> JointNode<S> {
         self.maybe_leave()
     }
 
-    /// Everything up to this index is applied.
+    /// Records that all entries up to this index are applied.
     ///
     /// # Errors
     /// The storage failed.
@@ -57,10 +58,10 @@ impl<S: Storage> JointNode<S> {
         self.maybe_leave()
     }
 
-    /// A message from another node has arrived.
+    /// Handles a message from another node.
     ///
     /// # Errors
-    /// The message was refused, and nothing has changed; or the storage failed.
+    /// The message was refused and nothing has changed, or the storage failed.
     pub fn step(&mut self, mut m: Message) -> raftcore::Result<()> {
         if m.msg_type != i32::from(MessageType::MsgPropose) || !self.member.leads() {
             return self.member.step(m);
@@ -75,10 +76,12 @@ impl<S: Storage> JointNode<S> {
         Ok(())
     }
 
-    /// Proposes to change any number of members, or to leave a joint configuration. On a leader the entry, of type
-    /// `EntryConfChangeV2`, is then the last one of its log; on a follower it was sent to the leader, no more.
+    /// Proposes to change any number of members, or to leave a joint configuration. On a leader,
+    /// the entry of type `EntryConfChangeV2` is then the last one of its log. On a follower, the
+    /// proposal was only sent to the leader.
     ///
-    /// You will need `may_change`, `must_go_to`, and what `MemberNode::propose_conf_change` needs.
+    /// The rules are those of `MemberNode::propose_conf_change`. You will need the same functions,
+    /// but this node's `may_change` and `must_go_to`.
     ///
     /// # Errors
     /// Nothing was appended.
@@ -101,10 +104,10 @@ impl<S: Storage> JointNode<S> {
         // END SOLUTION
     }
 
-    /// Whether this leader may append this change now.
+    /// Checks that this leader may append this change now.
     ///
-    /// You will need `pending_conf_index`, `log.applied()` and [`conf::changed`], which knows what may follow on
-    /// what.
+    /// You will need `pending_conf_index`, `log.applied()` and [`conf::changed`], which knows which
+    /// change may follow which.
     fn may_change(&self, change: &ConfChangeV2) -> Result<()> {
         // BEGIN SOLUTION 3X.propose
         let raft = self.member.raft();
@@ -116,22 +119,23 @@ impl<S: Storage> JointNode<S> {
         // END SOLUTION
     }
 
-    /// If this leader has no vote after this change: to whom it must hand over before.
+    /// Returns the node that must take over first, if this change takes away this leader's vote.
     ///
     /// # Errors
-    /// Nobody can take over.
+    /// No node can take over.
     fn must_go_to(&self, change: &ConfChangeV2) -> Result<Option<u64>> {
         let then = conf::changed(self.member.raft().conf_state(), change)?;
         let stays = then.voters.contains(&self.member.raft().id());
         if stays { Ok(None) } else { self.successor(&then).map(Some) }
     }
 
-    /// Who shall lead, if the members are to be these: a voter that stays, and can lead now.
+    /// Returns a voter that can lead now and keeps its vote in the group `then`.
     ///
     /// You will need the core's `conf_state`, and `can_lead`.
     ///
     /// # Errors
-    /// Nobody can take over now; or nobody stays at all, and then nobody could lead from the first step to the last.
+    /// No voter can take over now, or no voter keeps its vote. In the second case no node could
+    /// lead through the whole change.
     fn successor(&self, then: &ConfState) -> Result<u64> {
         // BEGIN SOLUTION 3X.go
         let now = self.member.raft().conf_state();
@@ -146,8 +150,9 @@ impl<S: Storage> JointNode<S> {
         // END SOLUTION
     }
 
-    /// A follower has passed these proposals on; as in stage 3A, changes that may not be made become entries that do
-    /// nothing. Returns the place of the change that stays, if one does.
+    /// Filters proposals that a follower forwarded. As in stage 3A, a change that may not be made
+    /// is replaced by an empty entry. Returns the position of the change that stays, if there is
+    /// one.
     ///
     /// You will need `read`, `may_change` and `must_go_to`.
     fn sift(&self, entries: &mut [Entry]) -> Option<u64> {
@@ -170,14 +175,15 @@ impl<S: Storage> JointNode<S> {
         // END SOLUTION
     }
 
-    /// A change is applied: from now on it counts. As `MembershipNode::apply_conf_change`, and of an entry of type
-    /// `EntryConfChange` with [`conf::as_v2`].
+    /// Applies a committed change, which takes effect now. The contract is that of
+    /// `MembershipNode::apply_conf_change`. Convert an entry of type `EntryConfChange` with
+    /// [`conf::as_v2`] first.
     ///
-    /// You will need [`conf::changed`], `raw.set_conf`, and what becomes of a transfer whose transferee has no
-    /// vote any more.
+    /// You will need [`conf::changed`] and `raw.set_conf`. What must happen to a transfer whose
+    /// transferee loses its vote?
     ///
     /// # Errors
-    /// The change cannot be made: nothing has changed, on any replica. Or the storage failed.
+    /// The change cannot be made, and nothing has changed on any replica. Or the storage failed.
     pub fn apply_conf_change(&mut self, change: &ConfChangeV2) -> Result<ConfState> {
         // BEGIN SOLUTION 3X.apply
         let next = conf::changed(self.member.raft().conf_state(), change)?;
@@ -189,17 +195,20 @@ impl<S: Storage> JointNode<S> {
         // END SOLUTION
     }
 
-    /// Something was applied, or time has passed: is it time to leave?
+    /// Leaves a joint configuration that ends automatically, if this node leads. Called after each
+    /// tick and each applied entry.
     fn maybe_leave(&mut self) -> raftcore::Result<()> {
         let due = self.member.leads() && self.member.raft().conf_state().auto_leave;
         if due { self.leave() } else { Ok(()) }
     }
 
-    /// This node leads a joint configuration that ends by itself, begun by itself or by another leader, and has applied its
-    /// beginning. It proposes the end, if it may by now.
+    /// Proposes to leave the joint configuration. This node leads and has applied the entry that
+    /// entered it, which another leader may have proposed.
     ///
-    /// You will need `propose_conf_change`, which refuses for a while, or hands over: then the next tick asks
-    /// again. Only a storage that failed is an error.
+    /// The proposal may be refused for a while, or start a transfer of leadership. Neither is an
+    /// error: the next tick tries again. Only a failed storage is an error.
+    ///
+    /// You will need `propose_conf_change`.
     fn leave(&mut self) -> raftcore::Result<()> {
         // BEGIN SOLUTION 3X.auto_leave
         match self.propose_conf_change(&ConfChangeV2::default()) {
@@ -210,7 +219,7 @@ impl<S: Storage> JointNode<S> {
     }
 }
 
-/// The change that an entry holds, of either kind; `None` if it cannot be read.
+/// Decodes the change in an entry of either type. Returns `None` if it cannot be decoded.
 fn read(entry: &Entry) -> Option<ConfChangeV2> {
     if entry.entry_type == i32::from(EntryType::EntryConfChangeV2) {
         return ConfChangeV2::decode(entry.data.clone()).ok();

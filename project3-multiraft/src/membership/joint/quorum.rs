@@ -1,24 +1,22 @@
-//! Both halves must agree.
+//! The joint quorum: every decision needs a majority of both halves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use proto::eraftpb::ConfState;
 use raftcore::{Majority, Quorum, Result, VoteResult};
 
-/// A majority of the new half *and* one of the old half.
+/// A majority of the new half *and* a majority of the old half.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Joint {
-    /// The new half.
     incoming: Majority,
-    /// The old half.
     outgoing: Majority,
 }
 
 impl Joint {
-    /// What a configuration means by a majority, joint or not: a `Config::quorum`.
+    /// Returns the quorum rule of a configuration, joint or not. Use it as `Config::quorum`.
     ///
     /// # Errors
-    /// As [`Majority::of`], but for a joint configuration.
+    /// The same as [`Majority::of`], except that a joint configuration is accepted.
     pub fn of(conf: &ConfState) -> Result<Box<dyn Quorum>> {
         if conf.voters_outgoing.is_empty() {
             return Majority::of(conf);
@@ -30,11 +28,14 @@ impl Joint {
     }
 }
 
-/// You will need the two halves, which know the answers of each.
+/// Combines the answers of the two halves. A vote is lost as soon as one half has lost it.
+///
+/// You will need `incoming` and `outgoing`: each can already answer every question for its own
+/// half.
 impl Quorum for Joint {
     fn voters(&self) -> BTreeSet<u64> {
         // BEGIN SOLUTION 3X.quorum
-        // Many are in both.
+        // Many voters are in both halves.
         self.incoming.voters().union(&self.outgoing.voters()).copied().collect()
         // END SOLUTION
     }

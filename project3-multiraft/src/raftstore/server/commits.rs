@@ -1,7 +1,9 @@
-//! How long it takes from a proposal to its commit, seen from outside: consensus has no clock.
+//! Measures the time from a proposal to its commit. This happens outside the consensus core, which
+//! has no clock.
 //!
-//! When a leader's log has grown by a request, the place is noted with the time; when the leader's commit index has passed it,
-//! the time is taken. Who stops leading is forgotten with all its notes.
+//! When a request has made a leader's log longer, the store records the last index and the time.
+//! When the leader's commit index reaches that index, the measurement ends. All records of a leader
+//! are dropped when it stops leading.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Instant;
@@ -10,17 +12,18 @@ use prometheus::Histogram;
 
 use crate::raftstore::Store;
 
-/// Places of one region that are noted at most. More are proposed while these wait; they are not timed.
+/// The maximum number of recorded indices per region. Proposals beyond that are not timed.
 const MOST: usize = 1024;
 
-/// What is on its way, by region: term, and places with the time of their proposal.
+/// Proposals that are not committed yet. By region: the term, and pairs of an index and the time of
+/// its proposal.
 #[derive(Default)]
 pub(super) struct Commits {
     open: BTreeMap<u64, (u64, VecDeque<(u64, Instant)>)>,
 }
 
 impl Commits {
-    /// A write was asked of this region: has it been proposed?
+    /// Records the last index of a region after a request, if the log has grown.
     pub(super) fn asked(&mut self, store: &Store, region: u64) {
         let Some(peer) = store.peer(region) else { return };
         let status = peer.status();
@@ -33,12 +36,12 @@ impl Commits {
         }
         let new = places.back().is_none_or(|(last, _)| *last < status.last_index);
         if new && status.last_index > status.committed && places.len() < MOST {
-            // The edge: the metrics' own clock.
+            // This is outside the core, so the metrics may read the clock.
             places.push_back((status.last_index, Instant::now()));
         }
     }
 
-    /// A round is over: what is committed?
+    /// Observes the time of all proposals that are committed after a round.
     pub(super) fn look(&mut self, store: &Store, took: &Histogram) {
         self.open.retain(|region, (term, places)| {
             let Some(peer) = store.peer(*region) else { return false };

@@ -1,13 +1,17 @@
-//! The settings of the binary: a TOML file, flags over it, and texts that name the field when one is wrong.
+//! The settings of the binary: a TOML file, and flags that override it. The errors name the field
+//! that is wrong.
 
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Deserialize;
 
-use super::Links;
+use standalone::server::{Security, SecurityFlags};
 
-/// The file. Every field may be left out.
+use super::Links;
+use crate::security::SecurityTable;
+
+/// The settings in the file. All fields are optional.
 #[derive(Debug, Default, Clone, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 struct FileConfig {
@@ -20,24 +24,26 @@ struct FileConfig {
     log_entries: Option<u64>,
     no_leases: Option<bool>,
     log: Option<String>,
+    security: SecurityTable,
 }
 
-/// The flags. Each wins over the file.
+/// The flags. Each overrides the file.
 #[derive(Debug, Default, Clone, Args)]
 pub struct Flags {
-    /// A TOML file with settings: the flags below without their dashes
+    /// A TOML file with settings; its fields are the flags below without their dashes
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 
-    /// Where the scheduler is [default: 127.0.0.1:2379]
+    /// The scheduler's address [default: 127.0.0.1:2379]
     #[arg(long, value_name = "HOST:PORT")]
     pub scheduler: Option<String>,
 
-    /// Where clients and other stores reach this one; port 0 picks a free one [default: 127.0.0.1:20160]
+    /// The address for clients and other stores; port 0 picks a free port [default:
+    /// 127.0.0.1:20160]
     #[arg(long, value_name = "HOST:PORT")]
     pub addr: Option<String>,
 
-    /// Where `/status` and `/metrics` are [default: 127.0.0.1:0]
+    /// The address of `/status` and `/metrics` [default: 127.0.0.1:0]
     #[arg(long, value_name = "HOST:PORT")]
     pub status_addr: Option<String>,
 
@@ -49,50 +55,59 @@ pub struct Flags {
     #[arg(long, value_name = "N")]
     pub cache_mib: Option<usize>,
 
-    /// A region that has grown to so many MiB is cut into two [default: 16]
+    /// The size at which a region is split in two, in MiB [default: 16]
     #[arg(long, value_name = "N")]
     pub split_mib: Option<u64>,
 
-    /// Cut a region's log at so many entries; who lacks them gets a snapshot [default: 10000]
+    /// The number of entries at which a region's log is truncated; members that lack them get a
+    /// snapshot [default: 10000]
     #[arg(long, value_name = "N")]
     pub log_entries: Option<u64>,
 
-    /// Ask a majority before each read, instead of relying on clocks that run about alike. The same on all stores
+    /// Ask a majority before each read, instead of using leases, which rely on clocks that run at
+    /// about the same speed. Use the same setting on all stores
     #[arg(long)]
     pub no_leases: bool,
 
-    /// What to log, to standard error [default: info]
+    /// The log filter, such as `info` or `debug`; the log goes to standard error [default: info]
     #[arg(long, value_name = "FILTER")]
     pub log: Option<String>,
+
+    /// The certificates of encrypted connections.
+    #[command(flatten)]
+    pub security: SecurityFlags,
 }
 
-/// What to run with.
+/// The complete settings of a store.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Where the scheduler is.
+    /// The scheduler's address.
     pub scheduler: String,
-    /// Where clients and other stores reach this one.
+    /// The address for clients and other stores.
     pub addr: String,
-    /// Where people and Prometheus do.
+    /// The address of the status pages and the metrics.
     pub status_addr: String,
     /// The data directory.
     pub data: PathBuf,
     /// Memory for cached pages, in bytes.
     pub cache_bytes: usize,
-    /// At how many bytes a region is cut.
+    /// The size at which a region is split, in bytes.
     pub split_bytes: u64,
-    /// At how many entries a log is cut.
+    /// The number of entries at which a log is truncated.
     pub log_entries: u64,
-    /// Whether leaders read without asking anybody, for as long as nobody else can have been elected. The same on all stores.
+    /// True if a leader may read without asking a majority while its lease is valid, that is, while
+    /// no other leader can have been elected. Must be the same on all stores.
     pub leases: bool,
-    /// What to log.
+    /// The log filter.
     pub log: String,
-    /// Links that somebody may cut.
+    /// The encryption of all connections, except those to the status pages.
+    pub security: Security,
+    /// Links between stores that a test or the playground may cut.
     pub links: Links,
 }
 
 impl Settings {
-    /// The usual settings of a store with its data here.
+    /// Returns the default settings for a store with this data directory.
     pub fn new(data: impl Into<PathBuf>) -> Settings {
         Settings {
             scheduler: "127.0.0.1:2379".into(),
@@ -104,14 +119,15 @@ impl Settings {
             log_entries: 10_000,
             leases: true,
             log: "info".into(),
+            security: Security::default(),
             links: Links::default(),
         }
     }
 
-    /// The flags over the file over the defaults.
+    /// Combines the settings: flags override the file, and the file overrides the defaults.
     ///
     /// # Errors
-    /// A text that names the file, or the field, and says what it may be.
+    /// A message that names the file or the field, and the allowed values.
     pub fn read(flags: Flags) -> Result<Settings, String> {
         let file = match &flags.config {
             Some(path) => FileConfig::read(path)?,
@@ -123,7 +139,7 @@ impl Settings {
         let mib = |field: &str, given: Option<u64>, usual: u64| match given {
             None => Ok(usual),
             Some(n) if (1..=1 << 20).contains(&n) => Ok(n << 20),
-            Some(n) => Err(format!("`{field}` is {n}: it may be 1 to 1048576")),
+            Some(n) => Err(format!("`{field}` is {n}: it must be 1 to 1048576")),
         };
         let cache = flags.cache_mib.or(file.cache_mib);
         let cache = mib("cache-mib", cache.map(|n| n as u64), usual.cache_bytes as u64)?;
@@ -141,6 +157,7 @@ impl Settings {
             log_entries,
             leases: !(flags.no_leases || file.no_leases.unwrap_or(false)),
             log: flags.log.or(file.log).unwrap_or(usual.log),
+            security: flags.security.or(file.security.into()).read()?,
             links: usual.links,
         })
     }

@@ -1,12 +1,12 @@
-//! A store of many regions, driven: what comes to it, and what is done about each effect.
+//! The driver of a store: it passes inputs to the store and carries out the effects.
 
 use std::sync::mpsc::SyncSender;
 use std::time::Instant;
 
 use proto::metapb::{Peer, Region};
-use proto::pdpb::{RegionHeartbeatResponse, SplitId};
+use proto::pdpb::{RegionHeartbeatResponse, SplitId, StoreReport};
 use raftkv::peer::Micros;
-use raftkv::server::{self, Done, Driven, Input, KvWriter, PATIENCE, Transport};
+use raftkv::server::{self, Done, Driven, Input, KvWriter, TIMEOUT, Transport};
 use raftkv::store::{LogWrite, Request, answer};
 use raftkv::{Error, Result};
 use standalone::engine::Engine;
@@ -20,26 +20,29 @@ use super::status::Metrics;
 use crate::failpoints;
 use crate::raftstore::{Effect, Job, JobDone, PeerReport, Store};
 
-/// How often the loop says how many regions there are.
+/// Ticks between two updates of the counts.
 const TOLD_TICKS: u64 = 10;
 
-/// What this kind of store is told besides.
+/// The inputs that only a store with many regions has.
 #[derive(Debug)]
 pub enum Order {
-    /// The scheduler: do this with a region.
+    /// An operator from the scheduler.
     Operator(Box<RegionHeartbeatResponse>),
-    /// The scheduler: ids for a split of this region, as it was when they were asked for.
+    /// Ids from the scheduler for a split of this region, as the region was at the time of the
+    /// request.
     SplitIds(Box<Region>, Vec<SplitId>),
-    /// Somebody wants to know how the peers are.
+    /// A request for reports about the peers.
     Look(oneshot::Sender<Vec<PeerReport>>),
-    /// End, and tell nobody.
+    /// The scheduler's request for all peers.
+    Report(oneshot::Sender<StoreReport>),
+    /// End at once, without answering any request.
     Die,
 }
 
-/// The way into the store's loop. Clones are the same way.
+/// The input queue of the store's loop. Clones share the queue.
 pub type Inputs = server::Inputs<Order>;
 
-/// How many of what there are here.
+/// Counts for the status pages and for heartbeats.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Counts {
     pub(super) regions: usize,
@@ -48,14 +51,14 @@ pub(super) struct Counts {
     pub(super) waiting: usize,
 }
 
-/// What the loop works with.
+/// The state of the store's loop.
 pub(super) struct Driver {
     pub(super) store: Store,
     pub(super) kv: Engine,
     pub(super) log: SyncSender<LogWrite>,
     pub(super) data: KvWriter,
     pub(super) region: SyncSender<Box<Job>>,
-    /// Jobs that the region worker has.
+    /// The number of jobs that the region worker has not finished.
     pub(super) jobs: usize,
     pub(super) transport: Transport<Stores>,
     pub(super) reports: Reports,
@@ -67,7 +70,7 @@ pub(super) struct Driver {
 }
 
 impl Driver {
-    /// Runs a job of the region worker, on its thread.
+    /// Runs a job, on the thread of the region worker.
     pub(super) fn run(job: &Job, kv: &Engine, metrics: &Metrics) -> JobDone {
         match job {
             Job::Build { .. } => {
@@ -100,9 +103,9 @@ impl Driver {
         self.counts.send_replace(counts);
     }
 
-    /// Returns whether a write of the data is done already.
+    /// Carries out an effect. Returns true if the effect was a write of the data and is complete.
     fn carry_out(&mut self, effect: Effect, idle: bool) -> Result<bool> {
-        let gone = || Error::System { doing: "hand on work", what: "a worker has ended".into() };
+        let gone = || Error::System { doing: "pass on work", what: "a worker has ended".into() };
         if let Some(kind) = kind(&effect) {
             self.metrics.ready.with_label_values(&[kind]).inc();
         }
@@ -116,7 +119,7 @@ impl Driver {
             Effect::WriteLog(write) => self.log.send(write).map_err(|_| gone())?,
             Effect::WriteKv(write) => {
                 failpoints::reached("on_handle_apply");
-                // The edge: the metrics' own clock.
+                // This is outside the core, so the metrics may read the clock.
                 let began = Instant::now();
                 let done = self.data.write(write, idle && self.jobs == 0)?;
                 if done {
@@ -144,7 +147,7 @@ impl Driver {
     }
 }
 
-/// As TiKV calls it, and of which region it is.
+/// Returns TiKV's name for the kind of a request, and the request's region.
 fn about(request: &Request) -> (&'static str, u64) {
     match request {
         Request::Write(command, _) => {
@@ -156,7 +159,7 @@ fn about(request: &Request) -> (&'static str, u64) {
     }
 }
 
-/// As TiKV counts what its rounds handle.
+/// Returns the label under which TiKV's metrics count an effect.
 fn kind(effect: &Effect) -> Option<&'static str> {
     match effect {
         Effect::Send(_) => Some("message"),
@@ -195,13 +198,14 @@ impl Driven for Driver {
                 self.metrics.propose.observe(since.elapsed().as_secs_f64());
                 let (kind, region) = about(&request);
                 self.metrics.proposals.with_label_values(&[kind]).inc();
-                self.store.request(request, now, now + PATIENCE)?;
+                self.store.request(request, now, now + TIMEOUT)?;
                 self.commits.asked(&self.store, region);
             }
             Input::Word(Order::Operator(operator)) => self.store.operator(*operator),
             Input::Word(Order::SplitIds(asked, ids)) => self.store.split_ids(&asked, ids),
-            // Who asked may be gone.
+            // The receiver may have been dropped, so ignore errors.
             Input::Word(Order::Look(answer)) => drop(answer.send(self.store.look())),
+            Input::Word(Order::Report(answer)) => drop(answer.send(self.store.store_report())),
             Input::Word(Order::Die) => {
                 return Err(Error::System { doing: "go on", what: "it was killed".into() });
             }

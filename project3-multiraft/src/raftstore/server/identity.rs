@@ -1,14 +1,20 @@
-//! Who this store is. Ids come from the scheduler; a file beside the data remembers them.
+//! The store's id. The scheduler assigns it once, and a file beside the data stores it.
 //!
-//! The first store of a cluster also *bootstraps* it: it proposes a first region, with itself as the only member. Two
-//! stores may try at once, and a crash may come at any point, so the order matters:
+//! The first store of a cluster also *bootstraps* it: it proposes a first region, with itself as
+//! the only member. Two stores may try at once, and a crash may come at any point, so the order
+//! matters:
 //!
-//! 1. Draw the ids, and write them down with the region that is to be proposed.
-//! 2. Propose it. If another store was faster, this one begins empty.
+//! 1. Get the ids from the scheduler, and store them with the region that is to be proposed.
+//! 2. Propose the region. If another store was faster, this one begins empty.
 //! 3. Open the data, with the region in it.
+//! 4. Announce the store: from now on, others look for it at this address.
 //!
-//! A crash behind 2 leaves a cluster that counts on this store's region. Step 1 is what lets the next start recognise it
-//! as its own: the scheduler has a region with our ids.
+//! After a crash between 2 and 3, the cluster depends on this store's region. At the next start,
+//! the scheduler has a region with the ids from step 1. So the store recognizes the region as its
+//! own.
+//!
+//! Step 4 comes last, so that a failed start changes nothing for a running store. It also means
+//! that an announced store had data: if the data is missing, it was lost.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -17,56 +23,90 @@ use std::path::Path;
 use prost::Message as _;
 use proto::metapb::{Peer, Region, RegionEpoch, Store};
 use proto::pdpb::{
-    AllocIdRequest, BootstrapRequest, GetRegionByIdRequest, IsBootstrappedRequest, PutStoreRequest,
-    ResponseHeader,
+    AllocIdRequest, BootstrapRequest, ErrorType, GetRegionByIdRequest, GetStoreRequest,
+    IsBootstrappedRequest, PutStoreRequest, ResponseHeader,
 };
+use raftkv::server::STORE;
+use standalone::engine::sync_dir;
+use standalone::server::DataDir;
 
+use super::replace::{advise, removal};
 use super::reports::{Pd, refused};
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
-/// Who this is, and what it begins with.
+/// The store's id, and its first data.
 pub(super) struct Identity {
     pub(super) store: u64,
-    /// The regions of a cluster that begins here. A disk that is in use ignores them.
+    /// The first regions of a cluster that begins on this store. Ignored if the disk is already in
+    /// use.
     pub(super) first: Vec<Region>,
 }
 
-/// The file.
-const FILE: &str = "identity";
+/// The name of the file that stores the id.
+pub(super) const FILE: &str = "identity";
 
-/// Reads who this is, or asks; bootstraps the cluster if nobody has; says where this store is.
+/// Steps 1 and 2: reads the store's id, or gets a new one. Bootstraps the cluster if no other store
+/// has done so.
 ///
 /// # Errors
-/// The disk's, the scheduler's, and a disk of another cluster.
-pub(super) async fn identify(
-    data: &Path,
-    address: &str,
-    status_address: &str,
-    pd: &Pd,
-) -> Result<Identity, AnyError> {
-    fs::create_dir_all(data)?;
-    let known = match read(data)? {
+/// The disk or the scheduler fails, the disk belongs to another cluster, or the directory has lost
+/// `identity` or its data.
+pub(super) async fn identify(data: &DataDir, pd: &Pd) -> Result<Identity, AnyError> {
+    let path = data.path();
+    let lost = |error: raftkv::Error| advise(path, error);
+    let has_data = path.join(STORE).exists();
+    if has_data {
+        data.require(&[FILE]).map_err(|e| lost(e.into()))?;
+    }
+    let known = match read(path).map_err(lost)? {
         Some(known) => known,
-        None => draw(data, pd).await?,
+        None => draw(path, pd).await?,
     };
     let cluster = known.header.map_or(0, |header| header.cluster_id);
     if cluster != pd.cluster() {
         return Err(format!(
             "`data` is {}: it belongs to cluster {cluster}, and the scheduler to cluster {}",
-            data.display(),
+            path.display(),
             pd.cluster()
         )
         .into());
     }
-    let store = known.store.clone().unwrap_or_default();
+    let store = known.store.as_ref().map_or(0, |store| store.id);
+    // The first release did not record a complete start, so ask the scheduler.
+    if !has_data && !data.is_complete() && is_announced(store, pd).await? {
+        data.require(&[STORE]).map_err(|e| lost(e.into()))?;
+    }
     let first = bootstrap(&known, pd).await?;
-    let (address, status_address) = (address.to_owned(), status_address.to_owned());
-    let store = Store { address, status_address, ..store };
-    let id = store.id;
-    let request = PutStoreRequest { header: Some(pd.header()), store: Some(store) };
-    said(pd.client().put_store(request).await?.into_inner().header.as_ref())?;
-    Ok(Identity { store: id, first: first.into_iter().collect() })
+    Ok(Identity { store, first: first.into_iter().collect() })
+}
+
+/// Returns true if a store has reached step 4 before. For a store that has only bootstrapped the
+/// cluster, the scheduler has no address.
+async fn is_announced(store: u64, pd: &Pd) -> Result<bool, AnyError> {
+    let request = GetStoreRequest { header: Some(pd.header()), store_id: store };
+    let answer = pd.client().get_store(request).await?.into_inner();
+    Ok(answer.store.is_some_and(|store| !store.address.is_empty()))
+}
+
+/// Step 4: tells the scheduler the store's address.
+///
+/// # Errors
+/// The scheduler cannot be reached, the store was removed, or another store has the address.
+pub(super) async fn announce(store: &Store, pd: &Pd) -> Result<(), AnyError> {
+    let request = PutStoreRequest { header: Some(pd.header()), store: Some(store.clone()) };
+    let answer = pd.client().put_store(request).await?.into_inner();
+    let error = answer.header.as_ref().and_then(|header| header.error.as_ref());
+    if let Some(error) = error.filter(|error| error.r#type() == ErrorType::DuplicatedEntry) {
+        return Err(format!(
+            "the scheduler says: {}. Give this store another `addr`; or, if the other one is lost for good, remove it and \
+             wait until it is a tombstone: {}",
+            error.message,
+            removal("ID")
+        )
+        .into());
+    }
+    said(answer.header.as_ref())
 }
 
 fn said(header: Option<&ResponseHeader>) -> Result<(), AnyError> {
@@ -80,7 +120,7 @@ async fn new_id(pd: &Pd) -> Result<u64, AnyError> {
     Ok(answer.id)
 }
 
-/// Step 1.
+/// Step 1: gets the ids from the scheduler and stores them.
 async fn draw(data: &Path, pd: &Pd) -> Result<BootstrapRequest, AnyError> {
     let id = new_id(pd).await?;
     let asked = IsBootstrappedRequest { header: Some(pd.header()) };
@@ -104,22 +144,30 @@ async fn draw(data: &Path, pd: &Pd) -> Result<BootstrapRequest, AnyError> {
     file.write_all(&known.encode_to_vec())?;
     file.sync_all()?;
     fs::rename(&making, data.join(FILE))?;
-    #[cfg(unix)]
-    File::open(data)?.sync_all()?;
+    sync_dir(data)?;
     Ok(known)
 }
 
-fn read(data: &Path) -> Result<Option<BootstrapRequest>, AnyError> {
+/// Reads the file in `data`. Returns `None` if it does not exist.
+///
+/// # Errors
+/// The file cannot be read, or is damaged.
+pub(super) fn read(data: &Path) -> raftkv::Result<Option<BootstrapRequest>> {
     let path = data.join(FILE);
     if !path.exists() {
         return Ok(None);
     }
-    let known = BootstrapRequest::decode(&fs::read(&path)?[..]);
-    let damaged = |e| format!("{} is damaged ({e}): start with an empty `data`", path.display());
-    Ok(Some(known.map_err(damaged)?))
+    let failed = |what| raftkv::Error::System { doing: "read the store's identity", what };
+    let bytes = fs::read(&path).map_err(|e| failed(e.to_string()))?;
+    let known = BootstrapRequest::decode(&bytes[..]);
+    let damaged = |what| raftkv::Error::Corrupt(format!("{} is damaged: {what}", path.display()));
+    let known = known.map_err(|e| damaged(e.to_string()))?;
+    // An empty file can be decoded, too, so check the id.
+    let named = known.store.as_ref().is_some_and(|store| store.id != 0);
+    if named { Ok(Some(known)) } else { Err(damaged("it has no store id".into())) }
 }
 
-/// Step 2: the first region, if it is ours.
+/// Step 2: proposes the first region. Returns it if the cluster uses this store's region.
 async fn bootstrap(known: &BootstrapRequest, pd: &Pd) -> Result<Option<Region>, AnyError> {
     let Some(region) = known.region.clone() else { return Ok(None) };
     let request = BootstrapRequest { header: Some(pd.header()), ..known.clone() };

@@ -1,32 +1,32 @@
-//! Links between stores that somebody has cut, to see what happens: the playground's.
+//! Network links between stores that the playground can cut.
 //!
-//! All stores of one process share them. Whoever would send over a cut link drops the message, as a broken switch would,
-//! and finds out as it would then: by silence.
+//! All stores of one process share them. A store drops each message over a cut link, as a broken
+//! switch would. Its peers notice the failure as usual, because no messages arrive.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError, RwLock};
 
-/// Which links are cut. Clones are the same links; the usual one has none.
+/// The set of cut links, empty by default. Clones share the set.
 #[derive(Debug, Clone, Default)]
 pub struct Links(Arc<RwLock<BTreeSet<(u64, u64)>>>);
 
 impl Links {
-    /// Two stores no longer hear each other.
+    /// Cuts the link between two stores, in both directions.
     pub fn cut(&self, one: u64, other: u64) {
         self.0.write().unwrap_or_else(PoisonError::into_inner).insert(pair(one, other));
     }
 
-    /// They do again.
+    /// Restores the link between two stores.
     pub fn mend(&self, one: u64, other: u64) {
         self.0.write().unwrap_or_else(PoisonError::into_inner).remove(&pair(one, other));
     }
 
-    /// Whether they do not.
+    /// Returns true if the link between two stores is cut.
     pub fn are_cut(&self, one: u64, other: u64) -> bool {
         self.0.read().unwrap_or_else(PoisonError::into_inner).contains(&pair(one, other))
     }
 
-    /// All that are cut, the smaller store first.
+    /// Returns all cut links, each with the smaller store id first.
     pub fn all(&self) -> Vec<(u64, u64)> {
         self.0.read().unwrap_or_else(PoisonError::into_inner).iter().copied().collect()
     }

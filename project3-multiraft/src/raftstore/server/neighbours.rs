@@ -1,8 +1,11 @@
-//! Other stores of the cluster: where they are, the scheduler says; and who comes names its cluster.
+//! The other stores of the cluster. The scheduler knows their addresses, and each store that
+//! connects must name its cluster.
 //!
-//! What it said last is remembered, about all stores. Two members that never talked, since both followed the third, must
-//! find each other when that one dies, also while the scheduler is away: without an address there is no vote. It is not
-//! written down. A store that starts needs the scheduler anyway, to say where it is itself, and asks at once.
+//! This store remembers the latest addresses of all stores. Suppose that two members have only
+//! followed the third, and have never exchanged a message. When the third fails, the two must find
+//! each other, even if the scheduler is down. They cannot vote without an address. The addresses
+//! are not stored on the disk. A store that starts needs the scheduler anyway, to announce its own
+//! address, and gets the others at once.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,18 +17,20 @@ use standalone::server::Stop;
 use tokio::time::timeout;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
+use tonic::transport::Endpoint;
 
 use super::driver::Order;
 use super::reports::{Pd, refused};
 
-/// How often the scheduler is asked about all stores, and how long an answer may take.
+/// The interval between two requests for all stores, and the time limit for each request.
 const EVERY: Duration = Duration::from_secs(2);
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 const STORE: &str = "multiraft-store";
 const CLUSTER: &str = "multiraft-cluster";
 
-/// The stores of one cluster. Ids of stores are given once, to one disk: nobody is asked for a disk's number here.
+/// The stores of one cluster. The scheduler assigns each store id once, to one disk. So stores do
+/// not compare disk ids, as in project 2.
 #[derive(Clone)]
 pub(super) struct Stores {
     me: u64,
@@ -35,7 +40,7 @@ pub(super) struct Stores {
 }
 
 impl Stores {
-    /// All but this one, as this scheduler knows them.
+    /// Creates the list for store `me`, with this scheduler as its source.
     pub(super) fn new(me: u64, pd: Pd) -> Self {
         Stores { me, pd, known: Arc::default() }
     }
@@ -44,12 +49,12 @@ impl Stores {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Remembers where all stores are, until this one ends.
+    /// Updates the addresses of all stores regularly, until this store ends.
     pub(super) async fn remember(self, stop: Stop) {
         let mut beats = stop.beats(EVERY);
         while beats.wait().await {
             let ask = GetAllStoresRequest { header: Some(self.pd.header()), ..Default::default() };
-            let Ok(Ok(answer)) = timeout(PATIENCE, self.pd.client().get_all_stores(ask)).await
+            let Ok(Ok(answer)) = timeout(TIMEOUT, self.pd.client().get_all_stores(ask)).await
             else {
                 continue;
             };
@@ -61,12 +66,12 @@ impl Stores {
         }
     }
 
-    /// Where a store is now, as the scheduler says.
+    /// Asks the scheduler for a store's current address.
     async fn ask(&self, store: u64) -> Result<Option<String>, Status> {
         let request = GetStoreRequest { header: Some(self.pd.header()), store_id: store };
-        let late = |_| Status::deadline_exceeded("the scheduler does not answer");
+        let late = |_| Status::deadline_exceeded("the scheduler did not respond in time");
         let mut client = self.pd.client();
-        let answer = timeout(PATIENCE, client.get_store(request)).await.map_err(late)??;
+        let answer = timeout(TIMEOUT, client.get_store(request)).await.map_err(late)??;
         Ok(answer.into_inner().store.map(|store| store.address))
     }
 }
@@ -77,11 +82,16 @@ impl Neighbours for Stores {
     async fn address_of(&self, store: u64) -> Result<String, Status> {
         let address = match self.ask(store).await {
             Ok(address) => address,
-            // It may have moved since: then nobody is there, or another store, which does not take this one's messages.
+            // The store may have moved since. Then the old address has no server, or another store,
+            // which refuses this store's messages.
             Err(away) => Some(self.known().get(&store).cloned().ok_or(away)?),
         };
         let address = address.filter(|known| !known.is_empty());
-        address.ok_or_else(|| Status::not_found("the scheduler does not know where it is"))
+        address.ok_or_else(|| Status::not_found("the scheduler has no address for the store"))
+    }
+
+    fn endpoint(&self, address: &str) -> Result<Endpoint, tonic::transport::Error> {
+        self.pd.endpoint(address)
     }
 
     fn introduce(&self, metadata: &mut MetadataMap) {
@@ -92,7 +102,7 @@ impl Neighbours for Stores {
     async fn admit(&self, metadata: &MetadataMap) -> Result<u64, Status> {
         let (Some(store), Some(cluster)) = (number(metadata, STORE), number(metadata, CLUSTER))
         else {
-            let why = "a store must say who it is, and of which cluster";
+            let why = "a store must send its id and its cluster's id";
             return Err(Status::unauthenticated(why));
         };
         let own = self.pd.cluster();
@@ -100,7 +110,7 @@ impl Neighbours for Stores {
             return Ok(store);
         }
         Err(Status::failed_precondition(format!(
-            "this store belongs to cluster {own}, and store {store} to cluster {cluster}"
+            "this store belongs to cluster {own}, but store {store} to cluster {cluster}"
         )))
     }
 }

@@ -1,18 +1,21 @@
-//! To the scheduler, and back: what leaders report, what it orders, ids for splits, and that this store lives.
+//! Communication with the scheduler: heartbeats of regions and of the store, operators, and ids for
+//! splits.
 //!
-//! Nothing here is remembered. What is lost is said again: a leader's heartbeat comes round, and a split whose ids did not
-//! come is asked for again by the store.
+//! Nothing is remembered here, because lost messages are repeated. Leaders send heartbeats
+//! regularly, and the store asks again for ids that did not arrive.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use proto::metapb::Store;
 use proto::pdpb::pd_client::PdClient;
 use proto::pdpb::{
-    AskBatchSplitRequest, GetMembersRequest, RegionHeartbeatRequest, ReportBatchSplitRequest,
-    RequestHeader, ResponseHeader, StoreHeartbeatRequest, StoreStats,
+    AskBatchSplitRequest, GetMembersRequest, PutStoreRequest, RegionHeartbeatRequest,
+    ReportBatchSplitRequest, RequestHeader, ResponseHeader, StoreHeartbeatRequest, StoreReport,
+    StoreStats,
 };
-use standalone::server::Stop;
+use standalone::server::{Security, Stop};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
@@ -20,35 +23,44 @@ use tonic::transport::{Channel, Endpoint};
 
 use super::driver::{Counts, Inputs, Order};
 use crate::raftstore::ToScheduler;
-use raftkv::server::Input;
+use raftkv::server::{Input, endpoint};
 
-/// Reports that may wait.
+/// The maximum number of reports that wait for the scheduler.
 const QUEUE: usize = 4096;
 
-/// Between two attempts to reach the scheduler.
+/// The pause between two attempts to reach the scheduler.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// How long a store that starts waits for its scheduler.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// The maximum time that a starting store waits for its scheduler.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How often a store says that it lives.
+/// The interval between two heartbeats of a store.
 const ALIVE: Duration = Duration::from_secs(2);
 
-/// The way to the scheduler, and the cluster that it schedules. Clones share the connection.
+/// The connection to the scheduler, and the id of its cluster. Clones share the connection.
 #[derive(Clone)]
 pub struct Pd {
     client: PdClient<Channel>,
     cluster: u64,
+    security: Security,
 }
 
 impl Pd {
-    /// Finds out which cluster the scheduler at this address is of.
+    /// Connects to the scheduler at this address, and asks for its cluster id.
     ///
     /// # Errors
-    /// It cannot be reached, for longer than it takes to start one.
+    /// The address is invalid, or the scheduler cannot be reached within 30 seconds.
     pub async fn connect(address: &str) -> Result<Pd, String> {
-        let url = format!("http://{}", address.trim_start_matches("http://"));
-        let endpoint = Endpoint::from_shared(url)
+        Self::connect_with(address, &Security::default()).await
+    }
+
+    /// Works like [`Pd::connect`], with this encryption. Later connections to stores use it, too.
+    ///
+    /// # Errors
+    /// As [`Pd::connect`].
+    pub async fn connect_with(address: &str, security: &Security) -> Result<Pd, String> {
+        let bare = address.trim_start_matches("http://").trim_start_matches("https://");
+        let endpoint = endpoint(bare, security)
             .map_err(|e| format!("`scheduler` is {address}: {e}"))?
             .connect_timeout(Duration::from_secs(1))
             .tcp_nodelay(true);
@@ -68,57 +80,65 @@ impl Pd {
                 }
             }
         };
-        let header = tokio::time::timeout(PATIENCE, asking).await.map_err(|_| {
+        let header = tokio::time::timeout(TIMEOUT, asking).await.map_err(|_| {
             format!(
-                "`scheduler` is {address}: nobody answered there for {} s; is it running?",
-                PATIENCE.as_secs()
+                "`scheduler` is {address}: no response for {} s. Check that it runs there",
+                TIMEOUT.as_secs()
             )
         })?;
         let cluster = header.map_or(0, |header| header.cluster_id);
-        Ok(Pd { client, cluster })
+        Ok(Pd { client, cluster, security: security.clone() })
     }
 
-    /// To ask something.
+    /// Returns a client for requests to the scheduler.
     pub fn client(&self) -> PdClient<Channel> {
         self.client.clone()
     }
 
-    /// The cluster's id.
+    /// Returns the endpoint of a store of this cluster, encrypted like this connection.
+    ///
+    /// # Errors
+    /// The address is invalid.
+    pub fn endpoint(&self, address: &str) -> Result<Endpoint, tonic::transport::Error> {
+        endpoint(address, &self.security)
+    }
+
+    /// Returns the cluster's id.
     pub fn cluster(&self) -> u64 {
         self.cluster
     }
 
-    /// What every request begins with.
+    /// Returns the header that every request needs.
     pub fn header(&self) -> RequestHeader {
         RequestHeader { cluster_id: self.cluster, ..Default::default() }
     }
 }
 
-/// What went wrong, if an answer says that something did.
+/// Returns the error message of a response, if it has one.
 pub(super) fn refused(header: Option<&ResponseHeader>) -> Option<String> {
     header.and_then(|header| header.error.as_ref()).map(|error| error.message.clone())
 }
 
-/// The loop's way to the scheduler.
+/// The loop's queue to the scheduler.
 pub(super) struct Reports {
     queue: Sender<ToScheduler>,
 }
 
 impl Reports {
-    /// Begins to report. Must be called on a tokio runtime.
+    /// Starts the task that sends the reports. Must be called on a tokio runtime.
     pub(super) fn new(pd: Pd, inputs: Inputs) -> Self {
         let (queue, waiting) = channel(QUEUE);
         tokio::spawn(report(pd, waiting, inputs));
         Reports { queue }
     }
 
-    /// Tells, or drops what there is no room for.
+    /// Queues a message, or drops it if the queue is full.
     pub(super) fn tell(&self, message: ToScheduler) {
         let _ = self.queue.try_send(message);
     }
 }
 
-/// One stream after the other, until the store ends.
+/// Keeps a stream to the scheduler open until the store ends. Opens a new one after each failure.
 async fn report(pd: Pd, mut waiting: Receiver<ToScheduler>, inputs: Inputs) {
     loop {
         match converse(&pd, &mut waiting, &inputs).await {
@@ -126,12 +146,12 @@ async fn report(pd: Pd, mut waiting: Receiver<ToScheduler>, inputs: Inputs) {
             Err(status) => tracing::debug!(error = status.message(), "the scheduler is away"),
         }
         sleep(PAUSE).await;
-        // Old news.
+        // These reports are outdated.
         while waiting.try_recv().is_ok() {}
     }
 }
 
-/// `Ok`: there will be no more.
+/// Exchanges messages on one stream. Returns `Ok` when the store ends.
 async fn converse(
     pd: &Pd,
     waiting: &mut Receiver<ToScheduler>,
@@ -186,20 +206,25 @@ async fn ask_split(pd: Pd, mut ask: AskBatchSplitRequest, inputs: Inputs) {
 async fn report_split(pd: Pd, mut split: ReportBatchSplitRequest) {
     split.header = Some(pd.header());
     if let Err(status) = pd.client().report_batch_split(split).await {
-        // The parts' own heartbeats say it, too.
+        // The heartbeats of the parts report the split, too.
         tracing::debug!(error = status.message(), "a split was not reported");
     }
 }
 
-/// Says again and again that this store lives, and how much it holds.
+/// Sends a heartbeat of this store every two seconds, with its size, until the store ends.
+///
+/// A scheduler that was restored from an older copy may not know the store. Then the store
+/// announces itself again. The scheduler may also ask for a report of all peers, which it gets at
+/// once.
 pub(super) async fn live(
     pd: Pd,
-    store: u64,
+    store: Store,
     data: std::path::PathBuf,
     counts: watch::Receiver<Counts>,
+    inputs: Inputs,
     stop: Stop,
 ) {
-    // The edge: the machine's clock is read here, and told.
+    // This is outside the core, so it may read the machine's clock.
     let seconds = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let start_time = u32::try_from(seconds).unwrap_or(u32::MAX);
     let mut beats = stop.beats(ALIVE);
@@ -207,7 +232,7 @@ pub(super) async fn live(
         let regions = counts.borrow().regions;
         let (capacity, available) = space(&data);
         let stats = StoreStats {
-            store_id: store,
+            store_id: store.id,
             capacity,
             available,
             used_size: used(&data),
@@ -215,32 +240,53 @@ pub(super) async fn live(
             start_time,
             ..Default::default()
         };
-        let beat = StoreHeartbeatRequest { header: Some(pd.header()), stats: Some(stats) };
-        match pd.client().store_heartbeat(beat).await {
-            Ok(answer) => {
-                if let Some(why) = refused(answer.into_inner().header.as_ref()) {
-                    tracing::warn!(why, "the scheduler does not want this store's heartbeat");
-                }
-            }
-            Err(status) => tracing::debug!(error = status.message(), "the scheduler is away"),
+        if let Err(status) = beat(&pd, &store, stats, &inputs).await {
+            tracing::debug!(error = status.message(), "the scheduler is away");
         }
     }
 }
 
-/// Of the disk: how much there is, and how much of it is free.
+/// Sends one heartbeat, and does what the response asks for.
+async fn beat(pd: &Pd, store: &Store, stats: StoreStats, inputs: &Inputs) -> Result<(), Status> {
+    let mut client = pd.client();
+    let beat =
+        StoreHeartbeatRequest { header: Some(pd.header()), stats: Some(stats), store_report: None };
+    let mut answer = client.store_heartbeat(beat.clone()).await?.into_inner();
+    if let Some(why) = refused(answer.header.as_ref()) {
+        tracing::warn!(why, "the heartbeat was refused: the store announces itself again");
+        let request = PutStoreRequest { header: Some(pd.header()), store: Some(store.clone()) };
+        let announced = client.put_store(request).await?.into_inner();
+        if let Some(why) = refused(announced.header.as_ref()) {
+            tracing::warn!(why, "the scheduler refuses this store");
+            return Ok(());
+        }
+        answer = client.store_heartbeat(beat.clone()).await?.into_inner();
+    }
+    if let Some(plan) = answer.recovery_plan {
+        let (report, reported) = oneshot::channel();
+        inputs.put(Input::Word(Order::Report(report))).await;
+        // An error means that the store is ending.
+        let Ok(report) = reported.await else { return Ok(()) };
+        let store_report = Some(StoreReport { step: plan.step, ..report });
+        client.store_heartbeat(StoreHeartbeatRequest { store_report, ..beat }).await?;
+    }
+    Ok(())
+}
+
+/// Returns the disk's capacity and its free space, in bytes.
 #[cfg(unix)]
 fn space(data: &std::path::Path) -> (u64, u64) {
     rustix::fs::statvfs(data)
         .map_or((0, 0), |stat| (stat.f_blocks * stat.f_frsize, stat.f_bavail * stat.f_frsize))
 }
 
-/// Nobody knows.
+/// Returns a fixed capacity and free space, because they are unknown on this platform.
 #[cfg(not(unix))]
 fn space(_: &std::path::Path) -> (u64, u64) {
     (1 << 40, 1 << 40)
 }
 
-/// Bytes of the files in the store's folder.
+/// Returns the total size of the files in the store's folder, in bytes.
 fn used(data: &std::path::Path) -> u64 {
     let files = std::fs::read_dir(data.join("store")).into_iter().flatten().flatten();
     files.filter_map(|file| file.metadata().ok()).map(|about| about.len()).sum()

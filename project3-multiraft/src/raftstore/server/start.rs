@@ -1,31 +1,32 @@
-//! A store's process, put together.
+//! Starting and stopping the server of a store.
 
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::Router;
 use prometheus::Registry;
+use proto::metapb;
 use raftkv::RaftStorage;
 use raftkv::observer::PeerObserver;
 use raftkv::server::{
-    self, Done, Fork, Input, KvWriter, Opened, REGION_QUEUE, StoreService, TICK, Transport,
+    self, Done, Input, KvWriter, Opened, REGION_QUEUE, STORE, StoreService, TICK, Transport,
     between_stores, draw, log_writer, worker,
 };
 use standalone::engine::Durability;
-use standalone::server::Stop;
+use standalone::pd::TIKV_VERSION;
+pub use standalone::server::GrpcService as Clients;
 use standalone::server::net::Listener;
+use standalone::server::{DataDir, Fork, Layout, Stop};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
-use tonic::body::Body;
-use tonic::codegen::{Service, http};
 
 use super::commits::Commits;
 use super::config::Settings;
 use super::driver::{Counts, Driver, Inputs, Order};
-use super::identity::identify;
+use super::identity::{self, announce, identify};
 use super::neighbours::Stores;
+use super::replace::advise;
 use super::reports::{Pd, Reports, live};
 use super::status;
 use crate::failpoints;
@@ -34,58 +35,40 @@ use crate::raftstore::{Config, Job, Store};
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
+const LAYOUT: Layout = Layout { holds: "store", format: 1, files: &[identity::FILE, STORE] };
+
 /// Ticks between two heartbeats of a leader: 2 s.
 const HEARTBEAT_TICKS: u64 = 40;
 
 /// Ticks without work after which a region sleeps: 10 s.
 const SLEEP_TICKS: u64 = 200;
 
-/// What serves clients: any gRPC service.
-pub trait Clients:
-    Service<
-        http::Request<Body>,
-        Response = http::Response<Body>,
-        Error = Infallible,
-        Future: Send + 'static,
-    > + Clone
-    + Send
-    + 'static
-{
-}
-
-impl<S> Clients for S
-where
-    S: Service<http::Request<Body>, Response = http::Response<Body>, Error = Infallible>,
-    S: Clone + Send + 'static,
-    S::Future: Send + 'static,
-{
-}
-
-/// What a service for clients may be made of.
+/// The parts from which a service for clients can be built.
 pub struct Handles {
     /// The replicated storage.
     pub storage: Arc<RaftStorage<Inputs>>,
-    /// The way into the store's loop, for commands that are no batch of changes.
+    /// The input queue of the store's loop, for commands that are not writes or reads of the
+    /// storage.
     pub inputs: Inputs,
-    /// The scheduler.
+    /// The connection to the scheduler.
     pub pd: Pd,
-    /// Which store this is.
+    /// The store's id.
     pub store: u64,
-    /// When to stop.
+    /// Signals that the server stops.
     pub stop: Stop,
-    /// Where `/metrics` finds its numbers: who serves clients may add some.
+    /// The metrics that `/metrics` serves. A service for clients may add its own.
     pub registry: Registry,
 }
 
-/// What is served to whom is no store.
+/// The services that the caller of [`StoreServer::start`] provides.
 pub struct Served<C> {
     /// The service for clients.
     pub clients: C,
-    /// Pages beside `/status` and `/metrics`.
+    /// HTTP pages in addition to `/status` and `/metrics`.
     pub pages: Router,
 }
 
-/// A store that runs.
+/// A running store.
 pub struct StoreServer {
     id: u64,
     addr: SocketAddr,
@@ -94,27 +77,32 @@ pub struct StoreServer {
     serving: JoinSet<()>,
     inputs: Inputs,
     ended: oneshot::Receiver<raftkv::Result<()>>,
+    data: DataDir,
 }
 
 impl StoreServer {
-    /// Finds the scheduler, opens the data, listens, and takes part. Clients may come as soon as it returns; `clients` makes
-    /// what serves them, and `observers` learn of every peer that changes.
+    /// Starts a store. It locks the data directory, connects to the scheduler, opens the data and
+    /// announces the store. Clients may connect as soon as this returns. `clients` builds the
+    /// service for them, and `observers` are told of each change of a peer.
     ///
     /// # Errors
-    /// The scheduler cannot be reached, the data cannot be opened, an address cannot be listened at; each says what to do.
+    /// The scheduler cannot be reached, the data cannot be opened, or an address cannot be used.
+    /// Each error says what to do.
     pub async fn start<C: Clients>(
         settings: &Settings,
         observers: Vec<Box<dyn PeerObserver>>,
         clients: impl FnOnce(Handles) -> Served<C>,
     ) -> Result<StoreServer, AnyError> {
+        let lost = |error| advise(&settings.data, error);
+        let mut data = DataDir::open(&settings.data, &LAYOUT).map_err(|e| lost(e.into()))?;
         let listener = Listener::bind("addr", &settings.addr).await?;
+        let listener = listener.with_security(settings.security.clone());
         let pages = TcpListener::bind(&settings.status_addr).await.map_err(|e| {
             format!("`status-addr` is {}: cannot listen there: {e}", settings.status_addr)
         })?;
         let (addr, status_addr) = (listener.addr(), pages.local_addr()?);
-        let pd = Pd::connect(&settings.scheduler).await?;
-        let identity =
-            identify(&settings.data, &addr.to_string(), &status_addr.to_string(), &pd).await?;
+        let pd = Pd::connect_with(&settings.scheduler, &settings.security).await?;
+        let identity = identify(&data, &pd).await?;
 
         let id = identity.store;
         let mut config = Config::new(id, pd.cluster());
@@ -128,10 +116,19 @@ impl StoreServer {
         config.raft.check_quorum = true;
         config.raft.lease_read = settings.leases;
         config.tick = TICK;
-        let (data, cache) = (&settings.data, settings.cache_bytes);
-        let Opened { kv, log, mut store } = server::open(data, cache, |kv, log| {
+        let opened = server::open(data.path(), settings.cache_bytes, |kv, log| {
             Store::open(kv, log.clone(), config.clone(), Node::new, 0)
-        })?;
+        });
+        let Opened { kv, log, mut store } = opened.map_err(lost)?;
+        data.complete()?;
+        let about = metapb::Store {
+            id,
+            address: addr.to_string(),
+            status_address: status_addr.to_string(),
+            version: TIKV_VERSION.into(),
+            ..Default::default()
+        };
+        announce(&about, &pd).await?;
         for observer in observers {
             store.observe(observer);
         }
@@ -186,65 +183,66 @@ impl StoreServer {
         let mut serving = JoinSet::new();
         serving.spawn(listener.serve(all, stop.clone()));
         serving.spawn(inputs.clone().tick(stop.clone()));
-        let (data, counted_too) = (settings.data.clone(), counted.clone());
-        serving.spawn(live(pd, id, data, counted_too, stop.clone()));
+        let (disk, counted_too) = (settings.data.clone(), counted.clone());
+        serving.spawn(live(pd, about, disk, counted_too, inputs.clone(), stop.clone()));
         serving.spawn(remember);
         let router = status::router(metrics, counted).merge(more);
         let stopped = stop.clone().thrown();
         serving.spawn(async move {
             let served = axum::serve(pages, router).with_graceful_shutdown(stopped).await;
             if let Err(error) = served {
-                tracing::error!(%error, "the status pages are gone");
+                tracing::error!(%error, "the status server has failed");
             }
         });
         tracing::info!(%addr, %status_addr, id, data = %settings.data.display(), "serving");
-        Ok(StoreServer { id, addr, status_addr, stop, serving, inputs, ended })
+        Ok(StoreServer { id, addr, status_addr, stop, serving, inputs, ended, data })
     }
 
-    /// Which store this is.
+    /// Returns the store's id.
     pub fn id(&self) -> u64 {
         self.id
     }
 
-    /// Where clients and other stores reach it.
+    /// Returns the address for clients and other stores.
     pub fn addr(&self) -> SocketAddr {
         self.addr
     }
 
-    /// Where people and Prometheus do.
+    /// Returns the address of the status pages and the metrics.
     pub fn status_addr(&self) -> SocketAddr {
         self.status_addr
     }
 
-    /// Completes when the store has stopped by itself: its disk failed.
+    /// Completes when the store has stopped by itself, usually because its disk failed.
     ///
     /// # Errors
-    /// Why.
+    /// The reason.
     pub async fn ended(&mut self) -> Result<(), AnyError> {
         match (&mut self.ended).await {
-            Ok(ended) => Ok(ended?),
+            Ok(ended) => ended.map_err(|error| advise(self.data.path(), error)),
             Err(_) => Err("the loop has panicked".into()),
         }
     }
 
-    /// Ends at once, as if its process had died: connections break, and nobody is told anything. (The files are closed
-    /// all the same. A death that loses what was not synced takes a process of its own.)
+    /// Ends at once, as if the process had crashed: connections break, and no request is answered.
+    /// The files are still closed properly. To lose unsynced data in a test, crash a separate
+    /// process.
     pub async fn kill(mut self) {
         self.inputs.put(Input::Word(Order::Die)).await;
-        // It says that it was killed.
+        // Ignore the result, which only says that the store was killed.
         let _ = self.ended.await;
-        // Streams and connections look at this. Nobody is left to answer what is under way.
+        // This ends streams and connections. Open calls get no answer.
         self.stop.now();
         self.serving.shutdown().await;
         tracing::info!(id = self.id, "killed");
     }
 
-    /// Ends in order: calls that were accepted are answered first.
+    /// Stops the server after it has answered all accepted calls.
     pub async fn shutdown(mut self) {
         self.stop.now();
         while self.serving.join_next().await.is_some() {}
         self.inputs.put(Input::Stop).await;
-        // It may have ended before, or with an error that was told already.
+        // Ignore the result: the store may have ended before, or its error is reported already.
         let _ = self.ended.await;
         tracing::info!(id = self.id, "stopped");
     }

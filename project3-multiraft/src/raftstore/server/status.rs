@@ -1,4 +1,5 @@
-//! `/metrics` for Prometheus, and `/status` as JSON for people. Names are TiKV's where it has one.
+//! Serves `/metrics` for Prometheus, and `/status` as JSON for people. Metrics have TiKV's names
+//! where TiKV has them.
 
 use std::sync::Arc;
 
@@ -20,43 +21,45 @@ use tokio::sync::watch;
 use super::driver::Counts;
 use crate::failpoints;
 
-/// What the loop and its workers measure. Clones are the same numbers. Times are in seconds, sizes in bytes.
+/// The metrics of the loop and its workers. Clones share them. Times are in seconds, sizes in
+/// bytes.
 #[derive(Clone)]
 pub(super) struct Metrics {
     store: u64,
     registry: Registry,
     regions: IntGaugeVec,
     sleepers: IntGaugeVec,
-    /// How long a request has waited for the loop.
+    /// The time that a request has waited for the loop.
     pub(super) propose: Histogram,
-    /// Proposals, by what they are.
+    /// The number of requests, by kind.
     pub(super) proposals: IntCounterVec,
-    /// How long a commit of the log took.
+    /// The time of a synced commit of the log.
     pub(super) append: Histogram,
-    /// How long it took from a proposal to its commit.
+    /// The time from a proposal to its commit.
     pub(super) commit: Histogram,
-    /// How long a commit of the data took.
+    /// The time of a commit of the data.
     pub(super) apply: Histogram,
-    /// How long one took that was synced.
+    /// The time of a synced commit of the data.
     pub(super) flush: Histogram,
-    /// How many effects a round had.
+    /// The number of effects in a round.
     pub(super) round: Histogram,
-    /// Effects, by what they are.
+    /// The number of effects, by kind.
     pub(super) ready: IntCounterVec,
-    /// Snapshots under way, by whether they come or go.
+    /// The number of snapshots under way, by direction.
     pub(super) snapshots: IntGaugeVec,
-    /// How long it took to build a snapshot.
+    /// The time to build a snapshot.
     pub(super) build: Histogram,
-    /// How large the snapshots are that came and were installed.
+    /// The size of an installed snapshot.
     pub(super) snapshot_size: Histogram,
 }
 
-/// Registers metrics, each as it is made.
+/// Creates metrics and registers them.
 struct Registrar(Registry);
 
 impl Registrar {
     fn histogram(&self, name: &str, help: &str, first: f64) -> prometheus::Result<Histogram> {
-        // Twenty doublings: 50 us to 26 s, or one to half a million.
+        // Twenty buckets, each twice as large as the one before. They cover 50 us to 26 s for
+        // times, and 1 to about 500,000 for counts.
         let buckets = exponential_buckets(first, 2., 20)?;
         let histogram = Histogram::with_opts(HistogramOpts::new(name, help).buckets(buckets))?;
         self.0.register(Box::new(histogram.clone()))?;
@@ -76,7 +79,7 @@ impl Registrar {
     }
 }
 
-/// The first bucket of a time.
+/// The upper bound of the first bucket for times, in seconds.
 const TIME: f64 = 0.000_05;
 
 impl Metrics {
@@ -87,44 +90,44 @@ impl Metrics {
             regions: all.gauge("tikv_raftstore_region_count", "Peers on this store.", "type")?,
             sleepers: all.gauge(
                 "tikv_raftstore_hibernated_peer_state",
-                "Peers that sleep, and that do not.",
+                "Peers that are asleep, and awake.",
                 "state",
             )?,
             propose: all.histogram(
                 "tikv_raftstore_request_wait_time_duration_secs",
-                "What a request has waited for the loop.",
+                "Time that a request waits for the loop.",
                 TIME,
             )?,
             proposals: all
-                .counter("tikv_raftstore_proposal_total", "Requests that came to the loop.")?,
+                .counter("tikv_raftstore_proposal_total", "Requests that reached the loop.")?,
             append: all.histogram(
                 "tikv_raftstore_append_log_duration_seconds",
-                "Commits of the log, fsync included.",
+                "Time of a log commit, fsync included.",
                 TIME,
             )?,
             commit: all.histogram(
                 "tikv_raftstore_commit_log_duration_seconds",
-                "From a proposal to its commit, on a leader.",
+                "Time from a proposal to its commit.",
                 TIME,
             )?,
             apply: all.histogram(
                 "tikv_raftstore_apply_log_duration_seconds",
-                "Commits of the data.",
+                "Time of a data commit.",
                 TIME,
             )?,
             flush: all.histogram(
                 "multiraft_kv_flush_duration_seconds",
-                "Commits of the data that were synced.",
+                "Time of a synced data commit.",
                 TIME,
             )?,
             round: all.histogram(
                 "multiraft_round_effects",
-                "Effects of a round of the loop.",
+                "Effects in a round of the loop.",
                 1.,
             )?,
             ready: all.counter(
                 "tikv_raftstore_raft_ready_handled_total",
-                "What rounds wanted done: messages, log writes, data writes, snapshots.",
+                "Effects by kind: messages, log writes, data writes, snapshots.",
             )?,
             snapshots: all.gauge(
                 "tikv_raftstore_snapshot_traffic_total",
@@ -133,30 +136,30 @@ impl Metrics {
             )?,
             build: all.histogram(
                 "tikv_snapshot_build_time_duration_secs",
-                "What it took to build a snapshot.",
+                "Time to build a snapshot.",
                 TIME,
             )?,
             snapshot_size: all.histogram(
                 "tikv_snapshot_size",
-                "Snapshots that came and were installed, in bytes.",
+                "Size of an installed snapshot, in bytes.",
                 1024.,
             )?,
             registry: all.0,
         })
     }
 
-    /// A snapshot begins (1) or ends (-1) to be under way.
+    /// Counts a snapshot that begins (`change` is 1) or ends (-1).
     pub(super) fn snapshot(&self, kind: &str, change: i64) {
         self.snapshots.with_label_values(&[kind]).add(change);
     }
 
-    /// Where all of them are.
+    /// Returns the registry with all metrics.
     pub(super) fn registry(&self) -> &Registry {
         &self.registry
     }
 }
 
-/// A log whose commits are timed.
+/// A log store that measures the time of its commits.
 pub(super) struct Timed {
     pub(super) log: Arc<dyn LogStore>,
     pub(super) took: Histogram,
@@ -165,7 +168,7 @@ pub(super) struct Timed {
 impl LogStore for Timed {
     fn commit(&self, batch: &LogBatch) -> raftkv::Result<()> {
         failpoints::reached("raft_before_save");
-        // One that nobody waits for costs no fsync.
+        // Measure only synced commits: the others cost no fsync.
         let timer = batch.sync.then(|| self.took.start_timer());
         self.log.commit(batch)?;
         drop(timer);
@@ -190,7 +193,7 @@ impl LogStore for Timed {
 
 type Seen = Arc<(Metrics, watch::Receiver<Counts>)>;
 
-/// The pages.
+/// Returns the routes of the status server.
 pub(super) fn router(metrics: Metrics, counts: watch::Receiver<Counts>) -> Router {
     Router::new()
         .route("/status", get(status))

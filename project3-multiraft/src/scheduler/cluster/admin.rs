@@ -1,4 +1,5 @@
-//! What people and tools ask for: settings, stores to be emptied, regions to be scattered, plans of their own.
+//! Requests by people and tools: changing settings, emptying stores, scattering regions, and manual
+//! operators.
 
 use prost::Message as _;
 use proto::metapb::{self, StoreState};
@@ -16,18 +17,19 @@ use crate::scheduler::proposal::{Change, Kind, Proposal};
 use crate::scheduler::{Millis, saved};
 
 impl Cluster {
-    /// Has a store emptied: its peers are built anew elsewhere, and when it has none left it is a tombstone.
+    /// Starts to empty a store: its peers move to other stores. When it has no peers left, it
+    /// becomes a tombstone.
     ///
     /// # Errors
-    /// There is no such store, or it is gone already.
+    /// The store is unknown, or is already a tombstone.
     pub fn remove_store(&mut self, store: u64) -> Result<(), Error> {
         self.set_state(store, StoreState::Offline)
     }
 
-    /// Takes [`Cluster::remove_store`] back, as long as the store is not gone.
+    /// Undoes [`Cluster::remove_store`], as long as the store is not a tombstone yet.
     ///
     /// # Errors
-    /// As there.
+    /// The store is unknown, or is already a tombstone.
     pub fn restore_store(&mut self, store: u64) -> Result<(), Error> {
         self.set_state(store, StoreState::Up)
     }
@@ -42,10 +44,10 @@ impl Cluster {
         Ok(())
     }
 
-    /// Takes up a plan that a person has made.
+    /// Starts an operator that a person has asked for.
     ///
     /// # Errors
-    /// Why it was not taken up.
+    /// The reason why the operator was refused, for people.
     pub fn admin(
         &mut self,
         region: u64,
@@ -55,7 +57,8 @@ impl Cluster {
         self.propose(Proposal { region, kind: Kind::Admin, why: "admin", changes }, now)
     }
 
-    /// Spreads regions over the stores.
+    /// Spreads regions over the stores. The answer has the percentage of regions that are in place
+    /// or now have an operator that moves them.
     pub fn scatter_region(
         &mut self,
         request: &ScatterRegionRequest,
@@ -91,7 +94,7 @@ impl Cluster {
         ScatterRegionResponse { header: self.header(error), finished_percentage }
     }
 
-    /// What is, or was last, planned for a region?
+    /// Returns the running operator of a region, or the last one that ended.
     pub fn get_operator(&self, request: &GetOperatorRequest) -> GetOperatorResponse {
         let id = request.region_id;
         if let Err(error) = self.check_open(request.header.as_ref()) {
@@ -103,7 +106,7 @@ impl Cluster {
             None => last().map(|ended| (&ended.operator, ended.status)),
         };
         let Some((operator, status)) = found else {
-            let text = format!("nothing was planned for region {id}");
+            let text = format!("region {id} has no operator, and the history has none either");
             let header = self.header(Some(refusal(ErrorType::EntryNotFound, text)));
             return GetOperatorResponse { header, region_id: id, ..Default::default() };
         };
@@ -116,7 +119,7 @@ impl Cluster {
         }
     }
 
-    /// Reads the settings that all members share.
+    /// Returns the settings that all stores share.
     pub fn get_cluster_config(
         &self,
         request: &GetClusterConfigRequest,
@@ -130,7 +133,7 @@ impl Cluster {
         }
     }
 
-    /// Changes them: the number of replicas, which is odd.
+    /// Sets the number of replicas, which must be odd.
     pub fn put_cluster_config(
         &mut self,
         request: &PutClusterConfigRequest,
@@ -138,7 +141,7 @@ impl Cluster {
         let done = self.check_open(request.header.as_ref()).and_then(|()| {
             let wanted = request.cluster.as_ref().map_or(0, |cluster| cluster.max_peer_count);
             if wanted.is_multiple_of(2) {
-                let text = format!("max_peer_count is {wanted}: it must be odd");
+                let text = format!("max_peer_count is {wanted}, but it must be odd: use 3 or 5");
                 return Err(refusal(ErrorType::InvalidValue, text));
             }
             self.config.max_replicas = wanted as usize;

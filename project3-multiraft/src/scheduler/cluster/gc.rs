@@ -1,4 +1,4 @@
-//! The garbage collection safe point: it only grows, and services can hold it back for a while.
+//! The safe point of garbage collection. It never goes back, and services can hold it for a while.
 
 use proto::pdpb::{
     ErrorType, GetGcSafePointRequest, GetGcSafePointResponse, UpdateGcSafePointRequest,
@@ -8,18 +8,21 @@ use proto::pdpb::{
 use super::{Cluster, refusal};
 use crate::scheduler::saved;
 
-/// Seconds since 1970, by the machine's clock.
+/// A time in seconds since 1970, by the machine's clock.
 pub type UnixSeconds = u64;
 
 impl Cluster {
-    /// Where is the safe point?
+    /// Returns the safe point.
     pub fn get_gc_safe_point(&self, request: &GetGcSafePointRequest) -> GetGcSafePointResponse {
         let header = self.header(self.check(request.header.as_ref()).err());
         GetGcSafePointResponse { header, safe_point: self.gc_safe_point }
     }
 
-    /// Moves it forward, as far as nobody holds it back. A wish below what it is changes nothing. One that lies in the
-    /// future is refused (INVALID_VALUE): no transaction could write any more until then, and the safe point never falls.
+    /// Raises the safe point, but not above the lowest point that a service holds. A request below
+    /// the current safe point changes nothing. The answer has the resulting safe point.
+    ///
+    /// Refuses a safe point from the future (INVALID_VALUE). Until that time no transaction could
+    /// write, and the safe point can never be lowered.
     pub fn update_gc_safe_point(
         &mut self,
         request: &UpdateGcSafePointRequest,
@@ -45,8 +48,11 @@ impl Cluster {
         UpdateGcSafePointResponse { header, new_safe_point: self.gc_safe_point }
     }
 
-    /// Holds it back on behalf of a service. The answer tells the lowest point that is held; if that is above what was
-    /// asked for, the wish came too late.
+    /// Holds the safe point for a service for `ttl` seconds: versions from the requested point on
+    /// must stay. A `ttl` of 0 or less ends the hold.
+    ///
+    /// The answer has the lowest point that is held. If it is above the requested point, the
+    /// request came too late: the versions may be deleted already, and nothing was held.
     pub fn update_service_gc_safe_point(
         &mut self,
         request: &UpdateServiceGcSafePointRequest,
@@ -73,7 +79,7 @@ impl Cluster {
                 self.holds.remove(name);
                 self.outbox.forget(saved::hold_key(name));
             }
-            // What lies below the safe point may be deleted already: no hold brings it back.
+            // Versions below the safe point may be deleted already, and no hold brings them back.
             Ok(ttl) if request.safe_point >= self.gc_safe_point => {
                 let end = wall.saturating_add(ttl);
                 self.holds.insert(name.clone(), (end, request.safe_point));
@@ -90,7 +96,7 @@ impl Cluster {
             header: self.header(None),
             service_id,
             ttl: i64::try_from(end - wall).unwrap_or(i64::MAX),
-            // Who was refused is told at least the safe point, so that it can tell.
+            // A service that came too late must see this: it gets at least the safe point.
             min_safe_point: min_safe_point.max(too_late),
         }
     }

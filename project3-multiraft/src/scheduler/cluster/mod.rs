@@ -1,15 +1,16 @@
-//! The cluster: one struct that knows everything and decides everything, and touches nothing.
+//! The cluster: one struct that holds the whole state and makes every decision.
 //!
-//! A call comes in with its request and the time, the struct changes, the answer goes back at once; writes and orders
-//! are left in the [`Outbox`]. Nothing here waits, so nothing here is ever half-done: the check of a heartbeat's epoch
-//! and the change of the map are one step, whoever calls.
+//! Each call takes a request and the time, changes the struct and returns the answer at once.
+//! Writes and orders go to the [`Outbox`]. No call waits, so no other call can see a change that is
+//! half done. For example, checking the epoch of a heartbeat and updating the map are one step.
 //!
-//! The methods are spread over files by what they are about: [`stores`](self) and ids, regions, what is scheduled,
-//! garbage collection.
+//! The methods are grouped by file: `stores` (also ids and timestamps), `regions`, `split`,
+//! `schedule`, `admin`, `gc` and `restart`.
 
 mod admin;
 mod gc;
 mod regions;
+mod restart;
 mod schedule;
 mod split;
 mod stores;
@@ -17,7 +18,7 @@ mod stores;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use proto::metapb;
+use proto::metapb::{self, StoreState};
 use proto::pdpb::{Error, ErrorType, RequestHeader, ResponseHeader};
 use standalone::pd::Tso;
 
@@ -34,11 +35,12 @@ use super::rng::Rng;
 use super::saved::{self, Corrupt, Saved};
 use super::scatter::Group;
 use super::store::StoreInfo;
+use restart::Restart;
 
-/// The cluster. See the module, and [`scheduler`](super) for the whole.
+/// The cluster. See the module for its rules, and [`scheduler`](super) for an overview.
 ///
-/// - What must outlive a restart is in the outbox before the call returns.
-/// - Regions never overlap, and no region's epoch ever goes back.
+/// - Data that must survive a restart is in the outbox before a call returns.
+/// - Regions never overlap, and a region's epoch never goes back.
 /// - A region has at most one operator.
 #[derive(Debug)]
 pub struct Cluster {
@@ -47,8 +49,11 @@ pub struct Cluster {
     bootstrapped: bool,
     ids: Ids,
     tso: Tso,
+    /// The machine's clock at the last request for timestamps, in milliseconds since 1970.
+    wall: Millis,
     gc_safe_point: u64,
-    /// By service: until when (seconds since 1970), and from where on versions must stay.
+    /// The holds on the GC safe point, by service. Each is the end of the hold (seconds since 1970)
+    /// and the lowest version that must stay.
     holds: BTreeMap<Bytes, (u64, u64)>,
     stores: BTreeMap<u64, StoreInfo>,
     regions: RegionMap,
@@ -57,17 +62,19 @@ pub struct Cluster {
     outbox: Outbox,
     rng: Rng,
     opened: Millis,
-    /// Where the replica checker stopped.
+    /// The last region that the replica checker has looked at.
     patrolled: u64,
-    /// Whether enough regions were heard from, in this life, to judge the whole.
+    /// True if enough regions have reported to this process to start balancing.
     prepared: bool,
+    restart: Restart,
 }
 
 impl Cluster {
-    /// The cluster as it was saved. `fresh_id` becomes its id if there is none yet; `now` is uptime.
+    /// Creates a cluster from the saved data. `fresh_id` becomes its id if none was saved yet, and
+    /// `now` is uptime.
     ///
     /// # Errors
-    /// [`Corrupt`].
+    /// [`Corrupt`] if the saved data does not decode.
     pub fn open(
         config: Config,
         pairs: impl IntoIterator<Item = (Vec<u8>, Bytes)>,
@@ -75,11 +82,14 @@ impl Cluster {
         now: Millis,
     ) -> Result<Self, Corrupt> {
         let saved = Saved::read(pairs)?;
+        let in_service = saved.stores.iter().filter(|s| s.state() != StoreState::Tombstone);
+        let restart = Restart::new(saved.bootstrapped, in_service.map(|s| s.id));
         let mut cluster = Cluster {
             id: saved.cluster_id,
             bootstrapped: saved.bootstrapped,
             ids: Ids::new(saved.id_bound),
             tso: Tso::new(saved.tso_bound),
+            wall: 0,
             gc_safe_point: saved.gc_safe_point,
             holds: saved.holds.into_iter().map(|(name, end, at)| (name, (end, at))).collect(),
             stores: saved.stores.into_iter().map(|s| (s.id, StoreInfo::new(s, now))).collect(),
@@ -91,6 +101,7 @@ impl Cluster {
             opened: now,
             patrolled: 0,
             prepared: false,
+            restart,
             config,
         };
         if cluster.id == 0 {
@@ -106,70 +117,72 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// What is to be done because of the calls since the last time. See [`Outbox`] for the rule.
+    /// Returns the writes and orders of all calls since this method was last called. [`Outbox`]
+    /// tells what must be saved before anything is sent.
     pub fn take_outbox(&mut self) -> Outbox {
         std::mem::take(&mut self.outbox)
     }
 
-    /// The cluster's id.
+    /// Returns the cluster's id.
     pub fn id(&self) -> u64 {
         self.id
     }
 
-    /// The settings.
+    /// Returns the settings.
     pub fn config(&self) -> &Config {
         &self.config
     }
 
-    /// All stores.
+    /// Returns all stores, ordered by id.
     pub fn stores(&self) -> impl Iterator<Item = &StoreInfo> {
         self.stores.values()
     }
 
-    /// All regions.
+    /// Returns all regions.
     pub fn regions(&self) -> &RegionMap {
         &self.regions
     }
 
-    /// All operators.
+    /// Returns all operators.
     pub fn operators(&self) -> &Operators {
         &self.operators
     }
 
-    /// Whether a store has opened the cluster.
+    /// Returns true if a store has bootstrapped the cluster.
     pub fn is_open(&self) -> bool {
         self.bootstrapped
     }
 
-    /// The header of an answer.
+    /// Returns the header of an answer.
     pub fn header(&self, error: Option<Error>) -> Option<ResponseHeader> {
         Some(ResponseHeader { cluster_id: self.id, error })
     }
 
-    /// Refuses who was configured for another cluster.
+    /// Refuses a request that was meant for another cluster.
     fn check(&self, header: Option<&RequestHeader>) -> Result<(), Error> {
         let theirs = header.map_or(0, |header| header.cluster_id);
         if theirs == self.id {
             return Ok(());
         }
         let text = format!(
-            "this is cluster {}, the request is for cluster {theirs}: connect anew",
+            "this is cluster {}, but the request is for cluster {theirs}: connect again",
             self.id
         );
         Err(refusal(ErrorType::Unknown, text))
     }
 
-    /// As `check`, for calls that make no sense before the cluster was opened.
+    /// Works like `check`, but also refuses the request if the cluster is not bootstrapped yet.
     fn check_open(&self, header: Option<&RequestHeader>) -> Result<(), Error> {
         self.check(header)?;
         if self.bootstrapped {
             return Ok(());
         }
-        Err(refusal(ErrorType::NotBootstrapped, "no store has opened this cluster yet".into()))
+        Err(refusal(ErrorType::NotBootstrapped, "not bootstrapped yet: start a store".into()))
     }
 
-    /// What schedulers look at. `influence` is that of all operators under way: to sum it up anew for each of a
-    /// thousand proposals would take longer than everything else.
+    /// Returns the view that schedulers get. `influence` is the sum over all running operators. The
+    /// caller updates it after each proposal, because computing it again for a thousand proposals
+    /// would take too long.
     fn board(&mut self, now: Millis, influence: Influences) -> Board<'_> {
         let draw = self.rng.draw();
         Board {
@@ -190,12 +203,12 @@ impl Cluster {
 
 type Influences = BTreeMap<u64, Influence>;
 
-/// An error for the header of an answer.
+/// Creates an error for the header of an answer.
 fn refusal(kind: ErrorType, message: String) -> Error {
     Error { r#type: kind.into(), message }
 }
 
-/// `r7 at 3:2`: version 3, conf_ver 2.
+/// Formats a region's id, `version` and `conf_ver`, for example `region 7 at 3:2`.
 fn named(region: &metapb::Region) -> String {
     let epoch = region.region_epoch.unwrap_or_default();
     format!("region {} at {}:{}", region.id, epoch.version, epoch.conf_ver)

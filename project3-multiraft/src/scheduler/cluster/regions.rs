@@ -1,4 +1,4 @@
-//! Regions: what leaders report, and what clients ask.
+//! Regions: heartbeats from leaders, and questions from clients.
 
 use prost::Message as _;
 use proto::metapb::{Peer, RegionEpoch};
@@ -8,17 +8,21 @@ use proto::pdpb::{
     ScanRegionsResponse, SplitRegion,
 };
 use standalone::keys::TAIL_START;
+use standalone::raw::CLIENT_MESSAGE_LEN;
 
 use super::{Cluster, named, refusal};
 use crate::scheduler::region::RegionInfo;
 use crate::scheduler::store::Health;
 use crate::scheduler::{Millis, saved};
 
+/// The bytes around a region in an answer, for its tag and length.
+const FRAMING: usize = 8;
+
 impl Cluster {
-    /// A leader reports its region. Orders for it come by the outbox.
+    /// Handles a leader's report about its region. Orders for the leader go to the outbox.
     ///
     /// # Errors
-    /// The report is malformed, or older than what is known. Nothing was changed.
+    /// The report is malformed, or older than the known region. Then the map is unchanged.
     pub fn region_heartbeat(
         &mut self,
         request: RegionHeartbeatRequest,
@@ -31,26 +35,36 @@ impl Cluster {
             return Err(refusal(ErrorType::InvalidValue, text.into()));
         };
         let id = info.id();
+        // Stale reports count, too: their ids are in use.
+        self.skip_ids_of(&info.region);
+        self.heard(info.leader_store(), now);
         self.accept(info)?;
         self.cut_tail(id);
         self.dispatch(id, now);
         Ok(())
     }
 
-    /// Takes in what a leader says about its region, unless something newer is known:
+    /// Updates the map with a region from a leader's report, unless the report is stale. The report
+    /// is stale if one of these is known:
     ///
-    /// - the region itself, with a larger `version` or a larger `conf_ver` (either will do: the two count different
-    ///   things); or with the same epoch and a larger term, which was said by a later leader;
-    /// - another region that has some of its keys, with a larger `version`.
+    /// - the same region with a larger `version` or a larger `conf_ver` (one of them is enough,
+    ///   since they count different changes);
+    /// - the same region with the same epoch and a larger term, which was reported by a later
+    ///   leader;
+    /// - another region that overlaps the reported range and has a larger `version`.
     ///
-    /// What is as new as what is known is taken in, too: leader, size and pending peers change without the epoch. All
-    /// regions that overlap are replaced. What the region looks like is remembered on disk (`saved::region_key`) if that
-    /// has changed, and what was replaced is forgotten there.
+    /// A report with the same epoch and term is accepted: the leader, the size and the pending
+    /// peers change without the epoch. The report replaces all regions that overlap it.
     ///
-    /// You will need `RegionMap::overlaps`, `RegionMap::put`, `Outbox::remember` and `Outbox::forget`.
+    /// If the region's id, range, epoch or peers have changed, save the region under
+    /// `saved::region_key`. Delete the saved entries of the replaced regions. These writes need not
+    /// delay the answer.
+    ///
+    /// You will need `RegionMap::overlaps`, `RegionMap::put`, `Outbox::remember` and
+    /// `Outbox::forget`.
     ///
     /// # Errors
-    /// The report is stale.
+    /// The report is stale (INVALID_VALUE). Then nothing has changed.
     pub(super) fn accept(&mut self, info: RegionInfo) -> Result<(), Error> {
         // BEGIN SOLUTION 3C.region_heartbeat
         let stale = |known: &RegionInfo| {
@@ -81,7 +95,7 @@ impl Cluster {
         // END SOLUTION
     }
 
-    /// The region that reaches to the end of all keys is told to split the tail off, if it has not.
+    /// Orders the last region to split off the tail, unless it is the tail.
     fn cut_tail(&mut self, id: u64) {
         let Some(info) = self.regions.get(id) else { return };
         if info.region.end_key.is_empty() && !info.is_tail() {
@@ -96,17 +110,17 @@ impl Cluster {
         }
     }
 
-    /// Whether the tail is a region of its own. Until then nobody is told the way: official clients that meet a region
-    /// without an end scan in circles.
+    /// Returns true if the tail is a region of its own. Before that, clients get no regions:
+    /// official clients scan in an endless loop if the last region with data has no end key.
     pub fn has_tail(&self) -> bool {
         self.regions.find(&TAIL_START).is_some_and(RegionInfo::is_tail)
     }
 
-    /// Which region has this key?
+    /// Returns the region that contains a key.
     pub fn get_region(&self, request: &GetRegionRequest, now: Millis) -> GetRegionResponse {
         let found = self.check_map(request.header.as_ref()).and_then(|()| {
             let hole = || {
-                let text = "no region with this key has reported yet: try again".into();
+                let text = "the region with this key has not reported yet: try again".into();
                 refusal(ErrorType::RegionNotFound, text)
             };
             self.regions.find(&request.region_key).map(Some).ok_or_else(hole)
@@ -114,13 +128,14 @@ impl Cluster {
         self.region_answer(found, now)
     }
 
-    /// Which region lies before the one that has this key? None does before the first; that is no error.
+    /// Returns the region to the left of the one that contains the key. The first region has none,
+    /// which is not an error.
     pub fn get_prev_region(&self, request: &GetRegionRequest, now: Millis) -> GetRegionResponse {
         let checked = self.check_map(request.header.as_ref());
         self.region_answer(checked.map(|()| self.regions.before(&request.region_key)), now)
     }
 
-    /// Which region has this id?
+    /// Returns the region with this id.
     pub fn get_region_by_id(
         &self,
         request: &GetRegionByIdRequest,
@@ -133,30 +148,38 @@ impl Cluster {
         self.region_answer(found, now)
     }
 
-    /// Which regions have keys in this range?
+    /// Returns the regions that have keys in this range. The answer ends early if it would exceed
+    /// gRPC's usual size limit for clients. The client then continues after the last region.
     pub fn scan_regions(&self, request: &ScanRegionsRequest, now: Millis) -> ScanRegionsResponse {
+        let header =
+            |error| ScanRegionsResponse { header: self.header(error), ..Default::default() };
         if let Err(error) = self.check_map(request.header.as_ref()) {
-            return ScanRegionsResponse { header: self.header(Some(error)), ..Default::default() };
+            return header(Some(error));
         }
-        // 0 or less: no limit.
+        // A limit of 0 or less means no limit.
         let limit = usize::try_from(request.limit).ok().filter(|&limit| limit > 0);
-        let mut found = self.regions.scan(&request.start_key, &request.end_key);
-        found.truncate(limit.unwrap_or(usize::MAX));
-        let leader = |info: &RegionInfo| self.leader_of(info, now);
-        ScanRegionsResponse {
-            header: self.header(None),
-            region_metas: found.iter().map(|info| info.region.clone()).collect(),
-            leaders: found.iter().map(|info| leader(info).unwrap_or_default()).collect(),
-            regions: found
-                .iter()
-                .map(|info| pdpb::Region {
-                    region: Some(info.region.clone()),
-                    leader: leader(info),
-                    down_peers: info.down.clone(),
-                    pending_peers: info.pending.clone(),
-                })
-                .collect(),
+        let found = self.regions.scan(&request.start_key, &request.end_key);
+        let mut answer = header(None);
+        let mut bytes = answer.encoded_len();
+        for info in found.into_iter().take(limit.unwrap_or(usize::MAX)) {
+            let leader = self.leader_of(info, now);
+            let region = pdpb::Region {
+                region: Some(info.region.clone()),
+                leader,
+                down_peers: info.down.clone(),
+                pending_peers: info.pending.clone(),
+            };
+            // Older clients read only the first two fields, so the answer carries every region
+            // twice.
+            bytes += 2 * (region.encoded_len() + FRAMING);
+            if bytes > CLIENT_MESSAGE_LEN && !answer.regions.is_empty() {
+                break;
+            }
+            answer.region_metas.push(info.region.clone());
+            answer.leaders.push(leader.unwrap_or_default());
+            answer.regions.push(region);
         }
+        answer
     }
 
     fn check_map(&self, header: Option<&RequestHeader>) -> Result<(), Error> {
@@ -164,7 +187,7 @@ impl Cluster {
         if self.has_tail() {
             return Ok(());
         }
-        let text = "the cluster is being opened, its tail is not split off yet: try again".into();
+        let text = "the cluster is starting, its tail is not split off yet: try again".into();
         Err(refusal(ErrorType::NotBootstrapped, text))
     }
 
@@ -185,7 +208,8 @@ impl Cluster {
         }
     }
 
-    /// The leader, unless its store has been silent: a client that is sent to a dead store waits there in vain.
+    /// Returns the region's leader, or `None` if the leader's store is silent. A client that is
+    /// sent to a dead store would only run into a timeout.
     fn leader_of(&self, info: &RegionInfo, now: Millis) -> Option<Peer> {
         let alive = |leader: &Peer| {
             let store = self.stores.get(&leader.store_id);
@@ -195,7 +219,7 @@ impl Cluster {
     }
 }
 
-/// Whether one of the two counters is behind.
+/// Returns true if `new` is behind `old` in at least one of the two counters.
 pub(super) fn is_older(new: RegionEpoch, old: RegionEpoch) -> bool {
     new.version < old.version || new.conf_ver < old.conf_ver
 }

@@ -1,4 +1,8 @@
-//! The tick: what is overdue, what is missing, what is uneven; and the way of an operator from a wish to its end.
+//! The periodic tick, and the life of an operator from proposal to end.
+//!
+//! An operator changes one region in steps. An *order* asks the region's leader to take the next
+//! step. Each tick sends overdue orders again, repairs regions that lack replicas, and balances the
+//! stores.
 
 use prost::Message as _;
 use proto::metapb::StoreState;
@@ -8,26 +12,28 @@ use crate::scheduler::balance_leader::balance_leader;
 use crate::scheduler::balance_region::balance_region;
 use crate::scheduler::board::Board;
 use crate::scheduler::operator::{Next, Operator, Status};
-use crate::scheduler::proposal::{Kind, Proposal};
+use crate::scheduler::proposal::{Change, Kind, Proposal};
 use crate::scheduler::replica_checker::check_replicas;
 use crate::scheduler::step::Step;
 use crate::scheduler::{Millis, saved};
 
-/// After this time without an answer an order is given again, heartbeat or not.
+/// An order is sent again after this time, even if the region has not reported.
 const RESEND: Millis = 5_000;
 
-/// A scheduler that was restarted judges the whole when it has heard from so many regions of 100 ...
+/// After a restart, the schedulers start when this percentage of the regions has reported ...
 const PREPARED_PERCENT: usize = 80;
-/// ... or has waited for so long.
+/// ... or when this much time has passed.
 const PREPARED_TIME: Millis = 5 * 60_000;
 
 impl Cluster {
-    /// Time passes: call it every second or so. `now` is uptime, which never steps back.
+    /// Runs the periodic work. Call this about every second. `now` is uptime, which never steps
+    /// back.
     pub fn tick(&mut self, now: Millis) {
         if !self.bootstrapped {
             return;
         }
-        self.bury();
+        self.tick_restart(now);
+        self.remove_empty_stores();
         self.push(now);
         if self.has_tail() && self.is_prepared(now) {
             self.patrol(now);
@@ -38,10 +44,11 @@ impl Cluster {
         }
     }
 
-    /// A store that was to be emptied and is empty is gone for good.
-    fn bury(&mut self) {
+    /// Turns stores that are being removed (`Offline`) into tombstones when they have no peers
+    /// left.
+    fn remove_empty_stores(&mut self) {
         let regions = &self.regions;
-        let empty = |id| regions.shelf(id).is_none_or(|shelf| shelf.peers() == 0);
+        let empty = |id| regions.on_store(id).is_none_or(|regions| regions.peers() == 0);
         for info in self.stores.values_mut() {
             if info.store.state() == StoreState::Offline && empty(info.id()) {
                 info.store.set_state(StoreState::Tombstone);
@@ -51,7 +58,8 @@ impl Cluster {
         }
     }
 
-    /// Orders that were not followed are given again, and operators that took too long end.
+    /// Sends orders again that had no effect yet, and ends operators that have reached their
+    /// timeout.
     fn push(&mut self, now: Millis) {
         let overdue = |operator: &&Operator| now.saturating_sub(operator.ordered) >= RESEND;
         let regions: Vec<u64> =
@@ -61,7 +69,9 @@ impl Cluster {
         }
     }
 
-    /// What is known from before a restart says where regions were. Whoever judged by it would move what has moved.
+    /// Returns true if enough regions have reported since the start. Before that, only the saved
+    /// regions are known. They may be out of date, and the schedulers would move peers that have
+    /// moved already.
     fn is_prepared(&mut self, now: Millis) -> bool {
         if !self.prepared {
             let heard = self.regions.iter().filter(|info| info.leader.is_some()).count();
@@ -71,7 +81,8 @@ impl Cluster {
         self.prepared
     }
 
-    /// The replica checker looks at the next regions, in the order of their ids, round and round.
+    /// Lets the replica checker look at the next regions, ordered by id. After the last one it
+    /// starts again.
     fn patrol(&mut self, now: Millis) {
         let mut left = self.config.patrol_regions;
         let mut at = self.patrolled;
@@ -84,8 +95,8 @@ impl Cluster {
             let mut seen = 0;
             for info in board.regions.after(at).take(left) {
                 (at, seen) = (info.id(), seen + 1);
-                // What balance is moving has a learner, or a peer too many, for a while: that is not left over. Only a
-                // lost peer cannot wait.
+                // A region that balance is moving has a learner or an extra peer for a while, which
+                // needs no repair. Only a lost peer cannot wait for the move to end.
                 let lost = info.region.peers.iter().any(|peer| board.is_lost(peer.store_id));
                 let urgent = if lost { Kind::Replica } else { Kind::Region };
                 let busy = board.operators.get(at).is_some_and(|other| other.kind >= urgent);
@@ -99,13 +110,14 @@ impl Cluster {
             influence = board.influence;
             left -= seen;
             let Some(proposal) = found else {
-                // Nothing more was found: either the batch is used up, or this was the last region.
+                // Either the batch is done, or the last region was reached.
                 if left > 0 {
                     at = 0;
                 }
                 break;
             };
-            // A refusal (a store's limit) is no reason to stop: the next region may have other stores.
+            // If a store's limit refuses the proposal, continue: the next region may be on other
+            // stores.
             if self.propose(proposal, now).is_ok() {
                 room -= 1;
                 self.add_influence(at, &mut influence);
@@ -142,14 +154,22 @@ impl Cluster {
         }
     }
 
-    /// Makes an operator of a wish, takes it up, and gives its first order.
+    /// Turns a proposal into an operator, starts it, and sends its first order.
     ///
     /// # Errors
-    /// As [`Operators::add`](crate::scheduler::operators::Operators::add), or the region is unknown.
+    /// The region is unknown, or an id for a new peer is needed and not available yet. Also the
+    /// errors of [`Operators::add`](crate::scheduler::operators::Operators::add).
     pub(super) fn propose(&mut self, proposal: Proposal, now: Millis) -> Result<(), &'static str> {
         let Some(info) = self.regions.get(proposal.region) else {
             return Err("the region is unknown");
         };
+        let grows = |change: &Change| matches!(change, Change::Move { .. } | Change::Add { .. });
+        if !self.gives_ids() && proposal.changes.iter().any(grows) {
+            return Err(
+                "a new peer needs an id, but the stores have not reported since the scheduler \
+                 started: try again in a few seconds",
+            );
+        }
         let operator = Operator {
             region: proposal.region,
             kind: proposal.kind,
@@ -166,7 +186,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Looks how far a region's operator has come, and gives the order that is next.
+    /// Checks the progress of a region's operator. Sends its next order, or ends the operator.
     pub(super) fn dispatch(&mut self, region: u64, now: Millis) {
         let Some(operator) = self.operators.get_mut(region) else { return };
         let Some(info) = self.regions.get(region) else {

@@ -1,4 +1,4 @@
-//! Splits: ids for new regions, and reports of splits that were done.
+//! Splits: ids for new regions, and reports of completed splits.
 
 use proto::metapb::Region;
 use proto::pdpb::{
@@ -11,31 +11,37 @@ use super::regions::{is_older, no_region};
 use super::{Cluster, named, refusal};
 use crate::scheduler::region::RegionInfo;
 
-/// The most new regions that one request may ask for.
+/// The maximum number of new regions that one request may ask for.
 const MAX_SPLIT: u32 = 1024;
 
-/// The most peers that a region in a request may have: each costs an id for each new region. Three or five is usual, and
-/// one or two more while they move.
+/// The maximum number of peers that a region in a request may have. Each peer costs one id per new
+/// region. Regions usually have three or five peers, and one or two more during a move.
 const MAX_PEERS: usize = 64;
 
 impl Cluster {
-    /// Ids for the new regions of one split.
+    /// Allocates the ids for the new regions of a split. Refuses while the scheduler waits for
+    /// reports after a restart ([`Cluster::gives_ids`]).
     pub fn ask_batch_split(&mut self, request: &AskBatchSplitRequest) -> AskBatchSplitResponse {
         let ids = self.check_open(request.header.as_ref()).and_then(|()| {
             let region = request.region.clone().unwrap_or_default();
             has_few_peers(&region)?;
+            self.skip_ids_of(&region);
+            self.check_ids()?;
             self.split_ids(&region, request.split_count)
         });
         let header = self.header(ids.as_ref().err().cloned());
         AskBatchSplitResponse { header, ids: ids.unwrap_or_default() }
     }
 
-    /// Ids for `count` new regions, each with one peer id for each peer of `region`, in that order. All are new: a region
-    /// that asks twice gets other ids the second time, since nobody knows whether the first answer was used.
+    /// Allocates ids for `count` new regions. Each gets a region id, and one peer id for each peer
+    /// of `region`, in the same order. Every call returns new ids, even if a region asks again: the
+    /// first answer may have been used.
     ///
     /// # Errors
-    /// The region is unknown (REGION_NOT_FOUND), or older than what is known (INVALID_VALUE: its split would fail
-    /// anyway); 0 regions, or more than `MAX_SPLIT`, are wanted (INVALID_VALUE).
+    /// - REGION_NOT_FOUND: the region is unknown.
+    /// - INVALID_VALUE: the request's epoch is older than the known one, so the split would fail
+    ///   anyway.
+    /// - INVALID_VALUE: `count` is 0 or more than `MAX_SPLIT`.
     fn split_ids(&mut self, region: &Region, count: u32) -> Result<Vec<SplitId>, Error> {
         // BEGIN SOLUTION 3C.split
         let known = self.regions.get(region.id).ok_or_else(|| no_region(region.id))?;
@@ -44,7 +50,7 @@ impl Cluster {
             return Err(refusal(ErrorType::InvalidValue, text));
         }
         if !(1..=MAX_SPLIT).contains(&count) {
-            let text = format!("{count} new regions: ask for 1 to {MAX_SPLIT}");
+            let text = format!("cannot split into {count} new regions: ask for 1 to {MAX_SPLIT}");
             return Err(refusal(ErrorType::InvalidValue, text));
         }
         let mut id = || self.ids.next(&mut self.outbox);
@@ -56,7 +62,7 @@ impl Cluster {
         // END SOLUTION
     }
 
-    /// As [`Cluster::ask_batch_split`], for one new region.
+    /// Works like [`Cluster::ask_batch_split`], for one new region.
     pub fn ask_split(&mut self, request: AskSplitRequest) -> AskSplitResponse {
         let AskSplitRequest { header, region } = request;
         let answer = self.ask_batch_split(&AskBatchSplitRequest { header, region, split_count: 1 });
@@ -68,8 +74,8 @@ impl Cluster {
         }
     }
 
-    /// A split was done. The parts' leaders will report soon; until then the map knows the new ranges, and nobody as
-    /// the new region's leader.
+    /// Handles the report of a completed split. The map gets the new ranges at once. The leaders of
+    /// new regions stay unknown until they report.
     pub fn report_batch_split(
         &mut self,
         request: ReportBatchSplitRequest,
@@ -79,7 +85,7 @@ impl Cluster {
         ReportBatchSplitResponse { header: self.header(done.err()) }
     }
 
-    /// As [`Cluster::report_batch_split`], for two parts.
+    /// Works like [`Cluster::report_batch_split`], for a split into two regions.
     pub fn report_split(&mut self, request: ReportSplitRequest) -> ReportSplitResponse {
         let regions = request.left.into_iter().chain(request.right).collect();
         let done = self.check_open(request.header.as_ref()).and_then(|()| self.take_parts(regions));
@@ -90,43 +96,44 @@ impl Cluster {
         let joined = regions.windows(2).all(|pair| {
             pair[0].end_key == pair[1].start_key && pair[0].start_key < pair[0].end_key
         });
-        // Only the last one may end where all keys end.
+        // Only the last region may have an empty end key.
         let forward =
             |region: &Region| region.end_key.is_empty() || region.start_key < region.end_key;
         let sound = regions
             .iter()
             .all(|region| region.id != 0 && region.region_epoch.is_some() && forward(region));
         if regions.len() < 2 || !joined || !sound {
-            let text = "the parts of a split have ids and epochs, none ends before it begins, and each begins where the one before ends";
+            let text = "the parts of a split need ids, epochs, and non-empty ranges without gaps";
             return Err(refusal(ErrorType::InvalidValue, text.into()));
         }
         for region in regions {
+            self.skip_ids_of(&region);
             let mut info = RegionInfo::unheard(region);
             if let Some(known) = self.regions.get(info.id()) {
-                // A part that has reported itself is known better than from hearsay.
+                // A leader's own report is more exact than this one.
                 if !is_older(known.epoch(), info.epoch()) {
                     continue;
                 }
                 info.leader = known.leader.filter(|old| info.region.peers.contains(old));
                 info.term = known.term;
             }
-            // A stale part is no fault of the one who reports.
+            // The split itself is valid, even if one of its regions has changed since.
             let _ = self.accept(info);
         }
         Ok(())
     }
 }
 
-/// Whether a region has as many peers as regions have. What a request says of them need not be what is known: its region may
-/// have changed since its last heartbeat.
+/// Checks the number of peers of a region in a request. The known region does not matter, because
+/// the region may have changed since its last heartbeat.
 ///
 /// # Errors
-/// It has none, or more than `MAX_PEERS` (INVALID_VALUE).
+/// The region has no peers, or more than `MAX_PEERS` (INVALID_VALUE).
 fn has_few_peers(region: &Region) -> Result<(), Error> {
     let peers = region.peers.len();
     if (1..=MAX_PEERS).contains(&peers) {
         return Ok(());
     }
-    let text = format!("region {} with {peers} peers: a region has 1 to {MAX_PEERS}", region.id);
+    let text = format!("region {} has {peers} peers, but 1 to {MAX_PEERS} are allowed", region.id);
     Err(refusal(ErrorType::InvalidValue, text))
 }

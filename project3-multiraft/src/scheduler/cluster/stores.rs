@@ -1,4 +1,4 @@
-//! Opening the cluster; ids and timestamps; stores.
+//! Bootstrap, ids, timestamps and stores.
 
 use prost::Message as _;
 use proto::metapb::{self, StoreState};
@@ -15,9 +15,12 @@ use crate::scheduler::region::RegionInfo;
 use crate::scheduler::store::StoreInfo;
 use crate::scheduler::{Millis, saved};
 
+/// A warning is logged if the machine's clock goes back by more than this.
+const CLOCK_STEP: Millis = 1_000;
+
 impl Cluster {
-    /// Opens the cluster with its first store and the region that covers everything. Exactly one caller succeeds; the
-    /// others are told ALREADY_BOOTSTRAPPED and go on as later members.
+    /// Bootstraps the cluster with its first store and a region that covers all keys. Exactly one
+    /// caller succeeds. The others get ALREADY_BOOTSTRAPPED and join as further stores.
     pub fn bootstrap(&mut self, request: BootstrapRequest, now: Millis) -> BootstrapResponse {
         let done = self.check(request.header.as_ref()).and_then(|()| {
             let (store, region) =
@@ -34,18 +37,18 @@ impl Cluster {
         now: Millis,
     ) -> Result<(), Error> {
         if self.bootstrapped {
-            let text = "another store has opened this cluster".into();
+            let text = "another store has already bootstrapped this cluster".into();
             return Err(refusal(ErrorType::AlreadyBootstrapped, text));
         }
         let whole = region.start_key.is_empty() && region.end_key.is_empty();
         let [peer] = &region.peers[..] else {
-            let text = format!("the first region has one peer, not {}", region.peers.len());
+            let text = format!("the first region must have one peer, not {}", region.peers.len());
             return Err(refusal(ErrorType::InvalidValue, text));
         };
         let named = store.id != 0 && region.id != 0 && peer.id != 0 && peer.store_id == store.id;
         if !whole || !named || region.region_epoch.is_none() {
-            let text =
-                "the first region covers all keys, has an epoch, and one peer on the first store";
+            let text = "the first region must cover all keys, and have an epoch and one peer on the first \
+                 store";
             return Err(refusal(ErrorType::InvalidValue, text.into()));
         }
         for id in [store.id, region.id, peer.id] {
@@ -60,35 +63,49 @@ impl Cluster {
         Ok(())
     }
 
-    /// Has a store opened the cluster?
+    /// Returns whether a store has bootstrapped the cluster.
     pub fn is_bootstrapped(&self, request: &IsBootstrappedRequest) -> IsBootstrappedResponse {
         let header = self.header(self.check(request.header.as_ref()).err());
         IsBootstrappedResponse { header, bootstrapped: self.bootstrapped }
     }
 
-    /// A new id.
+    /// Allocates an id. Refuses while the scheduler waits for reports after a restart
+    /// ([`Cluster::gives_ids`]).
     pub fn alloc_id(&mut self, request: &AllocIdRequest) -> AllocIdResponse {
-        let checked = self.check(request.header.as_ref());
+        let checked = self.check(request.header.as_ref()).and_then(|()| self.check_ids());
         let id = if checked.is_ok() { self.ids.next(&mut self.outbox) } else { 0 };
         AllocIdResponse { header: self.header(checked.err()), id }
     }
 
-    /// Timestamps. `wall` is the machine's clock, in milliseconds since 1970, which may step backwards.
+    /// Allocates timestamps. `wall` is the machine's clock, in milliseconds since 1970, which may
+    /// step backwards.
     ///
     /// # Errors
-    /// Another cluster's request, or a count that is not 1 to 262143: the stream ends.
+    /// An error ends the client's stream. The request is for another cluster, its count is not 1 to
+    /// 262143, or the scheduler waits for reports after a restart ([`Cluster::gives_timestamps`]).
     pub fn tso(&mut self, request: &TsoRequest, wall: Millis) -> Result<TsoResponse, Error> {
         self.check(request.header.as_ref())?;
+        self.check_timestamps()?;
+        if wall + CLOCK_STEP < self.wall {
+            let behind_ms = self.wall - wall;
+            tracing::warn!(
+                behind_ms,
+                "the clock was set back: timestamps go on at half speed until it has caught up"
+            );
+        }
+        self.wall = wall;
         let timestamp = Some(self.timestamps(request.count, wall)?);
         Ok(TsoResponse { header: self.header(None), count: request.count, timestamp })
     }
 
-    /// The next `count` timestamps. [`Tso`](standalone::pd::Tso) does the thinking; when it wants a bound saved first, the
-    /// outbox takes it (`saved::TSO_BOUND`), which makes this answer wait, and so the bound may be taken for saved at
-    /// once.
+    /// Returns the next `count` timestamps. They come from [`Tso`](standalone::pd::Tso), which may
+    /// ask you to save a bound first.
+    ///
+    /// Save the bound under `saved::TSO_BOUND` with `Outbox::save`. That delays this answer until
+    /// the bound is on disk. So you can report the bound to `Tso::saved` at once, and ask again.
     ///
     /// # Errors
-    /// The count cannot be (INVALID_VALUE).
+    /// `Tso` refuses the count (INVALID_VALUE).
     fn timestamps(&mut self, count: u32, wall: Millis) -> Result<Timestamp, Error> {
         // BEGIN SOLUTION 3C.tso
         loop {
@@ -99,7 +116,7 @@ impl Cluster {
                     self.tso.saved(bound);
                 }
                 Answer::Refuse => {
-                    let text = format!("{count} timestamps at once: ask for 1 to 262143");
+                    let text = format!("cannot allocate {count} timestamps: ask for 1 to 262143");
                     return Err(refusal(ErrorType::InvalidValue, text));
                 }
             }
@@ -107,35 +124,50 @@ impl Cluster {
         // END SOLUTION
     }
 
-    /// A store announces itself, at each start.
+    /// Registers a store. Each store calls this at every start.
     pub fn put_store(&mut self, request: PutStoreRequest, now: Millis) -> PutStoreResponse {
         let done = self.check_open(request.header.as_ref());
-        let done = done.and_then(|()| self.announce(request.store.unwrap_or_default(), now));
+        let done = done.and_then(|()| {
+            let store = request.store.unwrap_or_default();
+            self.ids.skip(store.id, &mut self.outbox);
+            self.heard(store.id, now);
+            self.announce(store, now)
+        });
         PutStoreResponse { header: self.header(done.err()) }
     }
 
-    /// Takes a store in, or its news:
+    /// Adds a store, or updates a known one:
     ///
-    /// - id 0 is no store: INVALID_VALUE;
-    /// - a tombstone does not come back: STORE_TOMBSTONE;
-    /// - an address belongs to one store that is not a tombstone: DUPLICATED_ENTRY. (A machine whose disk was lost comes
-    ///   with a new id and the old address: the old store has to be removed first, by a person who knows that it is
-    ///   gone.)
-    /// - a known store may change its address, labels and version, but *not its state*: that is the scheduler's, and a
-    ///   store that is being emptied says "Up" at each restart because it knows no better. A new one is `Up`.
+    /// - The id must not be 0. Otherwise: INVALID_VALUE.
+    /// - A tombstone cannot come back: STORE_TOMBSTONE.
+    /// - No other store may have the same address, except tombstones. Otherwise: DUPLICATED_ENTRY.
+    ///   (After a lost disk, a machine comes back with a new id and its old address. A person must
+    ///   first remove the old store, because only people know that it is gone.)
+    /// - A known store may change its address, labels and version, but *not its state*. The
+    ///   scheduler decides the state. A store that is being emptied does not know that, and
+    ///   announces itself as `Up` at each restart.
+    /// - A new store is `Up`, whatever it announces.
     ///
-    /// It is saved before the answer, and it was heard from now. You will need `saved::store_key` and `encode_to_vec`.
+    /// Save the store before the answer, and set its `heard` to `now`. You will need
+    /// `saved::store_key`, `encode_to_vec` and `Outbox::save`.
     fn announce(&mut self, store: metapb::Store, now: Millis) -> Result<(), Error> {
         // BEGIN SOLUTION 3C.announce
         let mut store = store;
         if store.id == 0 {
-            return Err(refusal(ErrorType::InvalidValue, "a store has an id, from AllocID".into()));
+            return Err(refusal(
+                ErrorType::InvalidValue,
+                "a store needs an id from AllocID".into(),
+            ));
         }
         let twin = |other: &&StoreInfo| {
             !other.is_tombstone() && other.id() != store.id && other.store.address == store.address
         };
         if let Some(other) = self.stores.values().find(twin) {
-            let text = format!("store {} has the address {}, too", other.id(), store.address);
+            let text = format!(
+                "store {} already has the address {}: remove that store first",
+                other.id(),
+                store.address
+            );
             return Err(refusal(ErrorType::DuplicatedEntry, text));
         }
         if self.stores.get(&store.id).is_some_and(StoreInfo::is_tombstone) {
@@ -152,7 +184,8 @@ impl Cluster {
         // END SOLUTION
     }
 
-    /// A store reports that it is alive.
+    /// Handles a store's heartbeat. After a restart of the scheduler, the answer asks the store to
+    /// report its peers.
     pub fn store_heartbeat(
         &mut self,
         request: StoreHeartbeatRequest,
@@ -160,18 +193,25 @@ impl Cluster {
     ) -> StoreHeartbeatResponse {
         let done = self.check_open(request.header.as_ref()).and_then(|()| {
             let stats = request.stats.unwrap_or_default();
+            let store = stats.store_id;
+            self.ids.skip(store, &mut self.outbox);
+            self.heard(store, now);
             let info =
                 self.stores.get_mut(&stats.store_id).ok_or_else(|| unknown(stats.store_id))?;
             if info.is_tombstone() {
                 return Err(tombstone(info.id()));
             }
             (info.heard, info.stats) = (now, Some(stats));
-            Ok(())
+            let plan = self.take_report(store, request.store_report.as_ref());
+            self.end_wait(now);
+            Ok(plan)
         });
-        StoreHeartbeatResponse { header: self.header(done.err()), ..Default::default() }
+        let header = self.header(done.as_ref().err().cloned());
+        let recovery_plan = done.ok().flatten();
+        StoreHeartbeatResponse { header, recovery_plan, ..Default::default() }
     }
 
-    /// Where is this store?
+    /// Returns a store and its last report.
     pub fn get_store(&self, request: &GetStoreRequest) -> GetStoreResponse {
         let found = self.check_open(request.header.as_ref()).and_then(|()| {
             self.stores.get(&request.store_id).ok_or_else(|| unknown(request.store_id))
@@ -183,7 +223,7 @@ impl Cluster {
         }
     }
 
-    /// Which stores are there?
+    /// Returns all stores. The request decides whether tombstones are included.
     pub fn get_all_stores(&self, request: &GetAllStoresRequest) -> GetAllStoresResponse {
         let checked = self.check_open(request.header.as_ref());
         let wanted = |info: &&StoreInfo| !(request.exclude_tombstone_stores && info.is_tombstone());
@@ -201,6 +241,6 @@ pub(super) fn unknown(store: u64) -> Error {
 
 pub(super) fn tombstone(store: u64) -> Error {
     let text =
-        format!("store {store} was removed for good: start it anew, with an empty directory");
+        format!("store {store} was removed for good: start it again with an empty directory");
     refusal(ErrorType::StoreTombstone, text)
 }

@@ -1,29 +1,34 @@
-//! The settings of the binary: a TOML file, flags over it, and texts that name the field when one is wrong.
+//! The settings of the binary: a TOML file, and flags that override it. Each error names the wrong
+//! field.
 
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Deserialize;
+use standalone::server::{Security, SecurityFlags};
 
 use crate::scheduler::{Config, Millis, Policy};
+use crate::security::SecurityTable;
 
-/// The file. Every field may be left out.
+/// The settings file. Every field is optional.
 #[derive(Debug, Default, Clone, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct FileConfig {
-    /// As `--addr`.
+    /// The same as `--addr`.
     pub addr: Option<String>,
-    /// As `--status-addr`.
+    /// The same as `--status-addr`.
     pub status_addr: Option<String>,
-    /// As `--data`.
+    /// The same as `--data`.
     pub data: Option<PathBuf>,
-    /// As `--log`.
+    /// The same as `--log`.
     pub log: Option<String>,
-    /// What to aim at.
+    /// The settings of the scheduler itself.
     pub schedule: Schedule,
+    // Private, because its type is.
+    security: SecurityTable,
 }
 
-/// The table `[schedule]`.
+/// The table `[schedule]`. The fields are those of [`Config`].
 #[derive(Debug, Default, Clone, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct Schedule {
@@ -40,18 +45,18 @@ pub struct Schedule {
     pub region_operator_timeout: Option<String>,
 }
 
-/// The flags. Each wins over the file.
+/// The flags. Each overrides the same field of the file.
 #[derive(Debug, Default, Clone, Args)]
 pub struct Flags {
     /// A TOML file with settings
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 
-    /// Where stores and clients reach the scheduler; port 0 picks a free one [default: 127.0.0.1:2379]
+    /// The address for stores and clients; port 0 picks a free port [default: 127.0.0.1:2379]
     #[arg(long, value_name = "HOST:PORT")]
     pub addr: Option<String>,
 
-    /// Where `/status` and `/metrics` are [default: 127.0.0.1:2381]
+    /// The address of `/status` and `/metrics` [default: 127.0.0.1:2381]
     #[arg(long, value_name = "HOST:PORT")]
     pub status_addr: Option<String>,
 
@@ -59,43 +64,50 @@ pub struct Flags {
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
 
-    /// How many peers each region should have: odd [default: 3]
+    /// The number of replicas of each region, which must be odd [default: 3]
     #[arg(long, value_name = "N")]
     pub max_replicas: Option<usize>,
 
-    /// A store that is silent for longer is replaced, such as 90s or 30m [default: 30m]
+    /// Replace the peers of a store that is silent for longer than this, such as 90s or 30m
+    /// [default: 30m]
     #[arg(long, value_name = "TIME")]
     pub max_store_down_time: Option<String>,
 
-    /// Compare stores by the size of their data or by the number of their peers [default: size]
+    /// Balance the size of the stores' data or the number of their peers [default: size]
     #[arg(long, value_name = "size|count")]
     pub region_schedule_policy: Option<String>,
 
-    /// What to log, to standard error [default: info]
+    /// The log filter; the log goes to standard error [default: info]
     #[arg(long, value_name = "FILTER")]
     pub log: Option<String>,
+
+    /// The certificates of encrypted connections.
+    #[command(flatten)]
+    pub security: SecurityFlags,
 }
 
-/// What to run with.
+/// The complete settings.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Where stores and clients reach the scheduler.
+    /// The address for stores and clients.
     pub addr: String,
-    /// Where people and Prometheus do.
+    /// The address of the status pages, for people and Prometheus.
     pub status_addr: String,
     /// The data directory.
     pub data: PathBuf,
-    /// What to log.
+    /// The log filter.
     pub log: String,
-    /// What to aim at.
+    /// The settings of the scheduler itself.
     pub schedule: Config,
+    /// The encryption of all connections, except those to the status pages.
+    pub security: Security,
 }
 
 impl Settings {
-    /// The flags over the file over the defaults.
+    /// Combines the settings: flags override the file, and the file overrides the defaults.
     ///
     /// # Errors
-    /// A text that names the file, or the field, and says what it may be.
+    /// A message that names the file or the field, and the allowed values.
     pub fn read(flags: Flags) -> Result<Settings, String> {
         let file = match &flags.config {
             Some(path) => FileConfig::read(path)?,
@@ -116,6 +128,7 @@ impl Settings {
             data: data.ok_or("`data` is missing: give a directory, with --data or in the file")?,
             log: or(flags.log, file.log, "info"),
             schedule: schedule.check()?,
+            security: flags.security.or(file.security.into()).read()?,
         })
     }
 }
@@ -181,20 +194,21 @@ impl Schedule {
             return Err(format!("`max-replicas` is {n}: it must be odd, such as 3 or 5"));
         }
         if config.store_limit == 0 {
-            return Err("`store-limit` is 0: a store could never get a peer".into());
+            return Err("`store-limit` is 0: no store could ever get a peer. Use 1 or more".into());
         }
         if config.max_store_down_time < config.disconnect_after {
             let (down, silent) = (config.max_store_down_time, config.disconnect_after);
             return Err(format!(
-                "`max-store-down-time` is {down} ms, less than `disconnect-after` ({silent} ms): a store would be \
-                 replaced before it is left alone"
+                "`max-store-down-time` is {down} ms, less than `disconnect-after` ({silent} ms): a \
+                 store's peers would be replaced before the store counts as silent. Use a longer \
+                 time"
             ));
         }
         Ok(config)
     }
 }
 
-/// `500ms`, `20s`, `30m` or `2h`.
+/// Parses a time such as `500ms`, `20s`, `30m` or `2h`.
 fn time(field: &str, text: Option<String>, default: Millis) -> Result<Millis, String> {
     let Some(text) = text else { return Ok(default) };
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());

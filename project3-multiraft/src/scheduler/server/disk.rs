@@ -1,4 +1,4 @@
-//! The scheduler's disk: pairs of bytes in one redb file.
+//! The scheduler's disk: key-value pairs in one redb file.
 
 use std::path::Path;
 
@@ -6,37 +6,44 @@ use bytes::Bytes;
 use standalone::Result;
 use standalone::engine::{CF_DEFAULT, Direction, Durability, Engine, Options, WriteBatch};
 use standalone::keys::KeyRange;
+use standalone::server::{DataDir, Layout};
 
 use crate::scheduler::Write;
 
 /// The database's file in the data directory.
 const DATABASE: &str = "scheduler.redb";
 
-/// A few thousand small pairs need no more, in bytes.
+const LAYOUT: Layout = Layout { holds: "scheduler", format: 1, files: &[DATABASE] };
+
+/// The size of the cache, in bytes. It is small, because the data is a few thousand small pairs.
 const CACHE: usize = 16 << 20;
 
-/// Above every key that is saved: those are words.
+/// An upper bound of all saved keys: they begin with ASCII letters.
 const END: &[u8] = &[0xff];
 
-/// See the module.
+/// The open database, and the lock on its directory.
 pub struct Disk {
     engine: Engine,
+    _data: DataDir,
 }
 
 impl Disk {
     /// Opens the database in `dir`, which is created if missing.
     ///
     /// # Errors
-    /// As [`Engine::open`].
+    /// As [`DataDir::open`] and [`Engine::open`].
     pub fn open(dir: &Path) -> Result<Self> {
         let options = Options { cfs: vec![CF_DEFAULT], cache_bytes: CACHE, ..Options::default() };
-        Ok(Disk { engine: Engine::open(dir, DATABASE, &options)? })
+        let mut data = DataDir::open(dir, &LAYOUT)?;
+        let engine = Engine::open(dir, DATABASE, &options)?;
+        data.complete()?;
+        Ok(Disk { engine, _data: data })
     }
 
-    /// All pairs.
+    /// Returns all pairs, ordered by key.
     ///
     /// # Errors
-    /// What the engine says.
+    /// The storage engine fails.
     pub fn load(&self) -> Result<Vec<(Vec<u8>, Bytes)>> {
         let snapshot = self.engine.snapshot()?;
         let all = KeyRange { start: Vec::new(), end: END.to_vec() };
@@ -48,11 +55,11 @@ impl Disk {
         Ok(pairs)
     }
 
-    /// Saves a batch as a whole. With `sync` it is durable on return, and so is all that was saved before; without, it
-    /// may be lost in a power cut.
+    /// Saves a batch as a whole. With `sync`, the batch and all earlier ones are durable on return.
+    /// Without it, a power failure may lose them.
     ///
     /// # Errors
-    /// What the engine says; nobody knows then what is on the disk.
+    /// The storage engine fails. Then it is unknown whether the batch is on disk.
     pub fn save(&self, writes: &[Write], sync: bool) -> Result<()> {
         let mut batch = WriteBatch::new();
         for write in writes {

@@ -1,4 +1,4 @@
-//! The one owner of the cluster: calls it, saves what it wants saved, sends what it wants sent.
+//! The only owner of the cluster: calls it, saves its writes and sends its orders.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,76 +13,82 @@ use tonic::Status;
 use super::Disk;
 use crate::scheduler::{Cluster, Millis};
 
-/// How long an answer that nobody can use yet is held. Clients wait for two seconds.
+/// The maximum time for which an incomplete answer is held. Clients wait for two seconds.
 pub const HOLD: Duration = Duration::from_secs(1);
 
-/// Orders that wait for one store's stream. When it is full, orders are dropped: they are given again with the region's
-/// next report, or after a few seconds.
+/// The maximum time for which a request for ids is held after a restart. It is a little longer than
+/// the cluster waits for a store that is down.
+const HOLD_IDS: Duration = Duration::from_secs(35);
+
+/// The maximum number of orders that wait for one store's stream. If it is full, orders are
+/// dropped. They are sent again after the region's next report, or after a few seconds.
 pub const ORDERS: usize = 1024;
 
-/// The time, by both clocks.
+/// The time on both clocks, in milliseconds.
 #[derive(Debug, Clone, Copy)]
 pub struct Times {
-    /// Since the process was started.
+    /// The time since the process started.
     pub uptime: Millis,
-    /// Since 1970.
+    /// The time since 1970.
     pub wall: Millis,
 }
 
-/// What a heartbeat stream carries to its store.
+/// An item of a heartbeat stream to a store: an order, or the error that ends the stream.
 pub type Order = Result<RegionHeartbeatResponse, Status>;
 
 struct State {
     cluster: Cluster,
     disk: Disk,
     streams: BTreeMap<u64, mpsc::Sender<Order>>,
-    /// Saving has failed: the cluster is ahead of its disk, and nothing of it may be told any more.
+    /// True if saving has failed. The cluster is then ahead of its disk, so no answer may leave.
     broken: bool,
 }
 
-/// See the module.
+/// The owner of the cluster. See the module.
 pub struct Driver {
-    // A lock, since calls come from many tasks and each is one step: what is asked for while a write is under way must
-    // not be answered from an unsaved state. It is held across the fsync, which few calls need.
+    // A lock, since calls come from many tasks, and each must be one step. A call during a write
+    // must not be answered from unsaved state. So the lock is held during the fsync, which few
+    // calls need.
     state: Mutex<State>,
     changed: watch::Sender<u64>,
     stop: Stop,
     started: Instant,
-    /// Timestamps that were handed out in this life.
+    /// The number of timestamps that this process has handed out.
     timestamps: AtomicU64,
 }
 
 impl Driver {
-    /// A driver whose uptime begins now. It throws `stop` when it can no longer save.
+    /// Creates a driver whose uptime starts now. If saving fails, it triggers `stop`.
     pub fn new(cluster: Cluster, disk: Disk, stop: Stop) -> Self {
         let state = State { cluster, disk, streams: BTreeMap::new(), broken: false };
         Driver {
             state: Mutex::new(state),
             changed: watch::Sender::new(0),
             stop,
-            // The edge: the cluster is told what has passed since.
+            // Only this outer layer reads the clock. The cluster gets the time since this moment.
             started: Instant::now(),
             timestamps: AtomicU64::new(0),
         }
     }
 
-    /// Calls the cluster. The answer is returned when everything that it rests on is saved.
+    /// Calls the cluster. Returns the answer after the data that it relies on is saved.
     ///
     /// # Errors
-    /// Unavailable: the disk fails. The process is about to end.
+    /// Unavailable: the disk has failed, and the process is about to end.
     pub fn call<T>(&self, call: impl FnOnce(&mut Cluster, Times) -> T) -> Result<T, Status> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if state.broken {
-            return Err(Status::unavailable("the scheduler's disk has failed"));
+            return Err(Status::unavailable("the scheduler's disk has failed: see its log"));
         }
         let answer = call(&mut state.cluster, self.times());
         let outbox = state.cluster.take_outbox();
         if !outbox.writes.is_empty() {
             let save = || state.disk.save(&outbox.writes, outbox.must_sync);
-            // An fsync takes milliseconds: let the runtime's other tasks go elsewhere.
+            // An fsync takes milliseconds, so let the runtime move its other tasks to another
+            // thread.
             let saved = if outbox.must_sync { tokio::task::block_in_place(save) } else { save() };
             if let Err(error) = saved {
-                tracing::error!(%error, "cannot save: the scheduler ends");
+                tracing::error!(%error, "cannot save, so the scheduler ends: check its disk");
                 state.broken = true;
                 self.stop.now();
                 return Err(Status::unavailable(error.to_string()));
@@ -91,24 +97,26 @@ impl Driver {
         for order in outbox.orders {
             let store = order.target_peer.map_or(0, |peer| peer.store_id);
             if let Some(stream) = state.streams.get(&store) {
-                // Full or gone: it will be given again.
+                // If the stream is full or closed, the order is sent again later.
                 let _ = stream.try_send(Ok(order));
             }
         }
         Ok(answer)
     }
 
-    /// As [`Driver::call`], for news: whoever is held looks again.
+    /// Works like [`Driver::call`], for calls that may change a held answer. All held requests then
+    /// ask again.
     ///
     /// # Errors
-    /// As there.
+    /// As [`Driver::call`].
     pub fn tell<T>(&self, call: impl FnOnce(&mut Cluster, Times) -> T) -> Result<T, Status> {
         let answer = self.call(call);
         self.changed.send_modify(|news| *news += 1);
         answer
     }
 
-    /// Asks until the answer is `complete`, for [`HOLD`] at most.
+    /// Asks until the answer is `complete`, or until [`HOLD`] has passed. Then returns the last
+    /// answer.
     ///
     /// # Errors
     /// As [`Driver::call`].
@@ -118,7 +126,7 @@ impl Driver {
         complete: impl Fn(&T) -> bool,
     ) -> Result<T, Status> {
         let mut news = self.changed.subscribe();
-        // The edge holds (design section 3); the cluster answers at once.
+        // Answers are held here, not in the cluster, which always answers at once.
         let deadline = tokio::time::Instant::now() + HOLD;
         loop {
             let answer = self.call(|cluster, times| ask(cluster, times))?;
@@ -132,22 +140,55 @@ impl Driver {
         }
     }
 
-    /// So many timestamps leave now.
+    /// Waits until the cluster allocates ids. After a restart it first needs the stores' reports. A
+    /// late answer is better for clients than an error. After [`HOLD_IDS`] this returns `Ok` in any
+    /// case, and the cluster's own answer says which reports are missing.
+    ///
+    /// # Errors
+    /// As [`Driver::call`], or the scheduler is shutting down.
+    pub async fn wait_for_ids(&self) -> Result<(), Status> {
+        let wait = self.wait_until(Cluster::gives_ids);
+        tokio::time::timeout(HOLD_IDS, wait).await.unwrap_or(Ok(()))
+    }
+
+    /// Waits until the cluster allocates timestamps. There is no time limit: after an error, an
+    /// official client would connect again and repeat its request at once.
+    ///
+    /// # Errors
+    /// As [`Driver::wait_for_ids`].
+    pub async fn wait_for_timestamps(&self) -> Result<(), Status> {
+        self.wait_until(Cluster::gives_timestamps).await
+    }
+
+    async fn wait_until(&self, ready: fn(&Cluster) -> bool) -> Result<(), Status> {
+        let mut news = self.changed.subscribe();
+        while !self.call(|cluster, _| ready(cluster))? {
+            tokio::select! {
+                _ = news.changed() => {}
+                () = self.stop.clone().thrown() => {
+                    return Err(Status::unavailable("the scheduler is shutting down"));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Counts timestamps that are being sent.
     pub(super) fn count_timestamps(&self, count: u32) {
         self.timestamps.fetch_add(count.into(), Ordering::Relaxed);
     }
 
-    /// When it ends.
+    /// Returns the signal that ends the process.
     pub fn stop(&self) -> Stop {
         self.stop.clone()
     }
 
-    /// How many timestamps were handed out in this life.
+    /// Returns the number of timestamps that this process has handed out.
     pub fn timestamps(&self) -> u64 {
         self.timestamps.load(Ordering::Relaxed)
     }
 
-    /// Orders for this store go here from now on.
+    /// Sends the orders for this store to this stream from now on.
     pub fn connect(&self, store: u64, stream: &mpsc::Sender<Order>) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let known = state.streams.get(&store).is_some_and(|known| known.same_channel(stream));
@@ -156,7 +197,7 @@ impl Driver {
         }
     }
 
-    /// This stream has ended.
+    /// Removes a stream that has ended.
     pub fn disconnect(&self, stream: &mpsc::Sender<Order>) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.streams.retain(|_, known| !known.same_channel(stream));

@@ -1,4 +1,4 @@
-//! The edge of the scheduler: sockets, a disk, and two clocks.
+//! The process around the scheduler: sockets, a disk and two clocks.
 //!
 //! ```text
 //!   stores, clients ── gRPC ── Service ──┐
@@ -6,12 +6,13 @@
 //!   people, Prometheus ─ HTTP ─ status ──┘           └─ Disk (redb)
 //! ```
 //!
-//! [`Driver`] keeps the outbox's rule: call the cluster, save what must be saved, then let the answer go. If saving fails
-//! the process ends, since the cluster in memory is then ahead of its disk; a new one starts from what is there.
+//! [`Driver`] follows the outbox's rule: call the cluster, save the writes, then send the answer.
+//! If saving fails, the process ends, because the cluster in memory is ahead of its disk. The next
+//! process starts from the saved data.
 //!
-//! **Holding.** The cluster answers at once, also "nobody is known to lead". Official clients take a late answer better
-//! than a bad one, so that [`Service`] asks again for up to a second before it
-//! passes such an answer on.
+//! **Holding.** The cluster answers at once, even if a region's leader is unknown. Official clients
+//! cope better with a late answer than with an incomplete one. So [`Service`] asks again for up to
+//! a second before it sends such an answer.
 
 mod config;
 mod disk;

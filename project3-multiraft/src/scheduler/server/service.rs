@@ -1,13 +1,17 @@
-//! `pdpb.PD` over a [`Driver`].
+//! The gRPC service `pdpb.PD` on top of a [`Driver`].
 //!
-//! Most calls hand the request on. Three are more: questions about regions are held while nobody can answer them; the
-//! stream of timestamps ends where it cannot answer; the stream of reports has orders going the other way, one stream a
-//! store.
+//! Most calls only pass the request on. Some do more:
+//!
+//! - Questions about regions are held while no leader is known.
+//! - Requests for ids and timestamps are held after a restart, until the stores have reported.
+//! - The stream of timestamps ends at a request that cannot be answered.
+//! - The stream of region heartbeats carries orders in the other direction. Each store has one
+//!   stream.
 
 use std::sync::Arc;
 
 use futures_util::{StreamExt as _, stream};
-use proto::pdpb::pd_server::{Pd, PdServer};
+use proto::pdpb::pd_server::Pd;
 use proto::pdpb::{
     AllocIdRequest, AllocIdResponse, AskBatchSplitRequest, AskBatchSplitResponse, AskSplitRequest,
     AskSplitResponse, BootstrapRequest, BootstrapResponse, ErrorType, GetAllStoresRequest,
@@ -19,17 +23,19 @@ use proto::pdpb::{
     RegionHeartbeatRequest, RegionHeartbeatResponse, ReportBatchSplitRequest,
     ReportBatchSplitResponse, ReportSplitRequest, ReportSplitResponse, ScanRegionsRequest,
     ScanRegionsResponse, ScatterRegionRequest, ScatterRegionResponse, StoreHeartbeatRequest,
-    StoreHeartbeatResponse, TsoRequest, TsoResponse, UpdateGcSafePointRequest,
-    UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
+    StoreHeartbeatResponse, SyncMaxTsRequest, SyncMaxTsResponse, TsoRequest, TsoResponse,
+    UpdateGcSafePointRequest, UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest,
+    UpdateServiceGcSafePointResponse,
 };
-use standalone::server::Stop;
+use standalone::pd::with_etcd;
+use standalone::server::{GrpcService, Stop};
 use tokio::sync::mpsc;
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::driver::{Driver, ORDERS, Order};
 
-/// The service.
+/// The gRPC service.
 pub struct Service {
     driver: Arc<Driver>,
     member: Member,
@@ -37,21 +43,22 @@ pub struct Service {
 }
 
 impl Service {
-    /// The service of the only member. Streams end with `stop`.
+    /// Creates the service of the only member. Its streams end with `stop`.
     pub fn new(driver: Arc<Driver>, member: Member, stop: Stop) -> Self {
         Service { driver, member, stop }
     }
 
-    /// Ready to be served. A report of a region with many peers is small; a batch of split regions may be larger than
-    /// tonic's limit.
-    pub fn into_server(self) -> PdServer<Service> {
-        PdServer::new(self).max_decoding_message_size(64 << 20)
+    /// Returns the service for the server, together with the etcd calls that Go clients use.
+    /// Messages may be larger than tonic's default limit, for example the report of a batch split.
+    /// The limit is that of `with_etcd`.
+    pub fn into_server(self) -> impl GrpcService {
+        with_etcd(self)
     }
 }
 
 type Answered<R> = Result<Response<R>, Status>;
 
-// A region with a leader that can be dialled; anything else may get better in a moment.
+// Returns true if the answer has a region with a reachable leader. Other answers may improve soon.
 fn is_led(answer: &GetRegionResponse) -> bool {
     answer.leader.is_some()
 }
@@ -75,8 +82,9 @@ impl Pd for Service {
         let start = (request.into_inner(), self.driver.clone());
         let answers = stream::try_unfold(start, async |(mut requests, driver)| {
             let Some(request) = requests.message().await? else { return Ok(None) };
+            driver.wait_for_timestamps().await?;
             let answer = driver.call(|cluster, times| cluster.tso(&request, times.wall))?;
-            // Clients do not look at this answer's header, but they do notice the end of the stream.
+            // Clients ignore the header of this answer, but they notice the end of the stream.
             let answer = answer.map_err(|error| match error.r#type() {
                 ErrorType::InvalidValue => Status::invalid_argument(error.message),
                 _ => Status::failed_precondition(error.message),
@@ -110,7 +118,8 @@ impl Pd for Service {
                     }
                     Err(status) => Err(status),
                 };
-                // Nobody waits for it: a store that does not read its orders is not told why either.
+                // Do not wait for room: a store that does not read its orders will not read this
+                // error either.
                 let _ = orders.try_send(refused);
             }
             driver.disconnect(&orders);
@@ -130,7 +139,7 @@ impl Pd for Service {
         request: Request<GetRegionRequest>,
     ) -> Answered<GetRegionResponse> {
         let request = request.into_inner();
-        // No region, and no error: there is none before the first.
+        // No region and no error is a complete answer, too: the first region has no left neighbour.
         let known = |answer: &GetRegionResponse| {
             let failed = answer.header.as_ref().is_none_or(|header| header.error.is_some());
             is_led(answer) || (answer.region.is_none() && !failed)
@@ -173,6 +182,7 @@ impl Pd for Service {
     }
 
     async fn alloc_id(&self, request: Request<AllocIdRequest>) -> Answered<AllocIdResponse> {
+        self.driver.wait_for_ids().await?;
         self.driver.call(|c, _| c.alloc_id(request.get_ref())).map(Response::new)
     }
 
@@ -200,6 +210,12 @@ impl Pd for Service {
         self.driver.tell(|c, times| c.store_heartbeat(request, times.uptime)).map(Response::new)
     }
 
+    async fn sync_max_ts(&self, request: Request<SyncMaxTsRequest>) -> Answered<SyncMaxTsResponse> {
+        let request = request.get_ref();
+        let answer = self.driver.tell(|c, times| c.sync_max_ts(request, times.uptime, times.wall));
+        answer.map(Response::new)
+    }
+
     async fn get_cluster_config(
         &self,
         request: Request<GetClusterConfigRequest>,
@@ -215,6 +231,7 @@ impl Pd for Service {
     }
 
     async fn ask_split(&self, request: Request<AskSplitRequest>) -> Answered<AskSplitResponse> {
+        self.driver.wait_for_ids().await?;
         let request = request.into_inner();
         self.driver.call(|c, _| c.ask_split(request)).map(Response::new)
     }
@@ -223,6 +240,7 @@ impl Pd for Service {
         &self,
         request: Request<AskBatchSplitRequest>,
     ) -> Answered<AskBatchSplitResponse> {
+        self.driver.wait_for_ids().await?;
         self.driver.call(|c, _| c.ask_batch_split(request.get_ref())).map(Response::new)
     }
 

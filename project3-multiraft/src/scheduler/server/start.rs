@@ -1,4 +1,4 @@
-//! The scheduler's process, put together.
+//! Starts and stops the scheduler's process.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use axum::Router;
 use proto::pdpb::Member;
+use standalone::Error;
 use standalone::server::net::Listener;
 use standalone::server::{Stop, SystemClock};
 use tokio::net::TcpListener;
@@ -14,12 +15,12 @@ use tokio::task::JoinSet;
 use super::{Disk, Driver, Service, Settings, status};
 use crate::scheduler::{Cluster, Config};
 
-/// How often the cluster is told that time has passed.
+/// The time between two ticks of the cluster.
 const TICK: Duration = Duration::from_millis(500);
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
-/// A scheduler that runs.
+/// A running scheduler.
 pub struct Scheduler {
     addr: SocketAddr,
     status_addr: SocketAddr,
@@ -28,34 +29,39 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
-    /// Opens the data, listens, and serves. Stores and clients may come as soon as it returns.
+    /// Opens the data directory, listens on both addresses and starts to serve. Stores and clients
+    /// can connect as soon as this returns.
     ///
     /// # Errors
-    /// Those of [`Disk::open`] and of listening, and damaged data. Each says what to do.
+    /// The data directory cannot be opened ([`Disk::open`]), its data is damaged, or an address is
+    /// not free. Each error says what to do.
     pub async fn start(settings: &Settings) -> Result<Scheduler, AnyError> {
         Self::start_with(settings, |_| Router::new()).await
     }
 
-    /// The same, with more pages beside `/status` and `/metrics`.
+    /// Works like [`Scheduler::start`], and serves more pages next to `/status` and `/metrics`.
     ///
     /// # Errors
-    /// As there.
+    /// As [`Scheduler::start`].
     pub async fn start_with(
         settings: &Settings,
         pages_of: impl FnOnce(Arc<Driver>) -> Router,
     ) -> Result<Scheduler, AnyError> {
+        // The disk comes first. So an accidental second start reports that the data is in use,
+        // whatever its address.
+        let disk = Disk::open(&settings.data).map_err(advise)?;
         let listener = Listener::bind("addr", &settings.addr).await?;
+        let listener = listener.with_security(settings.security.clone());
         let pages = TcpListener::bind(&settings.status_addr).await.map_err(|e| {
             format!("`status-addr` is {}: cannot listen there: {e}", settings.status_addr)
         })?;
         let (addr, status_addr) = (listener.addr(), pages.local_addr()?);
 
-        let disk = Disk::open(&settings.data)?;
         let now = SystemClock.unix_millis();
         let config = Config { seed: now, ..settings.schedule.clone() };
         let cluster = Cluster::open(config, disk.load()?, now, 0)?;
         let (id, stop) = (cluster.id(), Stop::new());
-        let url = format!("http://{addr}");
+        let url = settings.security.url(&addr.to_string());
         let member = Member {
             name: "scheduler".into(),
             member_id: id,
@@ -73,33 +79,45 @@ impl Scheduler {
         serving.spawn(async move {
             let served = axum::serve(pages, router).with_graceful_shutdown(stopped).await;
             if let Err(error) = served {
-                tracing::error!(%error, "the status pages are gone");
+                tracing::error!(%error, "the status pages have stopped");
             }
         });
         tracing::info!(%addr, %status_addr, cluster = id, data = %settings.data.display(), "serving");
         Ok(Scheduler { addr, status_addr, stop, serving })
     }
 
-    /// Where stores and clients reach it.
+    /// Returns the address for stores and clients.
     pub fn addr(&self) -> SocketAddr {
         self.addr
     }
 
-    /// Where people and Prometheus do.
+    /// Returns the address of the status pages.
     pub fn status_addr(&self) -> SocketAddr {
         self.status_addr
     }
 
-    /// Completes when it can no longer go on by itself: its disk has failed.
+    /// Completes when the scheduler has to stop because its disk has failed.
     pub async fn ended(&self) {
         self.stop.clone().thrown().await;
     }
 
-    /// Ends in order.
+    /// Shuts down and waits until all tasks have ended.
     pub async fn shutdown(mut self) {
         self.stop.now();
         while self.serving.join_next().await.is_some() {}
         tracing::info!("stopped");
+    }
+}
+
+/// Adds advice for a scheduler with damaged data.
+fn advise(error: Error) -> AnyError {
+    match error {
+        Error::Corrupt { .. } => format!(
+            "{error}. Restore the newest copy. Do not use an empty directory: it would start \
+             another cluster, which the stores of this one refuse"
+        )
+        .into(),
+        other => other.into(),
     }
 }
 

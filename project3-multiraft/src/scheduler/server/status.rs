@@ -1,5 +1,5 @@
-//! `/metrics` for Prometheus, `/status` as JSON for people, and what people change: stores to be emptied, and the members
-//! and leaders of regions.
+//! HTTP pages: `/status` as JSON for people, `/metrics` for Prometheus, and commands for
+//! administrators. The commands empty stores, and change the members and leaders of regions.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::driver::{Driver, Times};
 use crate::scheduler::{Change, Cluster, Kind};
 
-/// The pages.
+/// Returns all routes.
 pub fn router(driver: Arc<Driver>) -> Router {
     Router::new()
         .route("/status", get(status))
@@ -25,8 +25,9 @@ pub fn router(driver: Arc<Driver>) -> Router {
         .with_state(driver)
 }
 
-/// What changes something. Whoever can reach the address may do it, but no page in a browser: those say where they are
-/// from, and a command does not.
+/// Returns the routes that change something. Any program that reaches the address may use them, but
+/// web pages may not. Browsers send an `Origin` header with a page's POST requests, and
+/// command-line tools do not.
 fn orders() -> Router<Arc<Driver>> {
     Router::new()
         .route("/stores/{id}/remove", post(remove))
@@ -37,7 +38,7 @@ fn orders() -> Router<Arc<Driver>> {
 
 async fn no_browser(request: Request, next: Next) -> Response {
     if request.headers().contains_key(ORIGIN) {
-        let text = "a page in a browser may not ask for this: use `tinykv ctl`\n";
+        let text = "web pages may not send commands to the scheduler: use `tinykv ctl`\n";
         return (StatusCode::FORBIDDEN, text).into_response();
     }
     next.run(request).await
@@ -46,7 +47,7 @@ async fn no_browser(request: Request, next: Next) -> Response {
 type Page = Result<Response, (StatusCode, String)>;
 
 fn failed(error: &impl ToString) -> (StatusCode, String) {
-    (StatusCode::SERVICE_UNAVAILABLE, error.to_string())
+    (StatusCode::SERVICE_UNAVAILABLE, format!("{}\n", error.to_string()))
 }
 
 async fn status(State(driver): State<Arc<Driver>>) -> Page {
@@ -70,7 +71,8 @@ async fn restore(State(driver): State<Arc<Driver>>, Path(store): Path<u64>) -> P
     change(driver.tell(|cluster, _| cluster.restore_store(store)))
 }
 
-/// A plan for one region: `add-peer`, `remove-peer` and `transfer-leader`, each with a store.
+/// Starts an operator for one region: `add-peer`, `remove-peer` or `transfer-leader`, each with a
+/// store.
 async fn plan(
     State(driver): State<Arc<Driver>>,
     Path((region, what, store)): Path<(u64, String, u64)>,
@@ -79,11 +81,19 @@ async fn plan(
         "add-peer" => Change::Add { to: store },
         "remove-peer" => Change::Remove { from: store },
         "transfer-leader" => Change::Transfer { to: store },
-        _ => return Err((StatusCode::NOT_FOUND, format!("`{what}` is no plan for a region\n"))),
+        _ => {
+            return Err((
+                StatusCode::NOT_FOUND,
+                format!(
+                    "`{what}` is not a command for a region: use `add-peer`, `remove-peer` or \
+             `transfer-leader`\n"
+                ),
+            ));
+        }
     };
     let taken = driver.tell(|cluster, times| cluster.admin(region, vec![change], times.uptime));
     match taken.map_err(|e| failed(&e))? {
-        Ok(()) => Ok("taken up\n".into_response()),
+        Ok(()) => Ok("accepted\n".into_response()),
         Err(why) => Err((StatusCode::BAD_REQUEST, format!("{why}\n"))),
     }
 }
@@ -91,7 +101,7 @@ async fn plan(
 fn change(done: Result<Result<(), proto::pdpb::Error>, tonic::Status>) -> Page {
     match done.map_err(|e| failed(&e))? {
         Ok(()) => Ok("done\n".into_response()),
-        Err(error) => Err((StatusCode::BAD_REQUEST, error.message)),
+        Err(error) => Err((StatusCode::BAD_REQUEST, error.message + "\n")),
     }
 }
 
@@ -99,17 +109,17 @@ fn as_json(cluster: &Cluster, times: Times) -> Value {
     let stores: Vec<Value> = cluster
         .stores()
         .map(|info| {
-            let shelf = cluster.regions().shelf(info.id()).cloned().unwrap_or_default();
+            let regions = cluster.regions().on_store(info.id()).cloned().unwrap_or_default();
             json!({
                 "id": info.id(),
                 "address": info.store.address,
                 "state": info.store.state().as_str_name(),
                 "health": format!("{:?}", info.health(times.uptime, cluster.config())),
                 "silent_ms": times.uptime.saturating_sub(info.heard),
-                "regions": shelf.peers(),
-                "leaders": shelf.leaders.len(),
-                "pending": shelf.pending.len(),
-                "size_mib": shelf.size,
+                "regions": regions.peers(),
+                "leaders": regions.leaders.len(),
+                "pending": regions.pending.len(),
+                "size_mib": regions.size >> 20,
             })
         })
         .collect();
@@ -138,7 +148,8 @@ fn as_json(cluster: &Cluster, times: Times) -> Value {
     })
 }
 
-// The names are PD's where it has one. All are made anew for each scrape: the cluster is the only place where numbers live.
+// The names are PD's where it has the same metric. All gauges are created for each scrape, so the
+// cluster is the only place that stores the numbers.
 fn gauges(cluster: &Cluster, times: Times) -> Result<Registry, prometheus::Error> {
     let registry = Registry::new();
     let family = |name: &str, help: &str, labels: &[&str]| {
@@ -154,16 +165,16 @@ fn gauges(cluster: &Cluster, times: Times) -> Result<Registry, prometheus::Error
     let store_status =
         family("pd_scheduler_store_status", "What each store has.", &["address", "store", "type"])?;
     for info in cluster.stores().filter(|info| !info.is_tombstone()) {
-        let shelf = cluster.regions().shelf(info.id()).cloned().unwrap_or_default();
+        let regions = cluster.regions().on_store(info.id()).cloned().unwrap_or_default();
         let store = info.id().to_string();
         let set = |kind: &str, n: usize| {
             let labels = [info.store.address.as_str(), &store, kind];
             store_status.with_label_values(&labels).set(whole(n));
         };
-        set("region_count", shelf.peers());
-        set("leader_count", shelf.leaders.len());
-        set("pending_peer_count", shelf.pending.len());
-        set("region_size", usize::try_from(shelf.size).unwrap_or(usize::MAX));
+        set("region_count", regions.peers());
+        set("leader_count", regions.leaders.len());
+        set("pending_peer_count", regions.pending.len());
+        set("region_size", usize::try_from(regions.size).unwrap_or(usize::MAX));
         set(
             "silent_ms",
             usize::try_from(times.uptime.saturating_sub(info.heard)).unwrap_or(usize::MAX),

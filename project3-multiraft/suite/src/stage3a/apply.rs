@@ -1,8 +1,8 @@
-//! A change is applied: what it makes of the group, and of what a leader knows.
+//! Applying a change: its effect on the members, and on the leader's progress.
 
 use proto::eraftpb::{ConfChange, MessageType};
-use raft_suite::mail::{accepted, of_kind, vote};
 use raft_suite::members::{self, add, add_learner, remove};
+use raft_suite::messages::{accepted, of_kind, vote};
 use raft_suite::notation;
 use raft_suite::protocol::{RaftNode, Role};
 use raft_suite::world::{Lab, Node, Setup, World, expect};
@@ -27,10 +27,13 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// What each change makes of voters and learners. A voter is never a learner at the same time, and a change that finds
-/// everything as it should be is none.
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
+/// A change gives exactly the voters and learners that the table at `conf::changed` names.
 ///
-/// Hint: the table at `conf::changed`.
+/// No node is a voter and a learner at the same time. A change that is already in effect changes
+/// nothing.
+///
+/// Hint: follow the table at `conf::changed`, row by row.
 fn a_change_makes_the_group_that_it_says(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [ConfChange; 10] = [
@@ -48,16 +51,16 @@ fn a_change_makes_the_group_that_it_says(run: &mut World) -> Outcome {
     for change in rows {
         let mut node = lab.node(Setup::of(1, &[1, 2, 3]).learners(&[4]))?;
         node.settle()?;
-        // Its answer is held against the table there.
+        // The world compares the answer with its own table.
         let answer = node.apply_change(&change)?;
         expect::that(
             answer.is_ok(),
-            "a good change is refused",
-            format!("of the members {{n1 n2 n3, learner n4}}: {}", members::show_change(&change)),
-            format!("it says: {}", answer.err().unwrap_or_default()),
+            "a valid change is refused",
+            format!("members {{n1 n2 n3, learner n4}}; change: {}", members::show_change(&change)),
+            format!("the node answered: {}", answer.err().unwrap_or_default()),
         )?;
     }
-    // One upon the other.
+    // Apply several changes in a row.
     let mut node = lab.node(Setup::of(1, &[1]))?;
     node.settle()?;
     for change in [add_learner(2), add(3), add(2), add_learner(3), remove(3), add(3), remove(1)] {
@@ -66,10 +69,12 @@ fn a_change_makes_the_group_that_it_says(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A group without voters could never decide anything again, not even to take somebody in. Such a change, if it ever
-/// gets into the log, changes nothing, on any replica.
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
+/// A change that would remove the last voter changes nothing, on any replica.
 ///
-/// Hint: look at what would be left, before you set it.
+/// A group without voters could never decide anything again, not even to add a member.
+///
+/// Hint: compute the new members and check them before you set them.
 fn a_change_of_the_last_voter_changes_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [remove(1), add_learner(1)] {
@@ -87,9 +92,12 @@ fn a_change_of_the_last_voter_changes_nothing(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Followers apply a change as their leader does: the next leader is one of them, and must know whom to ask.
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
+/// Followers apply membership changes, too.
 ///
-/// Hint: `apply_conf_change` sets the core's members whoever leads.
+/// The next leader is one of them, and must know whose votes it needs.
+///
+/// Hint: `apply_conf_change` sets the core's members on every node, not only on the leader.
 fn a_change_counts_on_a_follower_too(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -102,7 +110,7 @@ fn a_change_counts_on_a_follower_too(run: &mut World) -> Outcome {
     asked.sort_unstable();
     expect::that(
         asked == [2, 4],
-        "a candidate does not ask the voters of its group",
+        "a candidate does not ask exactly the voters of its group",
         "a follower of the group {n1 n2 n3} applied: remove n3, add n4; then it campaigned",
         format!("it asked {asked:?}"),
     )
@@ -113,27 +121,30 @@ fn matched(node: &mut Node, member: u64) -> Outcome<Option<u64>> {
     Ok(status.progress.iter().find(|(id, ..)| *id == member).map(|(_, matched, _)| *matched))
 }
 
-/// Of a new member nothing is known: it has no entry until it says so. A leader that took it for a copy of its log
-/// would count it, and commit what is on no majority.
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
+/// A new member does not count for an entry that it has not acknowledged.
 ///
-/// Hint: `match` of a new member is 0. And it must be sent what it lacks.
+/// A leader that assumes a copy of its log on the new member would commit entries that are not on a
+/// majority.
+///
+/// Hint: the `match` of a new member is 0. And the leader must send it the missing entries.
 fn a_new_member_has_nothing_yet(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = lead(&lab, Setup::of(1, &[1]).log(&[1, 1, 1]), &[])?;
+    let (mut node, mut peers) = lead(&lab, Setup::of(1, &[1]).log(&[1, 1, 1]), &[])?;
     node.impose(&add(2))?;
     let last = node.status()?.last_index;
     node.offer(b"a write")?;
-    let why = "n1 was the only voter, and added n2, which has not answered yet; then it proposed";
+    let why = "n1 was the only voter and added n2, which has not answered; then n1 got a write";
     let seen = matched(&mut node, 2)?;
     expect::that(
         seen == Some(0),
-        "a new member is taken for one that has entries",
+        "a new member counts as if it had entries",
         why,
         format!("match of n2 is {seen:?}"),
     )?;
     expect::commit(&mut node, last, why)?;
-    puppets.add(2);
-    puppets.beats(&mut node, 4)?;
+    peers.add(2);
+    peers.beats(&mut node, 4)?;
     let why = "n1 leads {n1 n2}; n2 answers now";
     expect::commit(&mut node, last + 1, why)?;
     let seen = matched(&mut node, 2)?;
@@ -145,10 +156,12 @@ fn a_new_member_has_nothing_yet(run: &mut World) -> Outcome {
     )
 }
 
-/// A change of one member says nothing about the others. What a leader knows of those, it keeps; also of one that is
-/// "added" a second time.
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
+/// A change of one member keeps the leader's progress of all others.
 ///
-/// Hint: an existing `Progress` stays as it is.
+/// This also holds for a member that is added a second time.
+///
+/// Hint: keep an existing `Progress` as it is.
 fn a_member_that_stays_is_known_as_before(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [add(2), add(1), add(4), add_learner(4), remove(3)] {
@@ -164,7 +177,7 @@ fn a_member_that_stays_is_known_as_before(run: &mut World) -> Outcome {
             let seen = matched(&mut node, id)?;
             expect::that(
                 seen == Some(before.last_index),
-                format!("what the leader knew of n{id} is forgotten"),
+                format!("the leader has lost its progress of n{id}"),
                 &why,
                 format!("match of n{id} is {seen:?}"),
             )?;
@@ -173,50 +186,59 @@ fn a_member_that_stays_is_known_as_before(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A learner that becomes a voter has its log already, and counts with it at once.
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
+/// A promoted learner keeps its progress.
 ///
-/// Hint: promotion moves a name from one list to the other, and touches no `Progress`.
+/// It already has the log, so it counts for a majority at once.
+///
+/// Hint: a promotion moves the id from one list to the other, and changes no `Progress`.
 fn a_promoted_learner_keeps_what_it_has(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = lead(&lab, Setup::of(1, &[1, 2]).learners(&[3]), &[2, 3])?;
+    let (mut node, mut peers) = lead(&lab, Setup::of(1, &[1, 2]).learners(&[3]), &[2, 3])?;
     node.impose(&add(3))?;
-    puppets.only(&[3]);
+    peers.only(&[3]);
     let sent = node.offer(b"a write")?;
-    puppets.talk(&mut node, sent)?;
-    puppets.beats(&mut node, 2)?;
+    peers.talk(&mut node, sent)?;
+    peers.beats(&mut node, 2)?;
     let last = node.status()?.last_index;
-    let why =
-        "n1 led {n1 n2, learner n3}, and promoted n3; of the next write n3 has a copy, n2 has none";
+    let why = "n1 led {n1 n2, learner n3} and promoted n3; n3 has the next write, n2 does not";
     expect::commit(&mut node, last, why)
 }
 
-/// An entry waits for a member that is slow. When that one is removed, the others are a majority, and have it: it is
-/// committed at once, since nobody else's answer will come.
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
+/// When a slow member is removed, entries that all others have are committed at once.
 ///
-/// Hint: after every change, look at the commit index again.
+/// The remaining members are a majority and have the entry. No further answer will come that could
+/// trigger the commit.
+///
+/// Hint: check the commit index again after every change.
 fn what_waited_for_the_removed_is_committed(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [(&[u64], &[u64], u64); 2] = [(&[2], &[], 2), (&[2, 3, 4], &[3], 4)];
     for (others, quick, slow) in rows {
-        let (mut node, mut puppets) = leader(&lab, others)?;
-        puppets.only(quick);
+        let (mut node, mut peers) = leader(&lab, others)?;
+        peers.only(quick);
         let sent = node.offer(b"a write")?;
-        puppets.talk(&mut node, sent)?;
+        peers.talk(&mut node, sent)?;
         let last = node.status()?.last_index;
         let group = others.len() + 1;
         let why = format!("of {group} voters {} have the write", 1 + quick.len());
         expect::commit(&mut node, last - 1, &why)?;
         node.impose(&remove(slow))?;
-        let why = format!("{why}; n{slow}, which has not, is removed");
+        let why = format!("{why}; n{slow}, which does not have it, is removed");
         expect::commit(&mut node, last, &why)?;
     }
     Ok(())
 }
 
-/// A leader that has applied its own removal belongs to the group no more: its copy of an entry does not count. If it
-/// did, an entry could be committed that is on a minority of the real members (thesis 4.2.2).
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
+/// A leader that has applied its own removal does not count for a majority.
 ///
-/// Hint: the core counts the voters of its configuration. Is it set when the leader itself is removed?
+/// Otherwise an entry could be committed that is only on a minority of the real members
+/// (thesis 4.2.2).
+///
+/// Hint: the core counts the voters of its configuration. Is it updated when the leader itself is
+/// removed?
 fn a_leader_that_is_removed_counts_no_more(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
@@ -225,14 +247,16 @@ fn a_leader_that_is_removed_counts_no_more(run: &mut World) -> Outcome {
     let last = node.status()?.last_index;
     node.impose(&remove(1))?;
     node.tell(accepted(2, 1, 1, last))?;
-    let why = "n1 led {n1 n2 n3}, had one write on its disk that nobody else had, and applied its own removal; then n2 acknowledged the write";
+    let why = "n1 led {n1 n2 n3} and applied its own removal; n1 and n2 have the last write";
     expect::commit(&mut node, before, why)
 }
 
-/// A late acknowledgement of a member that was removed is an answer of a stranger: it counts for nothing, and makes no
-/// member of it again.
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
+/// An acknowledgement of a removed member does not count, and does not make it a member again.
 ///
-/// Hint: progress is kept of members only, and answers make no new entries in it.
+/// Such an answer can arrive long after the removal.
+///
+/// Hint: keep progress for members only. An answer must not create a new `Progress`.
 fn an_acknowledgement_of_the_removed_does_not_count(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
@@ -240,17 +264,18 @@ fn an_acknowledgement_of_the_removed_does_not_count(run: &mut World) -> Outcome 
     node.impose(&remove(3))?;
     node.offer(b"a write")?;
     node.tell(accepted(3, 1, 1, before + 1))?;
-    let why = "n1 leads {n1 n2}; of its last write n2 has no copy; n3, which was removed, acknowledged it";
+    let why = "n1 leads {n1 n2}; only n3, which was removed, has acknowledged the last write";
     expect::commit(&mut node, before, why)?;
     let seen = matched(&mut node, 3)?;
-    expect::that(seen.is_none(), "a removed member is known again", why, format!("{seen:?}"))?;
+    expect::that(seen.is_none(), "a removed member has progress again", why, format!("{seen:?}"))?;
     node.tell(accepted(2, 1, 1, before + 1))?;
     expect::commit(&mut node, before + 1, "n1 leads {n1 n2}, and n2 has acknowledged the write")
 }
 
-/// A vote of a node that was removed does not count.
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
+/// A vote of a removed member does not count.
 ///
-/// Hint: votes are counted by voter of the candidate's configuration.
+/// Hint: count only the votes of voters in the candidate's configuration.
 fn a_vote_of_the_removed_does_not_count(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 4))?;
@@ -268,9 +293,10 @@ fn a_vote_of_the_removed_does_not_count(run: &mut World) -> Outcome {
     expect::role(&mut node, Role::Leader, 1, "n1 has the votes of both of {n1 n2}")
 }
 
-/// A voter that was added is needed for a majority, and counts for one.
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
+/// A new voter is asked for its vote, and majorities are counted with it.
 ///
-/// Hint: the quorum is made of the voters anew at each change.
+/// Hint: the quorum must be computed again from the voters after each change.
 fn a_new_voter_is_asked_and_counted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -282,7 +308,7 @@ fn a_new_voter_is_asked_and_counted(run: &mut World) -> Outcome {
     let why = "n4 was added to {n1 n2 n3}; n1 campaigned, and has its own vote and that of n2";
     expect::that(
         status.role == Role::Candidate,
-        "two votes of four are taken for a majority",
+        "two votes of four count as a majority",
         why,
         notation::status(1, &status),
     )?;

@@ -1,8 +1,8 @@
-//! Who may campaign, and who must not.
+//! The conditions under which a node may campaign.
 
 use proto::eraftpb::MessageType;
-use raft_suite::mail::{Mail, entry};
 use raft_suite::members;
+use raft_suite::messages::{Packet, entry};
 use raft_suite::protocol::{Input, RaftNode, Role};
 use raft_suite::world::{Lab, Node, Setup, World, expect};
 use sim::failure::Outcome;
@@ -21,7 +21,10 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A node whose members could change is a Raft node all the same: it elects, takes proposals and commits.
+// graded: 3A after 3A.look, chapter-3a.md#who-may-campaign
+/// A node whose members can change still elects leaders and commits writes.
+///
+/// It must behave like the Raft node of project 2.
 ///
 /// Hint: every tick, step and campaign ends with `look`.
 fn a_group_elects_and_commits_as_before(run: &mut World) -> Outcome {
@@ -37,18 +40,19 @@ fn a_group_elects_and_commits_as_before(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// Nothing makes it ask for votes.
+// Checks that the node never asks for votes: not after a timeout, not when its driver asks, and not
+// after a MsgTimeoutNow.
 fn expect_never_runs(node: &mut Node, who: &str) -> Outcome {
     let term = node.status()?.term;
     let why = |what: &str| format!("n{} {who}; {what}", node.id);
     let (waited, asked, told) = (
-        why("60 ticks went by without a word of a leader"),
+        why("60 ticks passed without a message from a leader"),
         why("its driver called `campaign`"),
         why("it got a MsgTimeoutNow"),
     );
-    let silent = |node: &mut Node, sent: &[Mail], why: &str| -> Outcome {
+    let silent = |node: &mut Node, sent: &[Packet], why: &str| -> Outcome {
         expect::none(sent, MessageType::MsgRequestVote, why)?;
-        expect::status(node, "a follower that waits", why, |s| {
+        expect::status(node, "a waiting follower", why, |s| {
             s.role == Role::Follower && s.term <= term.max(1)
         })
     };
@@ -60,18 +64,25 @@ fn expect_never_runs(node: &mut Node, who: &str) -> Outcome {
     silent(node, &sent, &told)
 }
 
-/// A peer that was created by a message knows of no members yet. It must wait for the leader's snapshot or log, however
-/// long: a group of nobody has no majority, and its votes for itself would be worth nothing.
+// graded: 3A after 3A.look, chapter-3a.md#who-may-campaign
+/// A node without members never campaigns.
 ///
-/// Hint: who is `promotable`? An empty configuration is one, too.
+/// A peer that was created by a message has no members yet. It must wait for the leader's snapshot
+/// or log, however long that takes. A group without members has no majority, so an election would
+/// mean nothing.
+///
+/// Hint: which nodes are `promotable`? An empty configuration needs an answer, too.
 fn a_peer_without_a_group_never_campaigns(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::of(4, &[]))?;
-    expect_never_runs(&mut node, "was created, and knows of no group")
+    expect_never_runs(&mut node, "was just created and has no members")
 }
 
-/// A learner receives the log and has no vote, so it does not campaign: not when it hears nothing, and not when
-/// somebody tells it to.
+// graded: 3A after 3A.look, chapter-3a.md#who-may-campaign
+/// A learner never campaigns.
+///
+/// It receives the log but has no vote. So it does not campaign after an election timeout, nor when
+/// it is told to.
 ///
 /// Hint: only a voter is `promotable`.
 fn a_learner_never_campaigns(run: &mut World) -> Outcome {
@@ -80,7 +91,10 @@ fn a_learner_never_campaigns(run: &mut World) -> Outcome {
     expect_never_runs(&mut node, "is a learner")
 }
 
-/// A node that is not in its own configuration was removed. If it ran, it would disturb a group that is content.
+// graded: 3A after 3A.look, chapter-3a.md#who-may-campaign
+/// A node that is not in its own configuration never campaigns.
+///
+/// It was removed. A campaign would only disturb a group that works.
 ///
 /// Hint: only a voter is `promotable`.
 fn a_node_outside_its_group_never_campaigns(run: &mut World) -> Outcome {
@@ -92,16 +106,16 @@ fn a_node_outside_its_group_never_campaigns(run: &mut World) -> Outcome {
 fn with_change<'l>(lab: &'l Lab<'l>) -> Outcome<Node<'l>> {
     let log = vec![entry(1, 1, b""), change_entry(2, 1, &members::add(4)), entry(3, 1, b"a write")];
     let setup = Setup::new(1, 3).entries(log).applied(1);
-    // Committed: the write behind the change is, too.
+    // The write after the change is committed, too.
     let mut node = lab.node(setup.commit(3))?;
-    // It is handed out, and the state machine takes its time.
+    // The entries are handed out, but the state machine has not applied them yet.
     while let Some(taken) = node.ready()? {
         node.persisted(taken.number)?;
     }
     Ok(node)
 }
 
-fn take_all(node: &mut Node) -> Outcome<Vec<Mail>> {
+fn take_all(node: &mut Node) -> Outcome<Vec<Packet>> {
     let mut sent = Vec::new();
     while let Some(taken) = node.ready()? {
         sent.extend(taken.messages);
@@ -110,15 +124,18 @@ fn take_all(node: &mut Node) -> Outcome<Vec<Mail>> {
     Ok(sent)
 }
 
-/// A change of members is committed, and this node has not applied it: it does not know yet who has a vote. It must
-/// not campaign before it does, or it could win with a majority of a group that is gone, while the new group has a
-/// leader of its own.
+// graded: 3A after 3A.look, chapter-3a.md#who-may-campaign
+/// A node does not campaign while a committed membership change is not applied.
 ///
-/// Hint: `conf::harmless` is the gate; the core asks it about each entry that is committed and not applied.
+/// It does not yet know who has a vote. It could win with a majority of the old group, while the
+/// new group already has a leader.
+///
+/// Hint: `conf::harmless` is the gate. The core asks it about each entry that is committed and not
+/// applied.
 fn who_has_a_change_to_apply_does_not_campaign(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = with_change(&lab)?;
-    let why = "entry 2 adds n4, and is committed; n1 has applied entry 1";
+    let why = "entry 2 adds n4 and is committed; n1 has applied only entry 1";
     for _ in 0..60 {
         let _ = node.order(Input::Tick)?;
         let sent = take_all(&mut node)?;
@@ -133,9 +150,11 @@ fn who_has_a_change_to_apply_does_not_campaign(run: &mut World) -> Outcome {
     expect::status(&mut node, "a follower", why, |s| s.role == Role::Follower)
 }
 
-/// Once the change is applied, the gate is open, and the new member is asked for its vote.
+// graded: 3A after 3A.apply, chapter-3a.md#who-may-campaign
+/// After a node has applied a membership change, it can campaign again and asks the new member for
+/// its vote.
 ///
-/// Hint: after `apply_conf_change` the core's members are the new ones.
+/// Hint: after `apply_conf_change`, the core has the new members.
 fn who_has_applied_the_change_campaigns_again(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = with_change(&lab)?;

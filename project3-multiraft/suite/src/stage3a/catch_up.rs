@@ -1,8 +1,8 @@
-//! Wishes that are granted: the transferee gets everything, and then the word.
+//! Transfers that the leader accepts: it sends the missing entries first, and then MsgTimeoutNow.
 
 use proto::eraftpb::MessageType;
-use raft_suite::mail::{accepted, request_vote};
 use raft_suite::members::remove;
+use raft_suite::messages::{accepted, request_vote};
 use raft_suite::protocol::{RaftNode, Role};
 use raft_suite::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
@@ -29,34 +29,38 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A transferee that has all of the leader's log is told to campaign, at once.
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+/// If the transferee has the leader's whole log, it gets a MsgTimeoutNow at once.
 ///
-/// Hint: nothing will come from it that you could wait for.
+/// Hint: the transferee will send no further answer that you could wait for.
 fn a_voter_that_has_everything_is_told_at_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let sent = node.transfer(3)?;
-    let why = "n1 leads {n1 n2 n3}, n3 has everything, and n1 was asked to hand over to n3";
+    let why = "n1 leads {n1 n2 n3}, n3 has the whole log, and n1 was asked to hand over to n3";
     let m = expect::one(&sent, MessageType::MsgTimeoutNow, why)?;
     expect::that(
         m.to == 3 && m.from == 1 && m.term == 1,
-        "the wrong node is told to campaign, or in the wrong term",
+        "MsgTimeoutNow has the wrong receiver, sender or term",
         why,
         raft_suite::notation::message(m),
     )
 }
 
-/// A transferee that lacks entries may lose the election, or win it and drop what clients still wait for. So it
-/// gets them first; the word follows with its last acknowledgement, and not before.
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+/// A transferee gets its MsgTimeoutNow only after it has acknowledged the leader's last entry.
 ///
-/// Hint: `match` of the transferee against the *last* index, whenever it has answered an append.
+/// Without the missing entries it may lose the election. Or it wins, and drops writes that clients
+/// still wait for.
+///
+/// Hint: after each answer to an append, compare the transferee's `match` with the *last* index.
 fn a_voter_that_is_behind_gets_everything_first(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = leader(&lab, &[2, 3])?;
-    puppets.only(&[2]);
+    let (mut node, mut peers) = leader(&lab, &[2, 3])?;
+    peers.only(&[2]);
     for _ in 0..3 {
         let sent = node.offer(b"a write")?;
-        puppets.talk(&mut node, sent)?;
+        peers.talk(&mut node, sent)?;
     }
     let last = node.status()?.last_index;
     let sent = node.transfer(3)?;
@@ -71,7 +75,7 @@ fn a_voter_that_is_behind_gets_everything_first(run: &mut World) -> Outcome {
     let now = format!("n1 is handing over to n3, which has acknowledged {last}, the last entry");
     expect::one(&sent, MessageType::MsgTimeoutNow, &now)?;
 
-    // Committed or not: what is in the leader's log is somebody's write.
+    // Entries that are not committed count, too: clients wait for them.
     let (mut node, _) = leader(&lab, &[2, 3])?;
     node.offer(b"a write")?;
     let last = node.status()?.last_index;
@@ -79,26 +83,30 @@ fn a_voter_that_is_behind_gets_everything_first(run: &mut World) -> Outcome {
     let why = format!("n1 leads; n3 has everything that is committed, and lacks entry {last}");
     expect::none(&sent, MessageType::MsgTimeoutNow, &why)?;
     let sent = node.tell(accepted(3, 1, 1, last))?;
-    let now = format!("{why}; then it has acknowledged it");
+    let now = format!("{why}; then n3 acknowledged it");
     expect::one(&sent, MessageType::MsgTimeoutNow, &now).map(drop)
 }
 
-/// Who is told campaigns without waiting for its election timeout, in the next term, and marks the request as made for
-/// the leader's sake: voters that protect their leader listen to it.
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+/// A node that gets a MsgTimeoutNow campaigns at once in the next term, and marks its request as a
+/// transfer.
 ///
-/// Hint: `CampaignKind::Transfer`. (It is the core that hears a MsgTimeoutNow.)
+/// It does not wait for its election timeout. The mark tells voters to answer even if they still
+/// protect their leader.
+///
+/// Hint: `CampaignKind::Transfer`. (The core itself handles MsgTimeoutNow.)
 fn the_told_campaigns_at_once_and_wins(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(3, 3).log(&[1]).applied(1))?;
     node.settle()?;
     let sent = node.tell(timeout_now(1, 3, 1))?;
-    let why = "n3 follows n1 in term 1, and got a MsgTimeoutNow";
+    let why = "n3 follows n1 in term 1 and got a MsgTimeoutNow";
     let m = expect::some(&sent, "a MsgRequestVote to n1", why, |m| {
         m.msg_type() == MessageType::MsgRequestVote && m.to == 1 && m.term == 2
     })?;
     expect::that(
         m.context.as_ref() == b"CampaignTransfer",
-        "the request does not say that the leader wants it",
+        "the request for votes is not marked as a transfer",
         why,
         format!("its context is {:?}", m.context),
     )?;
@@ -112,30 +120,34 @@ fn the_told_campaigns_at_once_and_wins(run: &mut World) -> Outcome {
     expect_works(&mut net, 3, why)
 }
 
-/// While it hands over, a leader appends nothing: no proposal, no change of members, and nothing that a follower passed
-/// on. One more entry, and the transferee is behind again.
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+/// During a transfer, a leader accepts no proposals.
+///
+/// This includes membership changes, and proposals that followers forward. Each further entry would
+/// put the transferee behind again.
 ///
 /// Hint: there are three ways in: `propose`, `propose_conf_change` and `step`.
 fn no_proposals_while_the_leader_hands_over(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = leader(&lab, &[2, 3])?;
-    puppets.only(&[2]);
+    let (mut node, mut peers) = leader(&lab, &[2, 3])?;
+    peers.only(&[2]);
     let sent = node.offer(b"a write")?;
-    puppets.talk(&mut node, sent)?;
+    peers.talk(&mut node, sent)?;
     node.transfer(3)?;
     let last = node.status()?.last_index;
-    let why = "n1 leads, and is handing over to n3, which lacks an entry";
+    let why = "n1 leads and is handing over to n3, which lacks an entry";
     expect_closed(&mut node, why)?;
     let _ = node.propose_change(&remove(2))?;
     expect_changes(&mut node, &[], why)?;
-    let brought = vec![raft_suite::mail::entry(0, 0, b"x"), change_entry(0, 0, &remove(2))];
+    let brought = vec![raft_suite::messages::entry(0, 0, b"x"), change_entry(0, 0, &remove(2))];
     node.deliver(&forward(2, 1, brought).into())?;
-    expect::status(&mut node, "ending its log where it did", why, |s| s.last_index == last)
+    expect::status(&mut node, "still at the same last index", why, |s| s.last_index == last)
 }
 
-/// Whoever asks last is right: the leader turns to the new transferee.
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+/// A request for another transferee replaces the transfer in progress.
 ///
-/// Hint: end the first transfer, then begin the second.
+/// Hint: end the first transfer, then start the second.
 fn a_later_wish_takes_the_place_of_the_first(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
@@ -148,24 +160,28 @@ fn a_later_wish_takes_the_place_of_the_first(run: &mut World) -> Outcome {
     expect_works(&mut net, 2, why)
 }
 
-/// A wish for the leader itself says: stay. It ends a transfer that is under way.
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+/// A request to hand over to the leader itself ends the transfer in progress.
 ///
-/// Hint: abort, and do nothing else.
+/// Hint: abort the transfer, and do nothing else.
 fn a_wish_for_the_leader_itself_ends_the_transfer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     net.isolate(3);
-    net.propose(1, b"n3 has not got this")?;
+    net.propose(1, b"n3 does not have this")?;
     net.transfer(1, 3)?;
     let why = "n1 is handing over to n3, which is cut off";
     expect_closed(net.node(1)?, why)?;
     net.transfer(1, 1)?;
-    expect_works(&mut net, 1, "n1 was asked to hand over to n3, which is cut off; then to itself")
+    expect_works(&mut net, 1, "n1 was asked to hand over to n3, which is cut off, then to itself")
 }
 
-/// A transferee whose missing entries are compacted gets a snapshot on the way, and takes over after it.
+// graded: 3A after 3A.give_up, chapter-3a.md#a-leader-hands-over
+/// A transferee that needs a snapshot gets it during the transfer, and then takes over.
 ///
-/// Hint: an acknowledgement is one, whatever it answers: an append or a snapshot.
+/// This happens if the leader has compacted the missing entries.
+///
+/// Hint: the acknowledgement of a snapshot counts like that of an append.
 fn a_voter_that_needs_a_snapshot_gets_one(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
@@ -180,39 +196,43 @@ fn a_voter_that_needs_a_snapshot_gets_one(run: &mut World) -> Outcome {
         net.tick(1)?;
     }
     let why = format!(
-        "n3 was cut off, and n1's log begins behind {applied}; n1 was asked to hand over to n3"
+        "n3 was cut off, and n1's log starts after entry {applied}; n1 was asked to hand over to n3"
     );
     net.expect_role(3, Role::Leader, &why)?;
     net.beats(3)?;
     expect_works(&mut net, 3, &why)
 }
 
-/// A leader that is deposed while it hands over has nothing to hand over any more.
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+/// A transfer ends when its leader steps down.
 ///
-/// Hint: the core changes its role by itself; look at it after each step.
+/// Hint: the core changes its role by itself. Check the role after each step.
 fn another_leader_ends_the_transfer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = leader(&lab, &[2, 3])?;
-    puppets.only(&[2]);
+    let (mut node, mut peers) = leader(&lab, &[2, 3])?;
+    peers.only(&[2]);
     let sent = node.offer(b"a write")?;
-    puppets.talk(&mut node, sent)?;
+    peers.talk(&mut node, sent)?;
     node.transfer(3)?;
     let last = node.status()?.last_index;
     node.tell(request_vote(2, 1, 2, (last, 1)))?;
-    let why = "n1 was handing over to n3 in term 1; n2 campaigns in term 2";
+    let why = "n1 was handing over to n3 in term 1; then n2 campaigned in term 2";
     expect::role(&mut node, Role::Follower, 2, why)?;
     let sent = node.tell(accepted(3, 1, 1, last))?;
     expect::none(&sent, MessageType::MsgTimeoutNow, &format!("{why}; then n3's last answer came"))
 }
 
-/// When a node leads again, the wish of its last leadership is void: it takes proposals, and tells nobody to campaign.
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+/// A node that leads again has forgotten the transfer of its earlier leadership.
+///
+/// It accepts proposals, and sends no MsgTimeoutNow.
 ///
 /// Hint: `look`.
 fn a_deposed_leader_forgets_the_transfer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     net.isolate(3);
-    net.propose(1, b"n3 has not got this")?;
+    net.propose(1, b"n3 does not have this")?;
     net.transfer(1, 3)?;
     net.campaign(2)?;
     let why = "n1 was handing over to n3, which is cut off; then n2 was elected";
@@ -226,15 +246,17 @@ fn a_deposed_leader_forgets_the_transfer(run: &mut World) -> Outcome {
     expect_works(&mut net, 1, why)
 }
 
-/// If the transferee is removed meanwhile, there is nobody to wait for: the leader goes on at once. If somebody else is, it waits on.
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+/// If the transferee is removed, the transfer ends at once; the removal of another member does not
+/// end it.
 ///
-/// Hint: `apply_conf_change` knows who has a vote from now on.
+/// Hint: `apply_conf_change` knows the new voters.
 fn a_transferee_that_is_removed_ends_the_transfer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = leader(&lab, &[2, 3, 4])?;
-    puppets.only(&[2, 4]);
-    let sent = node.offer(b"n3 has not got this")?;
-    puppets.talk(&mut node, sent)?;
+    let (mut node, mut peers) = leader(&lab, &[2, 3, 4])?;
+    peers.only(&[2, 4]);
+    let sent = node.offer(b"n3 does not have this")?;
+    peers.talk(&mut node, sent)?;
     node.transfer(3)?;
     let why = "n1 is handing over to n3, which is silent";
     expect_closed(&mut node, why)?;
@@ -244,16 +266,19 @@ fn a_transferee_that_is_removed_ends_the_transfer(run: &mut World) -> Outcome {
     expect_open(&mut node, "n1 was handing over to n3, which was removed")
 }
 
-/// Leadership goes round a group and back, and no write is lost on the way.
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+/// Leadership can move around a group repeatedly without losing a write.
 ///
-/// Hint: what is left over from the last time?
+/// Hint: which state is left over from the last transfer?
 fn leadership_goes_round(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     for (from, to) in [(1, 2), (2, 3), (3, 1), (1, 3), (3, 2)] {
         net.transfer(from, to)?;
-        let why =
-            format!("n{from} led, all were up to date, and it was asked to hand over to n{to}");
+        let why = format!(
+            "n{from} led, all nodes were up to date, and n{from} was asked to hand over to \
+                 n{to}"
+        );
         net.expect_role(to, Role::Leader, &why)?;
         net.beats(to)?;
         expect_works(&mut net, to, &why)?;
@@ -262,8 +287,8 @@ fn leadership_goes_round(run: &mut World) -> Outcome {
     let sent = std::mem::take(&mut net.sent);
     expect::that(
         told(&sent).len() == 5,
-        "five wishes are five transfers",
+        "five requests should be five transfers",
         "leadership went round five times",
-        format!("told to campaign, in this order: {:?}", told(&sent)),
+        format!("the receivers of MsgTimeoutNow, in order: {:?}", told(&sent)),
     )
 }

@@ -1,8 +1,8 @@
-//! Changes that a follower passes on to its leader.
+//! Changes that a follower forwards to its leader.
 
 use proto::eraftpb::{ConfChange, Entry, EntryType};
-use raft_suite::mail::entry;
 use raft_suite::members::{add, remove};
+use raft_suite::messages::entry;
 use raft_suite::notation;
 use raft_suite::protocol::RaftNode;
 use raft_suite::world::{Lab, Node, World, expect};
@@ -29,26 +29,31 @@ fn change(change: &ConfChange) -> Entry {
     change_entry(0, 0, change)
 }
 
-// The last entries of the log: type and whether there is data.
+// Returns the log's entries from index `from` on.
 fn tail(node: &mut Node, from: u64) -> Outcome<Vec<Entry>> {
     let last = node.status()?.last_index;
     Ok(node.log(from, last + 1)?.unwrap_or_default())
 }
 
-/// A follower passes on what it is asked. A change that comes so is taken like any other.
+// graded: 3A after 3A.sift, chapter-3a.md#what-a-follower-passes-on
+/// A leader treats a forwarded change like one that it was asked for itself.
 ///
-/// Hint: in `step`, what is good stays as it is.
+/// Followers forward proposals to their leader.
+///
+/// Hint: in `step`, valid proposals stay as they are.
 fn a_forwarded_change_is_taken(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     node.deliver(&forward(2, 1, vec![change(&add(4))]).into())?;
-    expect_changes(&mut node, &[add(4)], "n2 passed on `add n4`, and nothing speaks against it")
+    expect_changes(&mut node, &[add(4)], "n2 forwarded `add n4`, which is allowed now")
 }
 
-/// A change that may not be made now, in a message that brings other proposals, must not take these with it: it is
-/// replaced by an entry that does nothing, and the others keep their places.
+// graded: 3A after 3A.sift, chapter-3a.md#what-a-follower-passes-on
+/// A forwarded change that is not allowed now is replaced by an empty entry.
 ///
-/// Hint: what is left of it is an `EntryNormal` without data.
+/// Other proposals in the same message must not be lost with it, and they keep their positions.
+///
+/// Hint: the replacement is an `EntryNormal` without data.
 fn a_forwarded_change_that_may_not_be_made_becomes_an_empty_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
@@ -56,7 +61,7 @@ fn a_forwarded_change_that_may_not_be_made_becomes_an_empty_entry(run: &mut Worl
     let last = node.status()?.last_index;
     let brought = vec![write(b"x"), change(&add(5)), write(b"y")];
     node.deliver(&forward(2, 1, brought).into())?;
-    let why = "`add n4` is in the log of n1, not committed; n2 passed on: x, `add n5`, y";
+    let why = "`add n4` is in the log of n1 but not committed; n2 forwarded: x, `add n5`, y";
     expect_changes(&mut node, &[add(4)], why)?;
     let seen = tail(&mut node, last + 1)?;
     let kinds: Vec<(i32, &[u8])> =
@@ -64,59 +69,68 @@ fn a_forwarded_change_that_may_not_be_made_becomes_an_empty_entry(run: &mut Worl
     let normal = i32::from(EntryType::EntryNormal);
     expect::that(
         kinds == [(normal, &b"x"[..]), (normal, b""), (normal, b"y")],
-        "a change that may not be made is not replaced by an empty entry",
+        "a change that is not allowed is not replaced by an empty entry",
         why,
-        format!("the log goes on with {}: {kinds:?}", notation::entries(&seen)),
+        format!("the log continues with {}: {kinds:?}", notation::entries(&seen)),
     )
 }
 
-/// One message may bring two changes. Only the first is made: they would be in the log at the same time.
+// graded: 3A after 3A.sift, chapter-3a.md#what-a-follower-passes-on
+/// If one message brings several changes, at most one of them enters the log.
 ///
-/// Hint: the second one finds the first.
+/// Otherwise two changes would be in the log at the same time.
+///
+/// Hint: when you check the second change, the first is not in the log yet. You have to remember
+/// it.
 fn of_two_forwarded_changes_one_is_made(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let brought = vec![change(&add(4)), change(&remove(3)), write(b"y")];
     node.deliver(&forward(2, 1, brought).into())?;
-    expect_changes(&mut node, &[add(4)], "n2 passed on in one message: `add n4`, `remove n3`, y")
+    expect_changes(&mut node, &[add(4)], "n2 forwarded in one message: `add n4`, `remove n3`, y")
 }
 
-/// A change that was passed on is a change: until it is applied, nobody makes a second one.
+// graded: 3A after 3A.sift, chapter-3a.md#what-a-follower-passes-on
+/// A forwarded change blocks further changes until it is applied.
 ///
-/// Hint: `pending_conf_index` is where it stands in the log, not where the message ends.
+/// Hint: set `pending_conf_index` to the index of the change, not to that of the message's last
+/// entry.
 fn a_forwarded_change_blocks_the_next(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = leader(&lab, &[2, 3])?;
+    let (mut node, mut peers) = leader(&lab, &[2, 3])?;
     node.deliver(&forward(2, 1, vec![write(b"x"), change(&add(4)), write(b"y")]).into())?;
     let _ = node.propose_change(&add(5))?;
-    let why = "n2 passed on x, `add n4`, y; before anybody had it, n1 was asked for `add n5`";
+    let why = "n2 forwarded x, `add n4`, y; before these were committed, n1 was asked for `add n5`";
     expect_changes(&mut node, &[add(4)], why)?;
     node.deliver(&forward(3, 1, vec![change(&add(6))]).into())?;
-    let why = "n2 passed on x, `add n4`, y; before anybody had it, n3 passed on `add n6`";
+    let why = "n2 forwarded x, `add n4`, y; before these were committed, n3 forwarded `add n6`";
     expect_changes(&mut node, &[add(4)], why)?;
     let sent = node.settle()?;
-    puppets.talk(&mut node, sent)?;
-    puppets.beats(&mut node, 3)?;
+    peers.talk(&mut node, sent)?;
+    peers.beats(&mut node, 3)?;
     let _ = node.propose_change(&remove(3))?;
     let why = "`add n4` was committed and applied";
     expect_changes(&mut node, &[add(4), remove(3)], why)
 }
 
-/// A message is bytes from a network. What claims to be a change and cannot be read is not written into the log: every
-/// replica would fall over it.
+// graded: 3A after 3A.sift, chapter-3a.md#what-a-follower-passes-on
+/// A forwarded change that does not decode never enters the log.
 ///
-/// Hint: decode it before you let it in.
+/// Messages are bytes from a network. An entry that cannot be decoded would stop every replica that
+/// applies it.
+///
+/// Hint: decode the change before you accept it.
 fn a_change_that_cannot_be_read_does_not_get_in(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = leader(&lab, &[2, 3])?;
+    let (mut node, mut peers) = leader(&lab, &[2, 3])?;
     let nonsense = Entry { data: vec![0xff; 5].into(), ..change(&add(4)) };
     node.deliver(&forward(2, 1, vec![nonsense]).into())?;
-    let why = "n2 passed on a change whose bytes mean nothing";
+    let why = "n2 forwarded a change whose bytes do not decode";
     expect_changes(&mut node, &[], why)?;
     let sent = node.settle()?;
-    puppets.talk(&mut node, sent)?;
+    peers.talk(&mut node, sent)?;
     let sent = node.offer(b"a write")?;
-    puppets.talk(&mut node, sent)?;
+    peers.talk(&mut node, sent)?;
     let last = node.status()?.last_index;
     expect::commit(&mut node, last, why)
 }

@@ -1,9 +1,9 @@
-//! A transferee that does not take over.
+//! Transfers in which the transferee does not take over.
 
 use proto::eraftpb::MessageType;
-use raft_suite::mail::accepted;
+use raft_suite::messages::accepted;
 use raft_suite::protocol::RaftNode;
-use raft_suite::world::{Lab, Node, Puppets, World, expect};
+use raft_suite::world::{Lab, Node, ScriptedPeers, World, expect};
 use sim::failure::Outcome;
 use sim::harness::Test;
 
@@ -18,39 +18,46 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-// n1 leads; n3 is behind, and silent.
-fn to_the_silent<'l>(lab: &'l Lab<'l>) -> Outcome<(Node<'l>, Puppets)> {
-    let (mut node, mut puppets) = leader(lab, &[2, 3])?;
-    puppets.only(&[2]);
+// Returns n1 as leader, during a transfer to n3, which is behind and does not answer.
+fn to_the_silent<'l>(lab: &'l Lab<'l>) -> Outcome<(Node<'l>, ScriptedPeers)> {
+    let (mut node, mut peers) = leader(lab, &[2, 3])?;
+    peers.only(&[2]);
     let sent = node.offer(b"a write")?;
-    puppets.talk(&mut node, sent)?;
+    peers.talk(&mut node, sent)?;
     node.transfer(3)?;
-    Ok((node, puppets))
+    Ok((node, peers))
 }
 
-/// A transferee that is dead never answers. A leader waits for it an election timeout, no longer: clients wait, too.
+// graded: 3A after 3A.give_up, chapter-3a.md#a-leader-gives-up
+/// A leader ends a transfer if the transferee has not taken over within an election timeout.
 ///
-/// Hint: count ticks from the beginning of the transfer.
+/// Clients wait during a transfer, and a dead transferee would never answer.
+///
+/// Hint: count the ticks since the transfer started.
 fn a_transfer_is_given_up_after_an_election_timeout(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = to_the_silent(&lab)?;
-    puppets.beats(&mut node, 5)?;
-    let why = "n1 began to hand over to n3 five ticks ago; n3 is silent, the election timeout is 10 ticks";
+    let (mut node, mut peers) = to_the_silent(&lab)?;
+    peers.beats(&mut node, 5)?;
+    let why = "n1 has waited five ticks for n3, which is silent; the election timeout is 10 ticks";
     expect_closed(&mut node, why)?;
-    puppets.beats(&mut node, 6)?;
-    let why = "n1 began to hand over to n3 eleven ticks ago; n3 is silent, the election timeout is 10 ticks";
+    peers.beats(&mut node, 6)?;
+    let why =
+        "n1 has waited eleven ticks for n3, which is silent; the election timeout is 10 ticks";
     expect_open(&mut node, why)
 }
 
-/// Whoever wishes may say so again and again. The leader's patience is counted from the first time; else impatient
-/// people could keep a group silent for ever.
+// graded: 3A after 3A.give_up, chapter-3a.md#a-leader-gives-up
+/// A repeated request for the same transferee does not extend the transfer.
 ///
-/// Hint: the same transferee again is nothing new.
+/// The timeout counts from the first request. Otherwise a client that keeps asking could stop the
+/// group's writes forever.
+///
+/// Hint: if the transferee is the same, do nothing.
 fn the_same_wish_twice_does_not_begin_anew(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = to_the_silent(&lab)?;
+    let (mut node, mut peers) = to_the_silent(&lab)?;
     for _ in 0..11 {
-        puppets.beats(&mut node, 1)?;
+        peers.beats(&mut node, 1)?;
         let status = node.status()?;
         if node.propose(b"a write")?.is_ok() && node.status()?.last_index > status.last_index {
             return Ok(());
@@ -59,27 +66,34 @@ fn the_same_wish_twice_does_not_begin_anew(run: &mut World) -> Outcome {
     }
     expect_open(
         &mut node,
-        "n1 began to hand over to n3 eleven ticks ago, and was asked for the same again each tick; n3 is silent",
+        "n1 started to hand over to n3 eleven ticks ago, and got the same request again each tick; \
+         n3 is silent",
     )
 }
 
-/// After it gave up, a leader tells the transferee nothing, even if that answers at last: it has taken proposals again.
+// graded: 3A after 3A.give_up, chapter-3a.md#a-leader-gives-up
+/// After a transfer has timed out, its transferee gets no MsgTimeoutNow.
 ///
-/// Hint: whoever gives up forgets whom.
+/// The leader accepts proposals again, even if the transferee answers late.
+///
+/// Hint: forget the transferee when you end the transfer.
 fn a_transfer_that_was_given_up_is_over(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = to_the_silent(&lab)?;
-    puppets.beats(&mut node, 11)?;
+    let (mut node, mut peers) = to_the_silent(&lab)?;
+    peers.beats(&mut node, 11)?;
     let last = node.status()?.last_index;
     let sent = node.tell(accepted(3, 1, 1, last))?;
-    let why = "n1 gave up to hand over to n3; then n3 acknowledged everything";
+    let why = "n1's transfer to n3 has timed out; then n3 acknowledged the whole log";
     expect::none(&sent, MessageType::MsgTimeoutNow, why)?;
     expect_open(&mut node, why)
 }
 
-/// The word may be lost on its way. Then nobody campaigns, and the leader goes on after a while, with nothing lost.
+// graded: 3A after 3A.give_up, chapter-3a.md#a-leader-gives-up
+/// If a MsgTimeoutNow is lost, the old leader accepts proposals again after the timeout.
 ///
-/// Hint: to have told somebody is not to be rid of it.
+/// No write is lost, and a later transfer works.
+///
+/// Hint: a leader that has sent the message still leads.
 fn a_lost_word_does_no_harm(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
@@ -89,8 +103,8 @@ fn a_lost_word_does_no_harm(run: &mut World) -> Outcome {
     for _ in 0..11 {
         net.tick(1)?;
     }
-    expect_works(&mut net, 1, "n1 told n3 to campaign, and that was lost; eleven ticks ago")?;
+    expect_works(&mut net, 1, "n1's MsgTimeoutNow to n3 was lost eleven ticks ago")?;
     net.transfer(1, 3)?;
     net.beats(3)?;
-    expect_works(&mut net, 3, "n1 was asked once more to hand over to n3")
+    expect_works(&mut net, 3, "n1 was asked again to hand over to n3")
 }

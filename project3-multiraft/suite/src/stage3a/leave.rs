@@ -1,4 +1,4 @@
-//! The leader itself goes.
+//! The leader removes itself.
 
 use proto::eraftpb::MessageType;
 use raft_suite::members::{add, add_learner, remove};
@@ -19,21 +19,24 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A leader may propose its own removal. When it has applied it, it is gone; the others are a majority of the old group
-/// and of the new, and elect a leader, whether or not they have heard that the removal is committed.
+// graded: 3A after 3A.go, chapter-3a.md#the-leader-goes
+/// A leader of three or more voters can remove itself, and the others elect a new leader.
 ///
-/// Hint: nothing special; a leader counts itself until it has applied it.
+/// The two others are a majority of both the old and the new group. So this works even if they have
+/// not heard yet that the removal is committed.
+///
+/// Hint: nothing special is needed. A leader counts itself until it has applied the removal.
 fn a_leader_of_three_may_go(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for heard in [true, false] {
         let mut net = led_group(&lab, 3)?;
         if !heard {
-            // The others have the entry, and do not know that it is committed.
+            // The others have the entry, but do not know that it is committed.
             net.late.insert(2);
             net.late.insert(3);
         }
         net.change(1, &remove(1))?;
-        let why = "n1 led {n1 n2 n3}, and was asked to remove itself";
+        let why = "n1 led {n1 n2 n3} and was asked to remove itself";
         net.expect_members(1, &[2, 3], &[], why)?;
         net.destroy(1);
         if !heard {
@@ -48,9 +51,12 @@ fn a_leader_of_three_may_go(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A leader that has applied its own removal appends nothing more: it would not be there to see the end of it.
+// graded: 3A after 3A.go, chapter-3a.md#the-leader-goes
+/// A leader that has applied its own removal appends no more entries.
 ///
-/// Hint: the core refuses by itself, if its members were set.
+/// The leader will be destroyed soon, perhaps before these entries are committed.
+///
+/// Hint: the core refuses proposals without your help, once its members are updated.
 fn a_removed_leader_takes_no_proposals(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
@@ -58,17 +64,20 @@ fn a_removed_leader_takes_no_proposals(run: &mut World) -> Outcome {
     let before = net.status(1)?.last_index;
     let _ = net.try_propose(1, b"a write")?;
     let _ = net.try_change(1, &remove(2))?;
-    let why = "n1 led {n1 n2 n3}, has applied its own removal, and got a proposal and a change";
+    let why = "n1 led {n1 n2 n3} and has applied its own removal; then it got a write and a change";
     let last = net.status(1)?.last_index;
-    let seen = format!("its log ended at {before}, and ends at {last}");
-    expect::that(last == before, "a leader that is no member appends entries", why, seen)
+    let seen = format!("its log ended at {before}, and now ends at {last}");
+    expect::that(last == before, "a leader that is not a member appends entries", why, seen)
 }
 
-/// One of two voters cannot just go. Both must have the removal before it is committed; if the leader is destroyed
-/// before the other has heard that it is, the other waits for a vote of the dead for ever. So the leader hands over
-/// first, and the next leader removes it.
+// graded: 3A after 3A.go, chapter-3a.md#the-leader-goes
+/// A leader with only one other voter hands over before it gives up its own vote.
 ///
-/// Hint: in `propose_conf_change`: `must_go_to`.
+/// Both voters must have the removal before it is committed. Suppose the leader is then destroyed
+/// before the other voter hears of the commit. The other would wait forever for the vote of a dead
+/// node. So the leader hands over first, and the new leader removes the old one.
+///
+/// Hint: `propose_conf_change` calls `must_go_to`.
 fn one_of_two_hands_over_before_it_goes(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [remove(1), add_learner(1)] {
@@ -77,7 +86,7 @@ fn one_of_two_hands_over_before_it_goes(run: &mut World) -> Outcome {
         let _ = net.try_change(1, &change)?;
         let why = "n1 led {n1 n2}, and was asked to give up its vote";
         expect_changes(net.node(1)?, &[], why)?;
-        net.expect_role(2, Role::Leader, &format!("{why}; n2 has everything"))?;
+        net.expect_role(2, Role::Leader, &format!("{why}; n2 has the whole log"))?;
         net.beats(2)?;
         net.change(2, &change)?;
         net.beats(2)?;
@@ -87,9 +96,12 @@ fn one_of_two_hands_over_before_it_goes(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// If the other one does not take over, nothing has happened: the leader of two leads on.
+// graded: 3A after 3A.go, chapter-3a.md#the-leader-goes
+/// If the other of two voters does not take over, the leader continues to lead.
 ///
-/// Hint: a transfer that is given up after an election timeout.
+/// The removal was not proposed, so both are still members.
+///
+/// Hint: this is a transfer that times out after an election timeout.
 fn one_of_two_stays_if_the_other_is_silent(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 2)?;
@@ -100,23 +112,26 @@ fn one_of_two_stays_if_the_other_is_silent(run: &mut World) -> Outcome {
     }
     net.heal();
     net.beats(1)?;
-    let why = "n1 leads {n1 n2}, was asked to remove itself when n2 was cut off; n2 is back";
+    let why = "n1 leads {n1 n2} and was asked to remove itself while n2 was cut off; n2 is back";
     expect_changes(net.node(1)?, &[], why)?;
     net.expect_members(1, &[1, 2], &[], why)?;
     expect_works(&mut net, 1, why)
 }
 
-/// To remove the *other* one of two is no trouble: the leader knows that it is committed. Neither is a change of the leader that
-/// leaves it its vote.
+// graded: 3A after 3A.go, chapter-3a.md#the-leader-goes
+/// A leader removes the *other* of two voters without a transfer.
 ///
-/// Hint: only whoever gives up its own vote has to think of the other.
+/// The leader stays, and knows that the removal is committed. A change that leaves the leader a
+/// voter needs no transfer either.
+///
+/// Hint: only a leader that gives up its own vote has to hand over first.
 fn the_other_of_two_may_be_removed(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 2)?;
     net.change(1, &add(1))?;
     net.change(1, &remove(2))?;
     net.destroy(2);
-    let why = "n1 led {n1 n2}, was made a voter, which it was, and n2 was removed";
+    let why = "n1 led {n1 n2}; it was added as a voter again, and n2 was removed";
     expect::none(&net.sent, MessageType::MsgTimeoutNow, why)?;
     net.expect_members(1, &[1], &[], why)?;
     expect_works(&mut net, 1, why)

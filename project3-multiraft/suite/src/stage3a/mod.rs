@@ -1,8 +1,8 @@
-//! Stage 3A: members change, and leaders hand over (thesis, chapter 4 and section 3.10).
+//! Stage 3A: membership changes and leadership transfers (thesis, chapter 4 and section 3.10).
 //!
-//! The world is `raft_suite`'s: a node is asked the same questions as in project 2, and three more
-//! (`ProposeConfChange`, `ApplyConfChange`, `TransferLeader`). A committed change of members is applied by the world, which
-//! knows what each change means, and holds the node's answer against that.
+//! The world is that of `raft_suite`. A node gets the same inputs as in project 2, and three more:
+//! `ProposeConfChange`, `ApplyConfChange` and `TransferLeader`. The world applies committed
+//! membership changes. It knows the result of each change, and compares the node's answer with it.
 
 mod apply;
 mod campaign;
@@ -19,7 +19,7 @@ mod transfer;
 use raft_suite::protocol::RaftNode;
 use sim::harness::Test;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<RaftNode>> {
     [
         campaign::tests(),

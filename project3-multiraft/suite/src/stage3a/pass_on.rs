@@ -1,7 +1,7 @@
-//! Wishes that come to a follower, or over the network.
+//! Transfer requests that reach a follower, or arrive over the network.
 
 use proto::eraftpb::MessageType;
-use raft_suite::mail::heartbeat;
+use raft_suite::messages::heartbeat;
 use raft_suite::notation;
 use raft_suite::protocol::{RaftNode, Role};
 use raft_suite::world::{Lab, Setup, World, expect};
@@ -19,73 +19,84 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A follower cannot hand over what it has not got. It passes the wish on to its leader: in the name of the transferee,
-/// since `from` is how that message names it (as in etcd and raft-rs).
+// graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over
+/// A follower forwards a transfer request to its leader, with the transferee as sender.
 ///
-/// Hint: `send` fills in only what is empty.
+/// A follower cannot hand over leadership itself. The `from` field names the transferee, as in etcd
+/// and raft-rs.
+///
+/// Hint: `send` fills in only empty fields.
 fn a_follower_passes_the_wish_on(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(2, 3).term(1))?;
     node.tell(heartbeat(1, 2, 1, 0))?;
     let sent = node.transfer(3)?;
-    let why = "n2 follows n1 in term 1, and was asked to see to it that n3 leads";
+    let why = "n2 follows n1 in term 1 and was asked to transfer leadership to n3";
     let m = expect::one(&sent, MessageType::MsgTransferLeader, why)?;
     expect::that(
         (m.from, m.to, m.term) == (3, 1, 1),
-        "the wish is not passed on as it should be",
+        "the forwarded transfer request is wrong",
         why,
-        format!("sent: {}; from is n3, the receiver n1, the term 1", notation::message(m)),
+        format!("sent: {}; it should be from n3 to n1, in term 1", notation::message(m)),
     )
 }
 
-/// A leader grants a wish that comes over the network as one of its own, also if it names no receiver. A node that can do
-/// nothing about it drops it: that is no error.
+// graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over
+/// A leader treats a MsgTransferLeader like a request of its own driver, even if the message names
+/// no receiver.
 ///
-/// Hint: `m.from` shall lead.
+/// A node that cannot fulfil the request drops it without an error.
+///
+/// Hint: `m.from` is the transferee.
 fn a_wish_over_the_network_is_granted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for to in [1, 0] {
         let (mut node, _) = leader(&lab, &[2, 3])?;
         let sent = node.tell(wish(3, to, 1))?;
-        let why =
-            "n1 leads term 1, n3 has everything, and the wish that n3 leads came over the network";
+        let why = "n1 leads term 1, n3 has the whole log, and a request to hand over to n3 came by \
+             message";
         let m = expect::one(&sent, MessageType::MsgTimeoutNow, why)?;
-        expect::that(m.to == 3, "somebody else is told", why, notation::message(m))?;
+        expect::that(m.to == 3, "the wrong node is told to campaign", why, notation::message(m))?;
     }
     let mut node = lab.node(Setup::new(1, 3).term(1))?;
     let sent = node.tell(wish(3, 1, 1))?;
-    let why = "n1 knows no leader of term 1, and the wish that n3 leads came over the network";
+    let why = "n1 knows no leader of term 1, and a request to hand over to n3 came by message";
     expect::none(&sent, MessageType::MsgTransferLeader, why)?;
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let sent = node.tell(wish(9, 1, 1))?;
-    let why = "n1 leads {n1 n2 n3}, and the wish that n9 leads came over the network";
+    let why = "n1 leads {n1 n2 n3}, and a request to hand over to n9 came by message";
     expect::none(&sent, MessageType::MsgTimeoutNow, why)?;
     expect_open(&mut node, why)
 }
 
-/// A wish that was uttered in an earlier term was about another leadership.
+// graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over
+/// A leader ignores a transfer request from another term.
 ///
-/// Hint: the term rule, for a message that the core does not see.
+/// The request was about another leadership.
+///
+/// Hint: apply the term rule yourself: the core does not see this message.
 fn a_wish_of_another_term_is_void(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).log(&[1, 1, 4]).applied(3);
     let (mut node, _) = super::scene::lead(&lab, setup, &[2, 3])?;
     let sent = node.tell(wish(3, 1, 4))?;
-    let why = "n1 leads term 5; the wish that n3 leads is of term 4";
+    let why = "n1 leads term 5; the request to hand over to n3 is of term 4";
     expect::none(&sent, MessageType::MsgTimeoutNow, why)?;
     expect_open(&mut node, why)
 }
 
-/// The whole way: a follower is asked, the leader hands over, whoever was meant leads.
+// graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over
+/// A transfer request works on any node: the follower forwards it, the leader hands over, and the
+/// transferee leads.
 ///
-/// Hint: this is the way that a scheduler's wish takes which comes to the wrong store.
+/// Hint: a scheduler's order takes this path if it reaches the wrong store.
 fn a_follower_that_wants_to_lead_asks_its_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     net.transfer(3, 3)?;
-    net.expect_role(3, Role::Leader, "n3, a follower, was asked to see to it that it leads")?;
+    net.expect_role(3, Role::Leader, "n3, a follower, was asked to transfer leadership to itself")?;
     net.beats(3)?;
     net.transfer(1, 2)?;
     net.beats(2)?;
-    expect_works(&mut net, 2, "n3 led; n1, a follower, was asked to see to it that n2 leads")
+    expect_works(&mut net, 2, "n3 led; n1, a follower, was asked to transfer leadership to n2")
 }

@@ -1,8 +1,8 @@
-//! A change is proposed: one at a time, and not too early.
+//! Proposing a change: one at a time, and not too early in a term.
 
 use proto::eraftpb::MessageType;
-use raft_suite::mail::{accepted, entry, vote};
 use raft_suite::members::{add, add_learner, remove};
+use raft_suite::messages::{accepted, entry, vote};
 use raft_suite::protocol::{RaftNode, Role};
 use raft_suite::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
@@ -26,15 +26,17 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A change is an entry of the log as any other, of a type of its own, and it is sent and committed as one.
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+/// A membership change is a log entry of its own type, and is replicated and committed like any
+/// other.
 ///
 /// Hint: `raw.propose_entry` with `EntryType::EntryConfChange`.
 fn a_proposed_change_stands_in_the_log(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = lead(&lab, Setup::of(1, &[1]), &[])?;
     let taken = node.propose_change(&add(2))?;
-    let why = "n1, the only voter, has applied an entry of its term, and was asked to add n2";
-    expect::that(taken.is_ok(), "a good change is refused", why, format!("{taken:?}"))?;
+    let why = "n1 is the only voter, has applied an entry of its term, and was asked to add n2";
+    expect::that(taken.is_ok(), "a valid change is refused", why, format!("{taken:?}"))?;
     expect_changes(&mut node, &[add(2)], why)?;
     node.settle()?;
     let members = node.conf().voters.clone();
@@ -46,9 +48,12 @@ fn a_proposed_change_stands_in_the_log(run: &mut World) -> Outcome {
     )
 }
 
-/// A group of three takes in a fourth, lets an old one go, and works all the while.
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+/// A group stays able to commit while members are added and removed.
 ///
-/// Hint: this is the whole of it; the smaller tests say which part is wrong.
+/// The test adds a fourth node to a group of three, and then removes an old one.
+///
+/// Hint: this test covers everything at once. The smaller tests show which part is wrong.
 fn a_group_grows_and_shrinks(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
@@ -62,7 +67,7 @@ fn a_group_grows_and_shrinks(run: &mut World) -> Outcome {
     net.isolate(2);
     net.change(1, &remove(2))?;
     net.beats(1)?;
-    let why = "n1 leads {n1 n2 n3 n4}; n2 is cut off, and is removed";
+    let why = "n1 leads {n1 n2 n3 n4}; n2 is cut off and was removed";
     for id in [1, 3, 4] {
         net.expect_members(id, &[1, 3, 4], &[], why)?;
     }
@@ -74,11 +79,14 @@ fn a_group_grows_and_shrinks(run: &mut World) -> Outcome {
     expect_works(&mut net, 4, "n4 was added; of {n1 n3 n4}, n3 and n4 are up")
 }
 
-/// While a change is in the log and not applied, a second one is not taken: the two together could make a group of which
-/// a majority has no node in common with one of the old.
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+/// A leader accepts no second change before it has applied the first.
 ///
-/// Hint: `pending_conf_index` against what is *applied*. Committed is not enough: until it is applied here, this leader
-/// still counts by the old group.
+/// Two changes at once could create a group with a majority that shares no node with a majority of
+/// the old group.
+///
+/// Hint: compare `pending_conf_index` with the *applied* index. The committed index is not enough:
+/// until the change is applied here, this leader counts votes by the old members.
 fn one_change_at_a_time(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
@@ -87,7 +95,7 @@ fn one_change_at_a_time(run: &mut World) -> Outcome {
     net.ignore(MessageType::MsgAppend);
     net.change(1, &add(4))?;
     let _ = net.try_change(1, &add(5))?;
-    let why = "n1 leads {n1 n2 n3}; `add n4` is in its log, and nobody else has it";
+    let why = "n1 leads {n1 n2 n3}; `add n4` is only in its own log";
     expect_changes(net.node(1)?, &[add(4)], why)?;
     net.heal();
     net.late.insert(1);
@@ -102,9 +110,11 @@ fn one_change_at_a_time(run: &mut World) -> Outcome {
     net.expect_members(1, &[1, 2, 3, 4, 5], &[], why)
 }
 
-/// A new leader may not change the members before an entry of its own term is committed, and applied here. Until then
-/// there may be an entry of an earlier leader somewhere, committed by a group that this one does not know (Ongaro's
-/// correction of 2015 to the thesis, 4.1).
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+/// A new leader accepts no change before it has applied an entry of its own term.
+///
+/// Until then, an entry of an earlier leader may have been committed by a group that this leader
+/// does not know (thesis 4.1, as corrected in 2015).
 ///
 /// Hint: when a node becomes leader, the last index of its log is its own first entry.
 fn a_new_leader_waits_for_its_own_first_entry(run: &mut World) -> Outcome {
@@ -112,7 +122,8 @@ fn a_new_leader_waits_for_its_own_first_entry(run: &mut World) -> Outcome {
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1]).applied(2))?;
     node.campaign()?;
     node.tell(vote(2, 1, 2, true))?;
-    let why = "n1 was elected in term 2, has applied all of term 1, and nobody has its first entry";
+    let why =
+        "n1 was elected in term 2 and has applied all of term 1; its first entry is not committed";
     expect::role(&mut node, Role::Leader, 2, why)?;
     let _ = node.propose_change(&add(4))?;
     expect_changes(&mut node, &[], why)?;
@@ -121,15 +132,15 @@ fn a_new_leader_waits_for_its_own_first_entry(run: &mut World) -> Outcome {
     node.tell(accepted(2, 1, 2, last))?;
     let taken = node.propose_change(&add(4))?;
     let why = "n1 leads term 2, and has applied its first entry";
-    expect::that(taken.is_ok(), "a good change is refused", why, format!("{taken:?}"))?;
+    expect::that(taken.is_ok(), "a valid change is refused", why, format!("{taken:?}"))?;
     expect_changes(&mut node, &[add(4)], why)
 }
 
-/// A new leader's log may end with a change that an earlier leader proposed. Until that is applied, or is known not to
-/// exist, there is no second one.
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+/// A new leader accepts no change while one of an earlier leader may be in its log and not applied.
 ///
-/// Hint: at each step from follower to leader, `pending_conf_index` is the end of the log. Nobody has to look
-/// for a change in it.
+/// Hint: whenever a follower becomes leader, set `pending_conf_index` to the end of the log. There
+/// is no need to search the log for a change.
 fn a_new_leader_waits_for_the_tail_of_its_log(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let log = || vec![entry(1, 1, b""), change_entry(2, 1, &add(4))];
@@ -138,7 +149,7 @@ fn a_new_leader_waits_for_the_tail_of_its_log(run: &mut World) -> Outcome {
     net.late.insert(1);
     net.campaign(1)?;
     net.beats(1)?;
-    let why = "n1 leads term 2; `add n4` of term 1 is in its log, is committed now, and not applied on n1";
+    let why = "n1 leads term 2; `add n4` of term 1 is committed, but n1 has not applied it";
     let _ = net.try_change(1, &add(5))?;
     expect_changes(net.node(1)?, &[add(4)], why)?;
     net.expect_members(1, &[1, 2, 3], &[], why)?;
@@ -148,10 +159,12 @@ fn a_new_leader_waits_for_the_tail_of_its_log(run: &mut World) -> Outcome {
     net.expect_members(1, &[1, 2, 3], &[], "n4 was added, and removed again")
 }
 
-/// What a leader remembers of changes is of one leadership. A change that was lost with the last one must not block
-/// the next.
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+/// A change that was lost with an earlier leadership does not block a later one.
 ///
-/// Hint: `look` starts over whenever the term that this node leads is another.
+/// A leader's state about changes is valid for one term only.
+///
+/// Hint: `look` resets this state whenever this node leads a different term than before, or none.
 fn a_second_leadership_begins_anew(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
@@ -165,32 +178,38 @@ fn a_second_leadership_begins_anew(run: &mut World) -> Outcome {
     net.beats(2)?;
     net.campaign(1)?;
     net.beats(1)?;
-    let why = "n1 led, and proposed `add n4` when it was cut off; n2 led, and the change was lost; n1 leads again";
+    let why = "n1 led, and its change `add n4` was lost when n2 took over; now n1 leads again";
     expect_changes(net.node(1)?, &[], why)?;
     net.change(1, &remove(3))?;
     net.expect_members(1, &[1, 2], &[], why)
 }
 
-/// Whoever asks for a change may ask twice, for the answer may be lost. Adding a member, or removing a stranger, changes
-/// nothing, and blocks nothing.
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+/// A change that is already in effect changes no members, and does not block later changes.
 ///
-/// Hint: it goes through the log like any other; what is done with it is `conf::changed`.
+/// A client that lost the answer asks again. So a member may be added twice, or an unknown node
+/// removed.
+///
+/// Hint: such a change goes through the log like any other. `conf::changed` decides its effect.
 fn a_change_that_changes_nothing_is_harmless(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     for change in [add(2), add(2), remove(9), add(3)] {
         net.change(1, &change)?;
         net.beats(1)?;
-        net.expect_members(1, &[1, 2, 3], &[], "what was asked for is so already")?;
+        net.expect_members(1, &[1, 2, 3], &[], "the change is already in effect")?;
     }
-    expect_works(&mut net, 1, "n1 leads {n1 n2 n3}, and was asked for what is so already")?;
+    expect_works(&mut net, 1, "n1 leads {n1 n2 n3}; the changes were already in effect")?;
     net.change(1, &remove(3))?;
     net.expect_members(1, &[1, 2], &[], "then n3 was removed")
 }
 
-/// The last voter can neither go nor become a learner: nobody would be left to decide anything.
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+/// The last voter is never removed or turned into a learner.
 ///
-/// Hint: a change that `conf::changed` refuses is not proposed.
+/// Otherwise the group could never decide anything again.
+///
+/// Hint: do not propose a change that `conf::changed` refuses.
 fn the_last_voter_stays(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [remove(1), add_learner(1)] {
@@ -200,7 +219,7 @@ fn the_last_voter_stays(run: &mut World) -> Outcome {
         net.beats(1)?;
         let _ = net.try_change(1, &change)?;
         net.beats(1)?;
-        let why = "n1 is the only voter, and was asked to give up its vote";
+        let why = "n1 is the only voter and was asked to give up its vote";
         net.expect_members(1, &[1], &[2], why)?;
         expect_works(&mut net, 1, why)?;
         net.change(1, &add(2))?;
@@ -209,9 +228,12 @@ fn the_last_voter_stays(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A learner gets every entry and has no vote: the group commits without it, and never because of it.
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+/// A learner gets every entry, but does not count for a majority.
 ///
-/// Hint: a learner is a member, and no voter.
+/// The group can commit without it, and cannot commit because of it.
+///
+/// Hint: a learner is a member but not a voter.
 fn a_learner_has_the_log_and_no_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
@@ -233,10 +255,13 @@ fn a_learner_has_the_log_and_no_vote(run: &mut World) -> Outcome {
     net.expect_commit(1, last + 1, "n1 leads {n1 n2 n3, learner n4}, and all are up again")
 }
 
-/// A new member gets the leader's snapshot if the log does not begin at its beginning, and is a member as any other then.
-/// Without a configuration of its own, it learns from the snapshot that there is a group.
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+/// A new member gets the leader's snapshot if the log no longer has all entries, and then takes
+/// part like any other.
 ///
-/// Hint: nothing here is new: a restore goes through the core's `set_conf`.
+/// The new node has no configuration. It learns the members from the snapshot.
+///
+/// Hint: nothing here is new. Restoring a snapshot already goes through the core's `set_conf`.
 fn a_late_member_comes_by_snapshot(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
@@ -251,7 +276,7 @@ fn a_late_member_comes_by_snapshot(run: &mut World) -> Outcome {
     net.heal();
     net.beats(1)?;
     net.beats(1)?;
-    let why = format!("n4 was added to {{n1 n2 n3}}; the leader's log begins behind {applied}");
+    let why = format!("n4 was added to {{n1 n2 n3}}; its leader's log starts after {applied}");
     net.expect_members(4, &[1, 2, 3, 4], &[], &why)?;
     net.isolate(2);
     net.isolate(3);
@@ -261,10 +286,11 @@ fn a_late_member_comes_by_snapshot(run: &mut World) -> Outcome {
     expect_works(&mut net, 4, "n4 came by snapshot; all four are up, and it campaigned")
 }
 
-/// Who the members are is durable with what was applied: a node that was killed comes back into the group that it
-/// knew.
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+/// After a crash, a node has the members that it had applied.
 ///
-/// Hint: `RawNode::new` starts from what the storage tells; `apply_conf_change` answers with what it must tell then.
+/// Hint: `RawNode::new` reads the members from the storage. The answer of `apply_conf_change` is
+/// what the storage must return then.
 fn members_survive_a_crash(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
@@ -278,7 +304,7 @@ fn members_survive_a_crash(run: &mut World) -> Outcome {
     expect_works(
         &mut net,
         2,
-        "n3 was removed from {n1 n2 n3}; then both others were killed, and are back",
+        "n3 was removed from {n1 n2 n3}; then the other two crashed and restarted",
     )?;
     net.expect_members(2, &[1, 2], &[], "n3 was removed before the crash")
 }

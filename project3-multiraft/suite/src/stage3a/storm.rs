@@ -1,8 +1,9 @@
-//! Members change and leaders hand over where everything goes wrong.
+//! Membership changes and leadership transfers with random faults.
 //!
-//! Nodes that join are new ones, started without members. A node that has applied its own removal is destroyed; one that
-//! does not know of it learns it when it speaks to somebody who does. Beside the five properties of figure 3, the
-//! monitors look at the groups: who leads counts by members that are at most one change behind anybody's.
+//! Nodes that join start without members. A node that has applied its own removal is destroyed. A
+//! removed node that does not know of its removal learns of it from the first node that knows. The
+//! monitors check the five properties of the paper's figure 3. They also check that a leader's
+//! members are at most one change behind those of any other node.
 
 use raft_suite::protocol::RaftNode;
 use raft_suite::world::World;
@@ -20,40 +21,58 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// Messages are lost, doubled and late, and members come and go. Nobody crashes.
+// graded: 3A after 3A.go, seeds 12, chapter-3a.md#storms
+/// Members can change while the network loses, repeats and delays messages.
 ///
-/// Hint: look at the smaller tests first. Then: who counts whose answers, from which moment on?
+/// No node crashes in this test.
+///
+/// Hint: look at the smaller tests first. Then ask: which answers does a node count, and from which
+/// moment on?
 fn members_change_over_a_network_that_loses_and_doubles(run: &mut World) -> Outcome {
     chaos::run(run, Plan { changes: 12, ..Plan::lossy(3, 300) }).map(drop)
 }
 
-/// Members come and go while nodes die and links go dead. No two leaders in a term, no commit without a majority of those
-/// who are members at that moment, and in the end the members that are left are alive, with one log.
+// graded: 3A after 3A.go, seeds 12, chapter-3a.md#storms
+/// Members can change while nodes crash and connections fail.
 ///
-/// Hint: does a node that was killed come back with the members that it knew? Does it run before it has applied
-/// the last change?
+/// There are never two leaders in a term, and no commit without a majority of the current members.
+/// In the end, all remaining members are alive and have the same log.
+///
+/// Hint: does a restarted node have the members that it knew before? Does it campaign before it has
+/// applied the last change?
 fn members_change_in_a_storm(run: &mut World) -> Outcome {
     chaos::run(run, Plan { changes: 15, ..Plan::stormy(4, 400) }).map(drop)
 }
 
-/// Everybody wishes for somebody else to lead, all the time, also for nodes that are dead or do not know it. Writes go on.
+// graded: 3A after 3A.pass_on, seeds 12, chapter-3a.md#storms
+/// Writes continue while transfers are requested all the time, even to dead nodes.
 ///
-/// Hint: if nothing is committed at the end, somebody still refuses proposals. Why did it not give up?
+/// Some requests reach nodes that do not lead.
+///
+/// Hint: if nothing is committed at the end, a leader still refuses proposals. Why did its transfer
+/// not time out?
 fn leaders_hand_over_in_a_storm(run: &mut World) -> Outcome {
     chaos::run(run, Plan { transfers: 6, ..Plan::stormy(3, 400) }).map(drop)
 }
 
-/// Both at once: leaders hand over to members that are just being removed, and remove themselves.
+// graded: 3A after 3A.go, seeds 12, chapter-3a.md#storms
+/// Members can change during leadership transfers.
 ///
-/// Hint: what does a transfer mean for a change that is under way, and a change for a transfer?
+/// Leaders hand over to members that are being removed, and remove themselves.
+///
+/// Hint: how does a transfer affect a change in progress, and how does a change affect a transfer?
 fn members_change_while_leaders_hand_over(run: &mut World) -> Outcome {
     let plan = Plan { changes: 10, transfers: 8, straggle: 10, ..Plan::stormy(3, 400) };
     chaos::run(run, plan).map(drop)
 }
 
-/// Logs are short, so that new members come by snapshot, while everything else goes wrong.
+// graded: 3A after 3A.go, seeds 12, chapter-3a.md#storms
+/// New members can join by snapshot while everything else goes wrong.
 ///
-/// Hint: a snapshot brings the members of its place; changes at or before that place are in it already.
+/// Logs are kept short, so that new members need a snapshot.
+///
+/// Hint: a snapshot contains the members at its index. It already includes all changes up to that
+/// index.
 fn members_come_by_snapshot_in_a_storm(run: &mut World) -> Outcome {
     let plan = Plan {
         changes: 12,

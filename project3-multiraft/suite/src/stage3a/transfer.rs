@@ -1,8 +1,8 @@
-//! Wishes that are not granted, and leave no trace.
+//! Transfers that the leader refuses, without any lasting effect.
 
 use proto::eraftpb::MessageType;
-use raft_suite::mail::refused;
 use raft_suite::members::{add, remove};
+use raft_suite::messages::refused;
 use raft_suite::protocol::{Input, RaftNode};
 use raft_suite::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
@@ -21,45 +21,51 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A leader that is asked to hand over to a node that is no member goes on as before, and takes proposals.
+// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over
+/// A leader refuses to hand over to a node that is not a member, and continues to accept proposals.
 ///
-/// Hint: remember the transferee after everything was checked, not before.
+/// Hint: set the transferee after all checks, not before.
 fn a_wish_for_a_stranger_leaves_no_trace(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let sent = node.transfer(4)?;
-    let why = "n1 leads {n1 n2 n3}, and was asked to hand over to n4";
+    let why = "n1 leads {n1 n2 n3} and was asked to hand over to n4";
     expect::none(&sent, MessageType::MsgTimeoutNow, why)?;
     expect_open(&mut node, why)
 }
 
-/// A leader that is asked to hand over to itself has nothing to do.
+// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over
+/// A leader that is asked to hand over to itself continues to lead and to accept proposals.
 ///
-/// Hint: it leads already. What would it wait for?
+/// Hint: it already leads, so there is nothing to wait for.
 fn a_wish_for_the_leader_itself_leaves_no_trace(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let sent = node.transfer(1)?;
-    let why = "n1 leads {n1 n2 n3}, and was asked to hand over to n1";
+    let why = "n1 leads {n1 n2 n3} and was asked to hand over to n1";
     expect::none(&sent, MessageType::MsgTimeoutNow, why)?;
     expect_open(&mut node, why)
 }
 
-/// A learner has no vote, and cannot lead.
+// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over
+/// A leader never hands over to a learner.
 ///
-/// Hint: a member is not always a voter.
+/// A learner has no vote, so it cannot lead.
+///
+/// Hint: not every member is a voter.
 fn a_learner_cannot_take_over(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = lead(&lab, Setup::of(1, &[1, 2]).learners(&[3]), &[2, 3])?;
     let sent = node.transfer(3)?;
-    let why = "n1 leads {n1 n2, learner n3}, and was asked to hand over to n3";
+    let why = "n1 leads {n1 n2, learner n3} and was asked to hand over to n3";
     expect::none(&sent, MessageType::MsgTimeoutNow, why)?;
     expect_open(&mut node, why)
 }
 
-/// A member that was removed is a stranger.
+// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over
+/// A leader never hands over to a member that was removed.
 ///
-/// Hint: look at the members as they are now.
+/// Hint: check the current members.
 fn a_removed_member_cannot_take_over(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
@@ -70,32 +76,36 @@ fn a_removed_member_cannot_take_over(run: &mut World) -> Outcome {
     expect_open(&mut node, why)
 }
 
-/// A snapshot takes its time. Whoever waits for one would not catch up within an election timeout, and the leader would
-/// refuse proposals for nothing.
+// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over
+/// A leader never hands over to a member that is waiting for a snapshot.
 ///
-/// Hint: the member's `Progress` says it.
+/// Snapshots take time. The member would not catch up within an election timeout, and the leader
+/// would refuse proposals for nothing.
+///
+/// Hint: look at the state in the member's `Progress`.
 fn who_waits_for_a_snapshot_cannot_take_over(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).snapshot(8, 1, b"state at 8").log(&[1, 1]).applied(10);
-    let (mut node, mut puppets) = lead(&lab, setup, &[2])?;
+    let (mut node, mut peers) = lead(&lab, setup, &[2])?;
     let _ = node.order(Input::MakeSnapshot(10, b"state at 10".to_vec().into()))?;
-    // n3 has nothing: it says so until the snapshot comes, and is silent then.
-    puppets.add(3);
-    puppets.only(&[2]);
+    // n3 has no entries. It refuses appends until the snapshot is sent, and does not answer the
+    // snapshot.
+    peers.add(3);
+    peers.only(&[2]);
     let mut snapshot = false;
     for _ in 0..6 {
         let mut waiting = node.ticks(1)?;
         while !waiting.is_empty() {
-            snapshot |= waiting.iter().any(|mail| mail.kind() == MessageType::MsgSnapshot);
+            snapshot |= waiting.iter().any(|packet| packet.kind() == MessageType::MsgSnapshot);
             let mut answers = Vec::new();
-            for mail in &waiting {
-                let m = &mail.msg;
-                answers.extend(puppets.answer(m));
+            for packet in &waiting {
+                let m = &packet.msg;
+                answers.extend(peers.answer(m));
                 if m.to == 3 && m.msg_type() == MessageType::MsgAppend {
                     answers.push(refused(3, 1, m.term, m.index, (0, 0)));
                 } else if m.to == 3 && m.msg_type() == MessageType::MsgHeartbeat {
                     let kind = MessageType::MsgHeartbeatResponse;
-                    answers.push(raft_suite::mail::message(kind, 3, 1, m.term));
+                    answers.push(raft_suite::messages::message(kind, 3, 1, m.term));
                 }
             }
             waiting.clear();
@@ -104,7 +114,7 @@ fn who_waits_for_a_snapshot_cannot_take_over(run: &mut World) -> Outcome {
             }
         }
     }
-    let why = "n1 leads {n1 n2 n3}; n3 has nothing, and a snapshot is on its way to it";
+    let why = "n1 leads {n1 n2 n3}; n3 has no entries, and a snapshot is being sent to it";
     expect::that(
         snapshot,
         "no snapshot was sent",
@@ -116,20 +126,23 @@ fn who_waits_for_a_snapshot_cannot_take_over(run: &mut World) -> Outcome {
     expect_open(&mut node, why)
 }
 
-/// A member that has not the last change of members in its log might lead a group that it does not know; it might even
-/// be the one that goes. And the first entry of the leader's term counts as one. Leadership does not go to it now.
+// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over
+/// A leader never hands over to a member that may lack the last membership change.
 ///
-/// Hint: its `match` against `pending_conf_index`.
+/// That member would lead a group that it does not know. It might even be the one that the change
+/// removes. For this rule, the first entry of the leader's term counts as a change, too.
+///
+/// Hint: compare its `match` with `pending_conf_index`.
 fn who_lacks_the_last_change_cannot_take_over(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = leader(&lab, &[2, 3])?;
-    puppets.only(&[2]);
+    let (mut node, mut peers) = leader(&lab, &[2, 3])?;
+    peers.only(&[2]);
     let taken = node.propose_change(&add(4))?;
-    expect::that(taken.is_ok(), "a good change is refused", "n1 leads", format!("{taken:?}"))?;
+    expect::that(taken.is_ok(), "a valid change is refused", "n1 leads", format!("{taken:?}"))?;
     let sent = node.settle()?;
-    puppets.talk(&mut node, sent)?;
+    peers.talk(&mut node, sent)?;
     let sent = node.transfer(3)?;
-    let why = "n1 leads {n1 n2 n3}; n1 and n2 have `add n4` in their logs, n3 has not";
-    expect::that(told(&sent).is_empty(), "a member that is behind is told to lead", why, "")?;
+    let why = "n1 leads {n1 n2 n3}; n1 and n2 have `add n4` in their logs, n3 does not";
+    expect::that(told(&sent).is_empty(), "a member that is behind is told to campaign", why, "")?;
     expect_open(&mut node, why)
 }

@@ -1,4 +1,5 @@
-//! Stores that are behind a split: what comes to them before the region that it is for is born there.
+//! Stores that are behind a split: messages for the new region arrive before the split is applied
+//! there.
 
 use sim::cluster::faults::{Cut, Fault, Who};
 use sim::cluster::protocol::{Channel, Cluster};
@@ -7,9 +8,9 @@ use sim::failure::Outcome;
 use sim::harness::{Run, Test};
 use sim::world::World;
 
-use super::city::{City, REGION, broke};
 use super::config::StoreConfig;
 use super::pd::Wish;
+use super::test_cluster::{REGION, TestCluster, broke};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("behind.rs":
@@ -24,209 +25,233 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     )
 }
 
-/// A store is late with the split. A request to vote in the new region comes, which it does not know: a peer without data gives
-/// the vote, and keeps it when the split makes it whole. If the vote were thrown away, the region would wait; if it were
-/// forgotten, it could be given twice.
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+/// A store that has not applied a split yet can vote in the new region, and keeps its vote.
 ///
-/// Hint: a raft state in the log's file that no region belongs to is no garbage.
+/// The request creates an empty peer, which votes. When the split is applied, the peer gets its
+/// data. Without the vote, the region would have to wait for a leader. And if the store forgot its
+/// vote, it could vote twice.
+///
+/// Hint: a Raft state in the log's file without a region is not garbage.
 fn a_store_that_lags_behind_a_split_still_votes(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(3, 3))?;
-    let leader = city.settle()?;
-    city.put(b"x", b"1")?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
+    let leader = cluster.settle()?;
+    cluster.put(b"x", b"1")?;
     let others: Vec<u64> = (1..=3).filter(|node| *node != leader).collect();
     let (late, down) = (others[0], others[1]);
-    // One follower commits the split with the leader, and dies. The other is asked for its vote before it has the split.
-    let apart = city.world.fault(Fault::Isolate(Who::Node(late)), None)?;
-    city.wish(b"", Wish::Split(b"k".to_vec()));
+    // One follower commits the split with the leader and crashes. The other gets a request for its
+    // vote before it has the split.
+    let apart = cluster.world.fault(Fault::Isolate(Who::Node(late)), None)?;
+    cluster.wish(b"", Wish::Split(b"k".to_vec()));
     let split = |world: &World<'_, '_>| world.monitors().regions().len() > 1;
-    if !city.world.run_until(10 * SECOND, split)? {
-        return broke("a split does not happen", "the scheduler wants it", "for ten seconds");
+    if !cluster.world.run_until(10 * SECOND, split)? {
+        return broke("a region was not split", "the scheduler ordered it", "ten seconds passed");
     }
-    let dead = city.world.fault(Fault::Crash(Who::Node(down), Cut::Power), None)?;
-    city.world.heal(apart)?;
-    let regions = city.world.monitors().regions();
+    let dead = cluster.world.fault(Fault::Crash(Who::Node(down), Cut::Power), None)?;
+    cluster.world.heal(apart)?;
+    let regions = cluster.world.monitors().regions();
     let new = regions.into_iter().find(|region| *region != REGION).unwrap_or_default();
-    let voted = city.world.run_until(3 * SECOND, |world| world.leader(new).is_some())?;
+    let voted = cluster.world.run_until(3 * SECOND, |world| world.leader(new).is_some())?;
     if !voted {
         return broke(
-            "a region that was split off gets no leader",
-            format!("n{leader} has it; n{late} was away when it was made, n{down} is down"),
-            "two of three are enough, and for three seconds they did not do it",
+            "a new region gets no leader after a split",
+            format!("n{leader} has applied the split; n{late} is back; n{down} is down"),
+            "two of three can elect a leader, but have not in three seconds",
         );
     }
-    city.world.fault(Fault::Crash(Who::Node(late), Cut::Power), Some(SECOND / 4))?;
-    city.world.run_for(SECOND)?;
-    city.world.heal(dead)?;
-    city.fulfil(10 * SECOND)?;
-    city.expect(b"x", Some(b"1"))?;
-    city.put(b"a", b"2")?;
-    city.finish()
+    cluster.world.fault(Fault::Crash(Who::Node(late), Cut::Power), Some(SECOND / 4))?;
+    cluster.world.run_for(SECOND)?;
+    cluster.world.heal(dead)?;
+    cluster.fulfil(10 * SECOND)?;
+    cluster.expect(b"x", Some(b"1"))?;
+    cluster.put(b"a", b"2")?;
+    cluster.finish()
 }
 
-/// The same store, and its disk is so slow that the split waits for it: meanwhile a peer without data is there, and has voted.
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+/// A store whose disk is too slow to apply a split can vote in the new region before the split.
 ///
-/// Hint: which messages may create a peer, even where another region lies?
+/// The empty peer exists next to the old region, which still covers its range.
+///
+/// Hint: which messages may create a peer, even if another region covers its range?
 fn a_peer_without_data_votes_before_its_split(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(3, 3))?;
-    let leader = city.settle()?;
-    city.put(b"x", b"1")?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
+    let leader = cluster.settle()?;
+    cluster.put(b"x", b"1")?;
     let others: Vec<u64> = (1..=3).filter(|node| *node != leader).collect();
     let (late, down) = (others[0], others[1]);
-    let apart = city.world.fault(Fault::Isolate(Who::Node(late)), None)?;
-    city.wish(b"", Wish::Split(b"k".to_vec()));
-    city.world.run_until(10 * SECOND, |world| world.monitors().regions().len() > 1)?;
-    let dead = city.world.fault(Fault::Crash(Who::Node(down), Cut::Power), None)?;
-    let slow = city.world.fault(Fault::SlowDisk(Who::Node(late), 1_000), None)?;
-    city.world.heal(apart)?;
-    let regions = city.world.monitors().regions();
+    let apart = cluster.world.fault(Fault::Isolate(Who::Node(late)), None)?;
+    cluster.wish(b"", Wish::Split(b"k".to_vec()));
+    cluster.world.run_until(10 * SECOND, |world| world.monitors().regions().len() > 1)?;
+    let dead = cluster.world.fault(Fault::Crash(Who::Node(down), Cut::Power), None)?;
+    let slow = cluster.world.fault(Fault::SlowDisk(Who::Node(late), 1_000), None)?;
+    cluster.world.heal(apart)?;
+    let regions = cluster.world.monitors().regions();
     let new = regions.into_iter().find(|region| *region != REGION).unwrap_or_default();
-    let voted = city.world.run_until(3 * SECOND, |world| {
+    let voted = cluster.world.run_until(3 * SECOND, |world| {
         world.view(late, new).is_some_and(|view| view.range.is_none() && view.vote != 0)
     })?;
     if !voted {
         return broke(
-            "a request to vote in a region that was not split off here yet is not answered",
-            format!("n{leader} has the new region {new}; n{late} has not applied the split"),
-            format!("three seconds later n{late} shows {:?}", city.view(late, new)),
+            "a store does not vote in a new region before it has applied the split",
+            format!("n{leader} has created region {new}; n{late} has not applied the split"),
+            format!("three seconds later n{late} shows {:?}", cluster.view(late, new)),
         );
     }
-    city.world.heal(slow)?;
-    city.world.heal(dead)?;
-    city.fulfil(15 * SECOND)?;
-    city.expect(b"x", Some(b"1"))?;
-    city.put(b"a", b"2")?;
-    city.finish()
+    cluster.world.heal(slow)?;
+    cluster.world.heal(dead)?;
+    cluster.fulfil(15 * SECOND)?;
+    cluster.expect(b"x", Some(b"1"))?;
+    cluster.put(b"a", b"2")?;
+    cluster.finish()
 }
 
-/// A store lags behind a split, and the logs are cut, so that only snapshots help. The new region's snapshot may come first, while
-/// the old region's peer still has the whole range: there is no room for it until that one has become smaller.
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+/// A snapshot is refused while another region on the store still covers its range, and is accepted
+/// later.
 ///
-/// Hint: whose ranges overlap? And what are the sender and its receiver to do with a snapshot that was not let in?
+/// The store is behind a split, and the logs are truncated, so it needs snapshots of both regions.
+/// The new region's snapshot comes first. It must wait until the old region has become smaller and
+/// no longer covers its range.
+///
+/// Hint: which ranges overlap? And what must the sender and the receiver do after a snapshot was
+/// refused?
 fn a_snapshot_waits_until_there_is_room(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { gc_entries: 6, ..StoreConfig::new(3, 3) };
-    let mut city = City::new(run, &config)?;
-    let leader = city.settle()?;
-    city.put(b"a", b"0")?;
-    city.put(b"x", b"0")?;
+    let mut cluster = TestCluster::new(run, &config)?;
+    let leader = cluster.settle()?;
+    cluster.put(b"a", b"0")?;
+    cluster.put(b"x", b"0")?;
     let late = leader % 3 + 1;
-    let away = city.world.fault(Fault::Isolate(Who::Node(late)), None)?;
-    city.make(b"", Wish::Split(b"k".to_vec()))?;
+    let away = cluster.world.fault(Fault::Isolate(Who::Node(late)), None)?;
+    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
     for round in 1..10u8 {
-        city.put(b"a", &[b'0' + round])?;
-        city.put(b"x", &[b'0' + round])?;
-        city.put(b"b", &[b'0' + round])?;
+        cluster.put(b"a", &[b'0' + round])?;
+        cluster.put(b"x", &[b'0' + round])?;
+        cluster.put(b"b", &[b'0' + round])?;
     }
-    city.world.run_for(3 * SECOND)?;
-    // The old region's leader does not get through at first: the new one's snapshot comes first.
-    let old = city.pd().find(b"x").map(|(_, leader)| leader);
+    cluster.world.run_for(3 * SECOND)?;
+    // The first snapshots of the old region are lost, so the new region's snapshot comes first.
+    let old = cluster.pd().find(b"x").map(|(_, leader)| leader);
     if let Some(old) = old {
         let drop = Fault::DropNext(old.store_id, late, Channel::Snapshot, 2);
-        city.world.fault(drop, None)?;
+        cluster.world.fault(drop, None)?;
     }
-    city.world.heal(away)?;
-    city.world.run_for(3 * SECOND)?;
-    city.expect(b"a", Some(b"9"))?;
-    city.expect(b"x", Some(b"9"))?;
-    city.finish()
+    cluster.world.heal(away)?;
+    cluster.world.run_for(3 * SECOND)?;
+    cluster.expect(b"a", Some(b"9"))?;
+    cluster.expect(b"x", Some(b"9"))?;
+    cluster.finish()
 }
 
-/// A store is away; meanwhile its region is split, and its peer of the new half is removed. When it comes back and applies the
-/// split from its log, that peer must not be born: its group went on without it.
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+/// A late split does not create a peer that was already removed from the new region.
+///
+/// The store was cut off during the split and the removal. It applies the split from its log when
+/// it is back.
 fn a_peer_that_was_removed_before_its_split_is_not_born(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(4, 3))?;
-    let leader = city.settle()?;
-    city.put(b"a", b"1")?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 3))?;
+    let leader = cluster.settle()?;
+    cluster.put(b"a", b"1")?;
     let late = leader % 3 + 1;
-    let away = city.world.fault(Fault::Isolate(Who::Node(late)), None)?;
-    city.make(b"", Wish::Split(b"k".to_vec()))?;
-    city.led(b"a")?;
-    city.make(b"a", Wish::Remove(late))?;
-    city.make(b"a", Wish::Add(4))?;
-    city.put(b"a", b"2")?;
-    let new = city.region(b"a").id;
-    city.world.heal(away)?;
+    let away = cluster.world.fault(Fault::Isolate(Who::Node(late)), None)?;
+    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.led(b"a")?;
+    cluster.make(b"a", Wish::Remove(late))?;
+    cluster.make(b"a", Wish::Add(4))?;
+    cluster.put(b"a", b"2")?;
+    let new = cluster.region(b"a").id;
+    cluster.world.heal(away)?;
     let gone = |world: &World<'_, '_>| {
         world.view(late, REGION).is_some_and(|view| view.epoch.1 > 1)
             && world.view(late, new).is_none()
     };
-    if !city.world.run_until(10 * SECOND, gone)? {
+    if !cluster.world.run_until(10 * SECOND, gone)? {
         return broke(
-            "a peer that was removed is born by a late split",
+            "a late split created a peer that was already removed",
             format!("n{late} was removed from region {new} while it was away"),
-            format!("it has come back, and shows {:?}", city.view(late, new)),
+            format!("it is back and shows {:?}", cluster.view(late, new)),
         );
     }
-    city.expect(b"a", Some(b"2"))?;
-    city.finish()
+    cluster.expect(b"a", Some(b"2"))?;
+    cluster.finish()
 }
 
-/// After a split the halves are regions like others: they have other leaders, other members, and are cut again.
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+/// After a split, both regions are independent: they can have other leaders and members, and can be
+/// split again.
 fn halves_go_their_own_ways(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(4, 3))?;
-    city.settle()?;
-    city.put(b"a", b"1")?;
-    city.put(b"x", b"1")?;
-    city.make(b"", Wish::Split(b"k".to_vec()))?;
-    city.led(b"a")?;
-    city.make(b"a", Wish::Add(4))?;
-    city.make(b"a", Wish::Lead(4))?;
-    city.make(b"x", Wish::Lead(1))?;
-    city.make(b"a", Wish::Remove(1))?;
-    city.make(b"a", Wish::Split(b"c".to_vec()))?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 3))?;
+    cluster.settle()?;
+    cluster.put(b"a", b"1")?;
+    cluster.put(b"x", b"1")?;
+    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.led(b"a")?;
+    cluster.make(b"a", Wish::Add(4))?;
+    cluster.make(b"a", Wish::Lead(4))?;
+    cluster.make(b"x", Wish::Lead(1))?;
+    cluster.make(b"a", Wish::Remove(1))?;
+    cluster.make(b"a", Wish::Split(b"c".to_vec()))?;
     for key in [b"a", b"e", b"x"] {
-        city.put(key, b"2")?;
+        cluster.put(key, b"2")?;
     }
-    city.finish()
+    cluster.finish()
 }
 
-/// A new region's peer leaves a store on which the old region's peer stays, and another one is added there: its snapshot needs room,
-/// and there is, since the old region has become smaller.
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+/// A new region's peer can be removed from a store and added there again, next to the old region.
 ///
-/// Hint: which range has the old region in the store's map after the split?
+/// The old region has become smaller, so it no longer covers the range of the snapshot.
+///
+/// Hint: which range does the old region have in the store's map after the split?
 fn a_half_that_left_a_store_can_come_back(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(3, 3))?;
-    city.settle()?;
-    city.put(b"a", b"1")?;
-    city.make(b"", Wish::Split(b"k".to_vec()))?;
-    city.led(b"a")?;
-    city.make(b"a", Wish::Lead(1))?;
-    let new = city.region(b"a").id;
-    city.make(b"a", Wish::Remove(3))?;
-    city.world.run_until(5 * SECOND, |world| world.view(3, new).is_none())?;
-    city.make(b"a", Wish::Add(3))?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
+    cluster.settle()?;
+    cluster.put(b"a", b"1")?;
+    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.led(b"a")?;
+    cluster.make(b"a", Wish::Lead(1))?;
+    let new = cluster.region(b"a").id;
+    cluster.make(b"a", Wish::Remove(3))?;
+    cluster.world.run_until(5 * SECOND, |world| world.view(3, new).is_none())?;
+    cluster.make(b"a", Wish::Add(3))?;
     let there = |world: &World<'_, '_>| world.view(3, new).is_some_and(|view| view.applied > 0);
-    if !city.world.run_until(10 * SECOND, there)? {
+    if !cluster.world.run_until(10 * SECOND, there)? {
         return broke(
-            "a snapshot finds no room although there is",
-            format!("region {new} lies beside region 1, and was added on n3, which has region 1"),
-            format!("ten seconds later n3 shows {:?}", city.view(3, new)),
+            "a snapshot was refused although its range is free",
+            format!("region {new} is next to region 1; it was added on n3, which has region 1"),
+            format!("ten seconds later n3 shows {:?}", cluster.view(3, new)),
         );
     }
-    city.finish()
+    cluster.finish()
 }
 
-/// A new member's snapshot is on its way, slowly. Meanwhile its region is cut, and the new half lets that member go and takes
-/// another in its place. What arrives at last is a region as it was before all that; the store must come to what it is now: a peer of
-/// the old region, smaller, and none of the new one.
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+/// A store that gets an old snapshot reaches the current regions, despite a split and a removal
+/// after the snapshot.
 ///
-/// Hint: the snapshot's range was right when it was made. What does the log behind it say, and what does the store know of the
-/// peer that the split in it would give birth to?
+/// The snapshot is slow. Meanwhile its region is split, and the new region moves its peer from this
+/// store to another one. In the end, the store must have a smaller peer of the old region, and no
+/// peer of the new one.
+///
+/// Hint: the snapshot's range was right when it was taken. What does the log after it say? And what
+/// does the store know about the peer that the split in this log would create?
 fn a_split_and_a_change_overtake_a_snapshot(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { part_bytes: 64, snapshot_patience: 100, ..StoreConfig::new(5, 3) };
-    let mut city = City::new(run, &config)?;
-    city.make(b"", Wish::Lead(1))?;
+    let mut cluster = TestCluster::new(run, &config)?;
+    cluster.make(b"", Wish::Lead(1))?;
     for key in [b"a", b"b", b"x", b"y"] {
-        city.put(key, &[b'1'; 60])?;
+        cluster.put(key, &[b'1'; 60])?;
     }
-    let slow = city.world.fault(Fault::SlowLink(1, 4, 2 * SECOND), None)?;
-    city.make(b"", Wish::Add(4))?;
-    city.make(b"", Wish::Split(b"k".to_vec()))?;
-    city.led(b"a")?;
-    let new = city.region(b"a").id;
-    city.make(b"a", Wish::Remove(4))?;
-    city.make(b"a", Wish::Add(5))?;
-    city.put(b"a", b"2")?;
-    city.world.heal(slow)?;
+    let slow = cluster.world.fault(Fault::SlowLink(1, 4, 2 * SECOND), None)?;
+    cluster.make(b"", Wish::Add(4))?;
+    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.led(b"a")?;
+    let new = cluster.region(b"a").id;
+    cluster.make(b"a", Wish::Remove(4))?;
+    cluster.make(b"a", Wish::Add(5))?;
+    cluster.put(b"a", b"2")?;
+    cluster.world.heal(slow)?;
     let settled = |world: &World<'_, '_>| {
         let old =
             world.view(4, REGION).is_some_and(|view| view.epoch.1 > 1 && view.range.is_some());
@@ -234,65 +259,73 @@ fn a_split_and_a_change_overtake_a_snapshot(run: &mut Run<'_, Cluster>) -> Outco
         let other = world.view(5, new).is_some_and(|view| view.range.is_some());
         old && gone && other
     };
-    if !city.world.run_until(15 * SECOND, settled)? {
+    if !cluster.world.run_until(15 * SECOND, settled)? {
         return broke(
-            "a store does not come to what its regions are now",
-            format!(
-                "n4 is a member of region {REGION}, and was removed from region {new}, which n5 has"
-            ),
+            "a store does not reach the current state of its regions",
+            format!("n4 is a member of region {REGION}; in region {new}, n5 has replaced it"),
             format!(
                 "n4 shows {:?} and {:?}, n5 shows {:?}",
-                city.view(4, REGION),
-                city.view(4, new),
-                city.view(5, new)
+                cluster.view(4, REGION),
+                cluster.view(4, new),
+                cluster.view(5, new)
             ),
         );
     }
-    city.expect(b"a", Some(b"2"))?;
-    city.expect(b"x", Some(&[b'1'; 60]))?;
-    city.finish()
+    cluster.expect(b"a", Some(b"2"))?;
+    cluster.expect(b"x", Some(&[b'1'; 60]))?;
+    cluster.finish()
 }
 
-/// A member is away while a learner is added and the member itself is removed. When it is back it is told that it was removed, and
-/// dies. Then the learner, which has not heard of its leader for long, asks it: do I still belong to the region? The dead one has
-/// heard of an epoch that is newer than the learner's, but has never seen who was a member then. It must be silent, or the
-/// learner dies, and its id with it: the leader will write to it for ever.
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#members
+/// A tombstone may tell another peer that it was removed only if the tombstone knows the members at
+/// its own epoch.
 ///
-/// Hint: an epoch and the members at that epoch belong together. What does a tombstone know of an epoch that it was only told of?
+/// The peer was cut off while a learner was added and the peer itself was removed. Then it learned
+/// of its removal and was destroyed. The learner has lost contact with its leader, and asks the
+/// destroyed peer: "Am I still a member?" The tombstone of the destroyed peer has a newer epoch
+/// than the learner, but not the members at that epoch. If the answer were no, the learner would be
+/// destroyed, although it is still a member.
+///
+/// Hint: an epoch and its members belong together. What does a tombstone know about an epoch that
+/// it was only told of?
 fn who_was_only_told_tells_nobody(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(4, 3))?;
-    city.make(b"", Wish::Lead(1))?;
-    city.put(b"a", b"1")?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 3))?;
+    cluster.make(b"", Wish::Lead(1))?;
+    cluster.put(b"a", b"1")?;
     let apart = |groups: &[&[u64]]| Fault::Partition(groups.iter().map(|g| g.to_vec()).collect());
-    let away = city.world.fault(apart(&[&[1, 2, 4], &[3]]), None)?;
-    city.make(b"", Wish::AddLearner(4))?;
+    let away = cluster.world.fault(apart(&[&[1, 2, 4], &[3]]), None)?;
+    cluster.make(b"", Wish::AddLearner(4))?;
     let learns = |world: &World<'_, '_>| {
         world.view(4, REGION).is_some_and(|view| view.range.is_some() && view.applied > 0)
     };
-    if !city.world.run_until(10 * SECOND, learns)? {
-        let seen = format!("{:?}", city.view(4, REGION));
-        return broke("a learner gets no data", "it was added ten seconds ago", seen);
+    if !cluster.world.run_until(10 * SECOND, learns)? {
+        let seen = format!("{:?}", cluster.view(4, REGION));
+        return broke("a learner got no data", "it was added ten seconds ago", seen);
     }
-    let alone = city.world.fault(apart(&[&[1, 2], &[3], &[4]]), None)?;
-    city.world.heal(away)?;
-    city.make(b"", Wish::Remove(3))?;
-    let back = city.world.fault(apart(&[&[1, 2, 3], &[4]]), None)?;
-    city.world.heal(alone)?;
-    if !city.world.run_until(20 * SECOND, |world| world.view(3, REGION).is_none())? {
-        let seen = format!("{:?}", city.view(3, REGION));
-        return broke("a removed peer stays", "it can talk to those who have removed it", seen);
-    }
-    let together = city.world.fault(apart(&[&[1, 2], &[3, 4]]), None)?;
-    city.world.heal(back)?;
-    city.world.run_until(10 * SECOND, |world| world.view(4, REGION).is_none())?;
-    if city.view(4, REGION).is_none() {
+    let alone = cluster.world.fault(apart(&[&[1, 2], &[3], &[4]]), None)?;
+    cluster.world.heal(away)?;
+    cluster.make(b"", Wish::Remove(3))?;
+    let back = cluster.world.fault(apart(&[&[1, 2, 3], &[4]]), None)?;
+    cluster.world.heal(alone)?;
+    if !cluster.world.run_until(20 * SECOND, |world| world.view(3, REGION).is_none())? {
+        let seen = format!("{:?}", cluster.view(3, REGION));
         return broke(
-            "a member was destroyed",
-            "n4 is a learner of region 1, and could talk to n3 only",
-            "n3 was removed before it ever saw n4 among the members, and told it that it is none",
+            "a removed peer was not destroyed",
+            "it can reach the region's members",
+            seen,
         );
     }
-    city.world.heal(together)?;
-    city.put(b"a", b"2")?;
-    city.finish()
+    let together = cluster.world.fault(apart(&[&[1, 2], &[3, 4]]), None)?;
+    cluster.world.heal(back)?;
+    cluster.world.run_until(10 * SECOND, |world| world.view(4, REGION).is_none())?;
+    if cluster.view(4, REGION).is_none() {
+        return broke(
+            "a member was destroyed by mistake",
+            "n4 is a learner of region 1 and could reach only n3",
+            "n3 was removed before it ever saw n4 as a member, but told n4 that it is not one",
+        );
+    }
+    cluster.world.heal(together)?;
+    cluster.put(b"a", b"2")?;
+    cluster.finish()
 }

@@ -1,4 +1,4 @@
-//! Everything at once: a scheduler that is never content, and a world that is never well.
+//! A scheduler that keeps changing the cluster, combined with random faults.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -37,12 +37,12 @@ fn with(pd: Pd) -> Box<dyn Dialect> {
 const RESTLESS: Unrest =
     Unrest { stores: 4, percent: 25, splits: true, members: true, until: 8 * SECOND };
 
-/// A scheduler without a wish.
+/// Returns clients with a scheduler that has no wishes.
 pub fn quiet() -> Box<dyn Dialect> {
     with(Pd::new())
 }
 
-/// One that cuts regions.
+/// Returns clients with a scheduler that splits regions for two seconds.
 pub fn cutting() -> Box<dyn Dialect> {
     with(Pd::restless(Unrest { members: false, percent: 40, until: 2 * SECOND, ..RESTLESS }))
 }
@@ -55,7 +55,7 @@ fn moving() -> Box<dyn Dialect> {
     with(Pd::restless(Unrest { splits: false, ..RESTLESS }))
 }
 
-/// One that cuts regions and moves their members.
+/// Returns clients with a scheduler that splits regions and moves their peers.
 pub fn restless() -> Box<dyn Dialect> {
     with(Pd::restless(RESTLESS))
 }
@@ -68,32 +68,46 @@ fn scenario(config: &StoreConfig, dialect: fn() -> Box<dyn Dialect>) -> Scenario
     Scenario::new(config.setup(), dialect).clients(3, 25).length(10 * SECOND).probe(covers)
 }
 
-/// Members come and go, leaders hand over, and clients read and write: one copy of the data could have said what they were told.
+// graded: 3B after 3B.destroy, seeds 5, chapter-3b.md#members
+/// Reads and writes stay linearizable while members and leaders change.
 fn members_change_under_load(run: &mut Run<'_, Cluster>) -> Outcome {
     scenario(&StoreConfig::new(4, 3), moving).run(run)
 }
 
-/// Regions are cut while clients read and write.
+// graded: 3B after 3B.split_ready, seeds 5, chapter-3b.md#members
+/// Reads and writes stay linearizable while regions split.
 fn regions_split_under_load(run: &mut Run<'_, Cluster>) -> Outcome {
     scenario(&StoreConfig::new(3, 3), splitting).run(run)
 }
 
-/// Members change while stores crash, at any point between two effects.
+// graded: 3B after 3B.restart, seeds 5, chapter-3b.md#members
+/// Reads and writes stay linearizable while members change and stores crash.
+///
+/// A crash can come between any two effects of a store.
 fn members_change_while_stores_crash(run: &mut Run<'_, Cluster>) -> Outcome {
     scenario(&StoreConfig::new(4, 3), moving).chaos(Chaos::CRASHES).run(run)
 }
 
-/// Regions are cut while messages are lost, doubled, late, and links are cut.
+// graded: 3B after 3B.split_ready, seeds 5, chapter-3b.md#members
+/// Reads and writes stay linearizable while regions split and the network fails.
+///
+/// Messages are lost, repeated and delayed, and links are cut.
 fn regions_split_while_the_network_is_bad(run: &mut Run<'_, Cluster>) -> Outcome {
     scenario(&StoreConfig::new(3, 3), splitting).chaos(Chaos::NETWORK).run(run)
 }
 
-/// Members change, regions are cut, stores crash, disks fail, the network is bad.
+// graded: 3B after 3B.split_ready, seeds 6, chapter-3b.md#members
+/// Reads and writes stay linearizable while everything goes wrong at once.
+///
+/// Members change, regions split, stores crash, and disks and links fail.
 fn everything_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     scenario(&StoreConfig::new(4, 3), restless).chaos(Chaos::ALL).length(12 * SECOND).run(run)
 }
 
-/// The same with logs that are cut at every opportunity: who was away needs snapshots, in one piece or in many.
+// graded: 3B after 3B.split_ready, seeds 6, chapter-3b.md#members
+/// Reads and writes stay linearizable while everything goes wrong and logs are very short.
+///
+/// So a peer that was away needs a snapshot, in one part or in several.
 fn everything_at_once_with_snapshots(run: &mut Run<'_, Cluster>) -> Outcome {
     let install_at_once = if run.seed.is_multiple_of(2) { 1 << 20 } else { 0 };
     let config = StoreConfig { gc_entries: 6, install_at_once, ..StoreConfig::new(4, 3) };
@@ -104,13 +118,19 @@ fn everything_at_once_with_snapshots(run: &mut Run<'_, Cluster>) -> Outcome {
         .run(run)
 }
 
-/// The power goes between any two things that stores do while peers move: births, snapshots, removals.
+// graded: 3B after 3B.restart, seeds 2, chapter-3b.md#members
+/// A power cut between any two effects loses no acknowledged write while peers move.
+///
+/// The power is cut at different points: while peers are created, get a snapshot or are removed.
 fn a_power_cut_at_any_point_of_a_move_loses_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { gc_entries: 6, ..StoreConfig::new(4, 3) };
     Scenario::new(config.setup(), moving).clients(2, 8).length(4 * SECOND).sweep(run, 6)
 }
 
-/// A store takes its time and its luck from what it is given, and from nowhere else.
+// graded: 3B after 3B.split_ready, seeds 2, chapter-3b.md#members
+/// With the same seed, a run is the same.
+///
+/// A store may take its time and its random numbers only from its inputs.
 fn the_same_seed_gives_the_same_run(run: &mut Run<'_, Cluster>) -> Outcome {
     scenario(&StoreConfig::new(4, 3), restless)
         .clients(2, 10)

@@ -1,49 +1,51 @@
-//! How a test sets up a store.
+//! The settings of the stores under test.
 
 use prost::Message as _;
 use proto::metapb::{Peer, Region, RegionEpoch};
 use serde::{Deserialize, Serialize};
 use sim::cluster::setup::Setup;
 
-/// What a store is told at its start, beside who it is. Times in ticks or microseconds, sizes in bytes.
+/// The settings that a store gets at its start. Times are in ticks or microseconds, sizes in bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreConfig {
-    /// How many stores there are.
+    /// The number of stores.
     pub stores: u64,
-    /// The regions of the beginning, encoded.
+    /// The initial regions, each an encoded `metapb.Region`.
     pub regions: Vec<Vec<u8>>,
-    /// Ticks without a leader before a peer campaigns, at least.
+    /// The minimum number of ticks without a leader before a peer campaigns.
     pub election_tick: u64,
-    /// PreVote and CheckQuorum. Extra credit: off in graded tests, see [`with_extras`](crate::with_extras).
+    /// Turns on PreVote and CheckQuorum. This is extra credit and off in graded tests: see
+    /// [`with_extras`](crate::with_extras).
     pub disciplined: bool,
-    /// Reads by lease; needs `disciplined`. Off in graded tests.
+    /// Turns on reads by lease, which need `disciplined`. Off in graded tests.
     pub lease_read: bool,
-    /// A log is cut at so many applied entries ...
+    /// The log is truncated at this many applied entries ...
     pub gc_entries: u64,
-    /// ... or at so many bytes.
+    /// ... or at this many bytes.
     pub gc_bytes: u64,
-    /// The size of a snapshot's parts.
+    /// The size of one part of a snapshot, in bytes.
     pub part_bytes: usize,
-    /// Up to so many bytes a snapshot is installed in one transaction.
+    /// Snapshots up to this size, in bytes, are installed in one transaction.
     pub install_at_once: u64,
-    /// Ticks after which a snapshot of which nothing was heard is given up.
+    /// The number of ticks after which a snapshot without any answer counts as failed.
     pub snapshot_patience: u64,
-    /// How long a request is held for which there is no leader, in microseconds.
+    /// The time for which a request waits if there is no leader, in microseconds.
     pub hold: u64,
-    /// A region of this size is cut.
+    /// A region is split when it reaches this size, in bytes.
     pub split_bytes: u64,
-    /// Ticks between a leader's heartbeats to the scheduler.
+    /// The number of ticks between a leader's heartbeats to the scheduler.
     pub heartbeat_ticks: u64,
-    /// Ticks without a leader after which a peer asks whether it is still a member.
+    /// The number of ticks without a leader after which a peer asks whether it is still a member.
     pub stale_ticks: u64,
-    /// Ticks without work after which a region sleeps; 0: never.
+    /// The number of idle ticks after which a region goes to sleep; 0 turns this off.
     pub sleep_ticks: u64,
 }
 
-/// The region with which every world begins.
+/// The id of the region with which every world starts.
 pub const FIRST: u64 = 1;
 
-/// The first region, on stores 1 to `members`: all keys. Peers have the ids of their stores.
+/// Returns the first region, which covers all keys, on stores 1 to `members`. Each peer has the id
+/// of its store.
 pub fn first_region(members: u64) -> Region {
     let peer = |store| Peer { id: store, store_id: store, ..Default::default() };
     Region {
@@ -55,7 +57,8 @@ pub fn first_region(members: u64) -> Region {
 }
 
 impl StoreConfig {
-    /// `stores` stores with small limits; the first region is on the first `members` of them.
+    /// Returns the settings for `stores` stores with small limits. The first region is on stores 1
+    /// to `members`.
     pub fn new(stores: u64, members: u64) -> Self {
         StoreConfig {
             stores,
@@ -76,16 +79,16 @@ impl StoreConfig {
         }
     }
 
-    /// A world of these stores.
+    /// Returns the setup of a world with these stores.
     pub fn setup(&self) -> Setup {
         let bytes = postcard::to_stdvec(self).expect("a plain struct has bytes");
         Setup::new(self.stores, |_| bytes.clone())
     }
 
-    /// What [`StoreConfig::setup`] put there.
+    /// Decodes the settings that [`StoreConfig::setup`] has encoded.
     ///
     /// # Errors
-    /// When it was somebody else.
+    /// The bytes do not decode.
     pub fn decode(bytes: &[u8]) -> Result<Self, postcard::Error> {
         postcard::from_bytes(bytes)
     }

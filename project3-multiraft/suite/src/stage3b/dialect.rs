@@ -1,4 +1,5 @@
-//! What the world's clients say: the raw API, routed by the scheduler's map, as the official clients do it.
+//! The clients of the simulated cluster. They use the raw API and find regions through the
+//! scheduler, like the official clients.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -18,12 +19,12 @@ use sim::history::Op;
 
 use super::pd::Pd;
 
-/// The client that gives commands in place of its operations: see `Pd::command`.
+/// The client that sends prepared commands instead of its operations: see `Pd::command`.
 pub const COMMANDER: u64 = 999;
 
 /// The raw API on many regions.
 pub struct ManyRegions {
-    /// The map, and the scheduler behind it.
+    /// The scheduler, which has the map of regions.
     pub pd: Rc<RefCell<Pd>>,
 }
 
@@ -65,7 +66,8 @@ impl Dialect for ManyRegions {
                 peer: peer.copied().or(Some(Peer { id: to, store_id: to, ..Default::default() })),
                 ..Default::default()
             };
-            // All requests have their context in field 1, and what comes later in a message counts.
+            // Every request has its context in field 1. If a field occurs twice, the later one
+            // takes effect. So append the context with the region.
             let later = RawGetRequest { context: Some(context), ..Default::default() };
             bytes.extend(later.encode_to_vec());
         }
@@ -88,7 +90,7 @@ impl Dialect for ManyRegions {
             return Answer::NotLeader(Some(leader.store_id));
         }
         if error.epoch_not_match.as_ref().is_some_and(|e| e.current_regions.is_empty()) {
-            return Answer::Nonsense("EpochNotMatch without a region".into());
+            return Answer::Nonsense("EpochNotMatch without any region".into());
         }
         let known = error.not_leader.is_some()
             || error.epoch_not_match.is_some()
@@ -97,7 +99,7 @@ impl Dialect for ManyRegions {
             || error.mismatch_peer_id.is_some()
             || error.stale_command.is_some();
         if !known {
-            return Answer::Nonsense(format!("a region error of no kind: {}", error.message));
+            return Answer::Nonsense(format!("an unknown kind of region error: {}", error.message));
         }
         match pd.find(position(op)) {
             Some((_, leader)) if leader.store_id != from => {

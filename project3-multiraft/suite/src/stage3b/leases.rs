@@ -1,6 +1,8 @@
-//! Reads by lease, in regions that split and sleep. (Extra credit: leases are off in all other tests of this stage.)
+//! Reads by lease, in regions that split and sleep. This is extra credit: in all other tests of
+//! this stage, leases are off.
 //!
-//! Project 2's suite asks what a lease needs of clocks; here it meets what only many regions do.
+//! The suite of project 2 tests the requirements on clocks. This one tests what happens only with
+//! many regions.
 
 use proto::raft_cmdpb::RaftRequestHeader;
 use sim::cluster::faults::{Chaos, Fault, Who};
@@ -14,9 +16,9 @@ use sim::history::{Op, OpResult};
 use sim::scenario::Scenario;
 
 use super::chaos::restless;
-use super::city::{City, REGION, broke, epoch};
 use super::config::StoreConfig;
 use super::pd::Wish;
+use super::test_cluster::{REGION, TestCluster, broke, epoch};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("leases.rs":
@@ -29,15 +31,17 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     )
 }
 
-/// A tick, in the world's time.
+/// The length of a tick, in the world's time.
 const TICK: u64 = SECOND / 20;
 
 fn leased(config: StoreConfig) -> Setup {
     StoreConfig { disciplined: true, lease_read: true, ..config }.setup()
 }
 
-/// Clocks run a tenth too fast or too slow, stores sleep and crash, regions are cut, members come and go, leaders hand over:
-/// whatever a leader answers by its lease is what is true.
+/// Reads by lease are linearizable while everything goes wrong at once.
+///
+/// Clocks run up to ten percent too fast or too slow, stores pause and crash, regions split, and
+/// members and leaders change.
 fn leases_stand_in_regions_that_split_and_move(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { sleep_ticks: 8, ..StoreConfig::new(4, 3) };
     Scenario::new(Setup { drift_ppm: 100_000, ..leased(config) }, restless)
@@ -48,76 +52,81 @@ fn leases_stand_in_regions_that_split_and_move(run: &mut Run<'_, Cluster>) -> Ou
         .run(run)
 }
 
-/// Asks a leader that nobody can hear. Whether it answered with a value.
-fn answers_alone(city: &mut City<'_, '_>, leader: NodeId, key: &[u8]) -> Outcome<bool> {
-    let alone = city.world.fault(Fault::Isolate(Who::Node(leader)), None)?;
-    let call = city.world.begin(7, Op::Get(key.to_vec()), leader);
-    city.world.run_for(SECOND)?;
-    let answered = city.world.ended(call).and_then(|end| end.result().cloned());
-    city.world.heal(alone)?;
+/// Sends a read to a leader that is cut off. Returns true if it answered with a value.
+fn answers_alone(cluster: &mut TestCluster<'_, '_>, leader: NodeId, key: &[u8]) -> Outcome<bool> {
+    let alone = cluster.world.fault(Fault::Isolate(Who::Node(leader)), None)?;
+    let call = cluster.world.begin(7, Op::Get(key.to_vec()), leader);
+    cluster.world.run_for(SECOND)?;
+    let answered = cluster.world.ended(call).and_then(|end| end.result().cloned());
+    cluster.world.heal(alone)?;
     Ok(matches!(answered, Some(OpResult::Value(_))))
 }
 
-/// While the lease lasts, a read is answered although nobody else can be heard.
+/// With a valid lease, a leader answers reads without any message to other nodes.
 fn a_lease_costs_no_message(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::with(run, leased(StoreConfig::new(3, 3)))?;
-    city.put(b"a", b"1")?;
-    city.world.run_for(SECOND)?;
-    let leader = city.settle()?;
-    if !answers_alone(&mut city, leader, b"a")? {
+    let mut cluster = TestCluster::with(run, leased(StoreConfig::new(3, 3)))?;
+    cluster.put(b"a", b"1")?;
+    cluster.world.run_for(SECOND)?;
+    let leader = cluster.settle()?;
+    if !answers_alone(&mut cluster, leader, b"a")? {
         return broke(
-            "a leader with a lease asks before it reads",
-            format!("n{leader} has led for a second, and its heartbeats were answered"),
-            "alone, it did not answer a read",
+            "a leader with a lease does not answer reads by itself",
+            format!("n{leader} has led for a second, and the others have answered its heartbeats"),
+            "while it was cut off, it did not answer a read",
         );
     }
-    city.finish()
+    cluster.finish()
 }
 
-/// A leader's process sleeps. Meanwhile the others elect another, who writes. The first thing that the old one hears when it
-/// wakes is a client who reads, and its last tick was long ago.
+/// A leader whose process was paused does not use a lease that has expired meanwhile.
 ///
-/// Hint: the node must hear what time it is before it is asked, and not only with its ticks.
+/// During the pause the others elect a new leader, which accepts a write. When the old leader
+/// continues, a read comes first, before its next tick.
+///
+/// Hint: the node must get the current time with each request, not only with its ticks.
 fn a_leader_that_slept_does_not_believe_in_its_lease(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::with(run, leased(StoreConfig::new(3, 3)))?;
-    city.put(b"a", b"1")?;
-    city.world.run_for(SECOND)?;
-    let old = city.settle()?;
-    let asleep = city.world.fault(Fault::Pause(Who::Node(old)), None)?;
-    // It lies in the sleeper's inbox before anything else.
-    city.world.begin(7, Op::Get(b"a".to_vec()), old);
-    let replaced = city
+    let mut cluster = TestCluster::with(run, leased(StoreConfig::new(3, 3)))?;
+    cluster.put(b"a", b"1")?;
+    cluster.world.run_for(SECOND)?;
+    let old = cluster.settle()?;
+    let asleep = cluster.world.fault(Fault::Pause(Who::Node(old)), None)?;
+    // This read is the first message in the paused node's inbox.
+    cluster.world.begin(7, Op::Get(b"a".to_vec()), old);
+    let replaced = cluster
         .world
         .run_until(10 * SECOND, |world| world.leader(REGION).is_some_and(|leader| leader != old))?;
     if !replaced {
         return broke(
-            "two of three did not replace a leader that sleeps",
-            "an election timeout is less than a second",
+            "two of three nodes did not replace a paused leader",
+            "the leader was paused ten seconds ago, and an election timeout is less than a second",
             format!("n{old} still leads"),
         );
     }
-    city.put(b"a", b"2")?;
-    // This one begins after the write was acknowledged: it must not see the value before.
-    city.world.begin(8, Op::Get(b"a".to_vec()), old);
-    city.world.heal(asleep)?;
-    city.world.run_for(SECOND)?;
-    city.finish()
+    cluster.put(b"a", b"2")?;
+    // This read starts after the write was acknowledged, so it must not return the old value.
+    cluster.world.begin(8, Op::Get(b"a".to_vec()), old);
+    cluster.world.heal(asleep)?;
+    cluster.world.run_for(SECOND)?;
+    cluster.finish()
 }
 
-/// A region that sleeps has no lease: it is not renewed, and its followers' patience is not counted. Who wakes asks a majority.
+/// A region that wakes up has no lease until a majority has confirmed its leader.
 ///
-/// Hint: `suspend_lease` when the leader falls asleep, `resume_lease` when it wakes.
+/// A sleeping leader does not renew its lease, and its followers do not count the time.
+///
+/// Hint: call `suspend_lease` when the leader falls asleep, and `resume_lease` when it wakes up.
 fn who_wakes_has_no_lease(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { sleep_ticks: 10, heartbeat_ticks: 1_000, ..StoreConfig::new(3, 3) };
-    let mut city = City::with(run, leased(config))?;
-    city.put(b"a", b"1")?;
-    let leader = city.settle()?;
-    // The first quiet moment: the last heartbeat was a tick or two ago, and its lease would last for four.
+    let mut cluster = TestCluster::with(run, leased(config))?;
+    cluster.put(b"a", b"1")?;
+    let leader = cluster.settle()?;
+    // Wait for the first tick without messages. The last heartbeat was a tick or two ago, and its
+    // lease would last for four ticks.
     let mut asleep = false;
     for _ in 0..200 {
-        let before = city.world.coverage().count(coverage::DELIVERED);
-        city.world.run_for(TICK + TICK / 10)?;
-        asleep = city.world.coverage().count(coverage::DELIVERED) == before;
+        let before = cluster.world.coverage().count(coverage::DELIVERED);
+        cluster.world.run_for(TICK + TICK / 10)?;
+        asleep = cluster.world.coverage().count(coverage::DELIVERED) == before;
         if asleep {
             break;
         }
@@ -125,91 +134,95 @@ fn who_wakes_has_no_lease(run: &mut Run<'_, Cluster>) -> Outcome {
     if !asleep {
         return broke(
             "an idle region does not go to sleep",
-            "nothing has happened for ten seconds",
-            "there was no tick without a message",
+            "there were no requests for ten seconds",
+            "there was a message in every tick",
         );
     }
-    if answers_alone(&mut city, leader, b"a")? {
+    if answers_alone(&mut cluster, leader, b"a")? {
         return broke(
-            "a leader that has just woken relies on a lease",
-            format!("n{leader} slept; who sleeps is not asked whether somebody else leads"),
-            "alone, it answered a read",
+            "a leader uses a lease right after it woke up",
+            format!("n{leader} slept; meanwhile another node may have become the leader"),
+            "while it was cut off, it answered a read",
         );
     }
-    city.finish()
+    cluster.finish()
 }
 
-/// A leader that has executed a split does not renew its lease before the split is applied: on another store the new half
-/// may lead already. (A read waits for all that is committed, the split among it, and is refused then; this is the second
-/// lock on that door.)
+/// A leader that has executed a split does not renew its lease before the split is committed to the
+/// data.
 ///
-/// Hint: `suspend_lease` when the entry is executed, `resume_lease` when `kv_written` has brought it.
+/// On another store, the new region may already have a leader. (This is a second line of defence. A
+/// read waits until all committed entries are applied, including the split, and is then refused.)
+///
+/// Hint: call `suspend_lease` when the entry is executed, and `resume_lease` when `kv_written`
+/// reports it.
 fn a_split_ends_the_lease(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = leased(StoreConfig::new(3, 3));
-    // The data's disk is slow: between execution and `kv_written` two ticks pass.
+    // The data's disk is slow, so two ticks pass between the execution and `kv_written`.
     setup.times.apply = (2 * TICK, 2 * TICK + 1_000);
-    let mut city = City::with(run, setup)?;
-    city.put(b"a", b"1")?;
-    city.put(b"x", b"1")?;
-    let leader = city.settle()?;
-    let (_, before) = city.epoch(REGION);
-    city.wish(b"", Wish::Split(b"k".to_vec()));
-    let split = city.world.run_until(10 * SECOND, |world| {
+    let mut cluster = TestCluster::with(run, setup)?;
+    cluster.put(b"a", b"1")?;
+    cluster.put(b"x", b"1")?;
+    let leader = cluster.settle()?;
+    let (_, before) = cluster.epoch(REGION);
+    cluster.wish(b"", Wish::Split(b"k".to_vec()));
+    let split = cluster.world.run_until(10 * SECOND, |world| {
         world.view(leader, REGION).is_some_and(|view| view.epoch.1 > before)
     })?;
     if !split {
         return broke(
-            "a region is not cut",
-            "the scheduler wants it cut, and its leader was told",
-            "ten seconds later its version is the same",
+            "a region was not split",
+            "the scheduler has ordered its leader to split it",
+            "ten seconds later its version is still the same",
         );
     }
-    // The right part has kept the region's id, and its leader. Nobody but this leader can say so yet.
-    let (conf_ver, version) = city.epoch(REGION);
+    // The right part has kept the region's id and its leader. No other node can answer this read
+    // yet.
+    let (conf_ver, version) = cluster.epoch(REGION);
     let header = RaftRequestHeader {
         region_epoch: Some(epoch(conf_ver, version)),
-        ..city.header(b"x", leader)
+        ..cluster.header(b"x", leader)
     };
     let header = RaftRequestHeader { region_id: REGION, ..header };
-    let alone = city.world.fault(Fault::Isolate(Who::Node(leader)), None)?;
-    city.begin_get(leader, header, b"x");
-    city.world.run_for(SECOND)?;
-    city.world.heal(alone)?;
-    if city.found().is_some() {
+    let alone = cluster.world.fault(Fault::Isolate(Who::Node(leader)), None)?;
+    cluster.begin_get(leader, header, b"x");
+    cluster.world.run_for(SECOND)?;
+    cluster.world.heal(alone)?;
+    if cluster.found().is_some() {
         return broke(
-            "a leader reads by a lease that it won while its split was under way",
-            format!("n{leader} had executed the split, and not applied it"),
-            "alone, right after it, it answered a read",
+            "a leader uses a lease that it renewed during a split",
+            format!("n{leader} had executed the split, but not yet committed it to the data"),
+            "while it was cut off right afterwards, it answered a read",
         );
     }
-    city.finish()
+    cluster.finish()
 }
 
-/// Who restarts with leases on keeps silent for an election timeout, since it may have promised to. A peer that a split
-/// makes has promised nothing.
+/// A new region has a leader right after a split, also with leases.
+///
+/// After a restart, a peer with leases must not vote or campaign for an election timeout, because
+/// it may have promised this to a leader. A new peer from a split has promised nothing.
 fn the_right_half_has_a_leader_at_once_with_leases(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::with(run, leased(StoreConfig::new(3, 3)))?;
-    city.put(b"a", b"1")?;
-    city.world.run_for(2 * SECOND)?;
-    let leader = city.settle()?;
-    let (_, before) = city.epoch(REGION);
-    city.wish(b"", Wish::Split(b"k".to_vec()));
-    city.world.run_until(10 * SECOND, |world| {
+    let mut cluster = TestCluster::with(run, leased(StoreConfig::new(3, 3)))?;
+    cluster.put(b"a", b"1")?;
+    cluster.world.run_for(2 * SECOND)?;
+    let leader = cluster.settle()?;
+    let (_, before) = cluster.epoch(REGION);
+    cluster.wish(b"", Wish::Split(b"k".to_vec()));
+    cluster.world.run_until(10 * SECOND, |world| {
         world.view(leader, REGION).is_some_and(|view| view.epoch.1 > before)
     })?;
-    let led = city.world.run_until(4 * TICK, |world| {
+    let led = cluster.world.run_until(4 * TICK, |world| {
         let regions = world.monitors().regions();
         regions.len() > 1 && regions.iter().all(|region| world.leader(*region).is_some())
     })?;
     if !led {
         return broke(
-            "after a split half of the keys have no leader",
-            format!(
-                "n{leader} led the region; nobody else knows the new one, so that its peer there can lead at once"
-            ),
-            "four ticks later it does not",
+            "after a split, the new region has no leader",
+            format!("n{leader} led the old region, so its peer of the new region can lead at once"),
+            "four ticks later the new region still has no leader",
         );
     }
-    city.put(b"a", b"2")?;
-    city.finish()
+    cluster.put(b"a", b"2")?;
+    cluster.finish()
 }

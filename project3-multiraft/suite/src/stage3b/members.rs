@@ -1,4 +1,4 @@
-//! Members come and go: peers are born by messages, filled by snapshots, and buried.
+//! Membership changes: peers are created by messages, filled by snapshots, and destroyed.
 
 use proto::eraftpb::ConfChangeType;
 use proto::metapb::Peer;
@@ -9,9 +9,10 @@ use sim::failure::Outcome;
 use sim::harness::{Run, Test};
 use sim::history::{Op, OpResult};
 
-use super::city::{City, REGION, Said, broke, change_command, epoch};
 use super::config::StoreConfig;
+use super::member_steps::{caught_up, gone, is_not_born_again, learner, on};
 use super::pd::Wish;
+use super::test_cluster::{CommandOutcome, REGION, TestCluster, broke, change_command, epoch};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("members.rs":
@@ -38,27 +39,24 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     )
 }
 
-fn learner(id: u64, store_id: u64) -> Peer {
-    let role = proto::metapb::PeerRole::Learner.into();
-    Peer { id, store_id, role }
-}
-
-/// A change of members is in the region when it is applied, with `conf_ver` one higher; its proposer learns the region as it
-/// is then. The version is that of the range, and stays.
+// graded: 3B after 3B.conf_change, seeds 4, chapter-3b.md#members
+/// An applied membership change is in the region and raises `conf_ver` by one, but not the version.
 ///
-/// Hint: an entry of the type `EntryConfChange` carries the whole command, so that whoever applies it can tell what the
-/// new peer's store is.
+/// The version counts changes of the range. The answer to the change contains the changed region.
+///
+/// Hint: an entry of type `EntryConfChange` carries the whole command, so each replica knows the
+/// new peer's store.
 fn a_change_is_in_the_region(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(1, 1))?;
-    let leader = city.settle()?;
-    city.put(b"a", b"0")?;
-    let header = city.header(b"", leader);
-    // What it is to become says the kind of the change, not the peer that it names.
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
+    let leader = cluster.settle()?;
+    cluster.put(b"a", b"0")?;
+    let header = cluster.header(b"", leader);
+    // The type of the change decides the new role, not the role in the named peer.
     let named = Peer { role: 0, ..learner(40, 9) };
     let command = change_command(header, ConfChangeType::AddLearnerNode, named);
-    let said = city.command(leader, &command)?;
+    let said = cluster.command(leader, &command)?;
     let answer = match &said {
-        Said::Done(response) => {
+        CommandOutcome::Done(response) => {
             response.admin_response.as_ref().and_then(|a| a.change_peer.as_ref()?.region.clone())
         }
         _ => None,
@@ -67,29 +65,29 @@ fn a_change_is_in_the_region(run: &mut Run<'_, Cluster>) -> Outcome {
     let there = answer.is_some_and(|region| region.peers.contains(&learner(40, 9)));
     if !there || (after.conf_ver, after.version) != (2, 1) {
         return broke(
-            "an applied change of members is not in the answer",
+            "the answer to an applied membership change lacks the change",
             "a learner, peer 40 on store 9, was added to a region at epoch 1:1",
-            format!("the answer must have the region with it at 2:1, and was {said:?}"),
+            format!("the answer must have the region with this peer at 2:1; it was {said:?}"),
         );
     }
-    let seen = city.view(1, REGION).map(|view| (view.epoch, view.learners.len()));
+    let seen = cluster.view(1, REGION).map(|view| (view.epoch, view.learners.len()));
     if seen != Some(((2, 1), 1)) {
         return broke(
-            "consensus or the region does not know a change that was applied",
-            "a learner was added, and the proposer was told so",
-            format!("the store shows epoch and number of learners as {seen:?}"),
+            "an applied membership change is missing in Raft's members or in the region",
+            "a learner was added, and the answer said so",
+            format!("the store shows this epoch and number of learners: {seen:?}"),
         );
     }
-    city.put(b"a", b"1")?;
-    city.expect(b"a", Some(b"1"))?;
-    // The last thing here: of two voters one is on a store that does not exist.
+    cluster.put(b"a", b"1")?;
+    cluster.expect(b"a", Some(b"1"))?;
+    // This must come last: afterwards, one of the two voters is on a store that does not exist.
     let voter = Peer { id: 41, store_id: 8, ..Default::default() };
     let named = learner(voter.id, voter.store_id);
-    let command = change_command(city.header(b"", leader), ConfChangeType::AddNode, named);
-    let said = city.command(leader, &command)?;
-    let Said::Done(response) = &said else {
+    let command = change_command(cluster.header(b"", leader), ConfChangeType::AddNode, named);
+    let said = cluster.command(leader, &command)?;
+    let CommandOutcome::Done(response) = &said else {
         return broke(
-            "a change of members is not carried out",
+            "a valid membership change was not executed",
             "a voter, peer 41 on store 8, was added to a region with one voter and a learner",
             format!("the answer was {said:?}"),
         );
@@ -98,474 +96,462 @@ fn a_change_is_in_the_region(run: &mut Run<'_, Cluster>) -> Outcome {
         response.admin_response.as_ref().and_then(|a| a.change_peer.as_ref()?.region.as_ref());
     if region.is_none_or(|region| !region.peers.contains(&voter)) {
         return broke(
-            "a peer is not added as what the change says",
-            "AddNode adds a voter, whatever role the request's peer names",
-            format!("the answer's region must have {voter:?}, and is {region:?}"),
+            "a new peer has the wrong role",
+            "AddNode adds a voter, whatever role the request's peer has",
+            format!("the answer's region must contain {voter:?}; it is {region:?}"),
         );
     }
     Ok(())
 }
 
-/// A change that finds things as it wants them, or that makes no sense, is refused, and raises nothing: an epoch that moves
-/// without a change makes all maps wrong.
+// graded: 3B after 3B.conf_apply, seeds 4, chapter-3b.md#members
+/// A change that is invalid or already in effect is refused and does not raise the epoch.
+///
+/// If the epoch rises without a change, all clients' maps become out of date for nothing.
 fn a_change_that_changes_nothing_raises_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(1, 1))?;
-    let leader = city.settle()?;
-    city.put(b"a", b"1")?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
+    let leader = cluster.settle()?;
+    cluster.put(b"a", b"1")?;
     let peer = |id, store_id| Peer { id, store_id, ..Default::default() };
     let cases = [
-        ("add a voter that is one", ConfChangeType::AddNode, peer(1, 1)),
+        ("add a voter that exists already", ConfChangeType::AddNode, peer(1, 1)),
         ("add a second peer to a store", ConfChangeType::AddNode, peer(50, 1)),
-        ("remove somebody who is not there", ConfChangeType::RemoveNode, peer(60, 7)),
-        ("remove another peer of this store", ConfChangeType::RemoveNode, peer(61, 1)),
+        ("remove a peer that is not a member", ConfChangeType::RemoveNode, peer(60, 7)),
+        ("remove a peer with the wrong id", ConfChangeType::RemoveNode, peer(61, 1)),
         ("remove the last voter", ConfChangeType::RemoveNode, peer(1, 1)),
         ("add a peer without an id", ConfChangeType::AddLearnerNode, peer(0, 7)),
         ("add a peer on no store", ConfChangeType::AddLearnerNode, peer(62, 0)),
     ];
     for (what, kind, peer) in cases {
-        let header = city.header(b"", leader);
-        let said = city.command(leader, &change_command(header, kind, peer))?;
-        let now = city.epoch(REGION);
-        if !matches!(said, Said::Refused(_)) || now != (1, 1) {
+        let header = cluster.header(b"", leader);
+        let said = cluster.command(leader, &change_command(header, kind, peer))?;
+        let now = cluster.epoch(REGION);
+        if !matches!(said, CommandOutcome::Refused(_)) || now != (1, 1) {
             return broke(
-                "a change of members that changes nothing had an effect",
-                format!("asked to {what}"),
+                "a change that must be refused was accepted, or has raised the epoch",
+                format!("the request: {what}"),
                 format!("the answer was {said:?}, the epoch is {}:{}", now.0, now.1),
             );
         }
     }
-    city.finish()
+    cluster.finish()
 }
 
-/// Who changes members must know them: a change that was made for an older `conf_ver` is refused with `EpochNotMatch`. Else
-/// two schedulers' ideas add up to a region that neither wanted.
+// graded: 3B after 3B.conf_change, seeds 4, chapter-3b.md#members
+/// A membership change for another `conf_ver` is refused with `EpochNotMatch`.
+///
+/// Otherwise the plans of two schedulers could combine to a region that neither of them wanted.
 fn a_change_for_members_of_old_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(1, 1))?;
-    let leader = city.settle()?;
-    city.put(b"a", b"0")?;
-    let old = city.header(b"", leader);
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
+    let leader = cluster.settle()?;
+    cluster.put(b"a", b"0")?;
+    let old = cluster.header(b"", leader);
     let first = change_command(old, ConfChangeType::AddLearnerNode, learner(40, 8));
-    let Said::Done(_) = city.command(leader, &first)? else {
+    let CommandOutcome::Done(_) = cluster.command(leader, &first)? else {
         return broke(
-            "a change of members was refused",
-            "nothing was wrong with it",
-            "at epoch 1:1",
+            "a valid membership change was refused",
+            "a learner was added to the first region",
+            "the change was for the current epoch, 1:1",
         );
     };
     let second = change_command(old, ConfChangeType::AddLearnerNode, learner(41, 9));
-    match city.command(leader, &second)? {
-        Said::Region(error) if error.epoch_not_match.is_some() => {}
+    match cluster.command(leader, &second)? {
+        CommandOutcome::Region(error) if error.epoch_not_match.is_some() => {}
         other => {
             return broke(
-                "a change of members was taken from somebody who does not know the members",
-                "it was made for conf_ver 1; a change before it had raised it to 2",
+                "a membership change for an old conf_ver was accepted",
+                "the change was for conf_ver 1; an earlier change had raised it to 2",
                 format!("the answer was {other:?}"),
             );
         }
     }
     let ahead = proto::raft_cmdpb::RaftRequestHeader { region_epoch: Some(epoch(9, 1)), ..old };
     let third = change_command(ahead, ConfChangeType::AddLearnerNode, learner(41, 9));
-    match city.command(leader, &third)? {
-        Said::Region(error) if error.epoch_not_match.is_some() => Ok(()),
+    match cluster.command(leader, &third)? {
+        CommandOutcome::Region(error) if error.epoch_not_match.is_some() => Ok(()),
         other => broke(
-            "a change of members was taken for a conf_ver that there never was",
-            "conf_ver is 2, the command said 9",
+            "a membership change for a future conf_ver was accepted",
+            "conf_ver is 2, and the change was for 9",
             format!("the answer was {other:?}"),
         ),
     }
 }
 
-fn on(city: &City<'_, '_>, node: u64) -> Option<u64> {
-    city.view(node, REGION).map(|view| view.peer)
-}
-
-/// Waits until a store's peer has applied what the leader has.
-fn caught_up(city: &mut City<'_, '_>, node: u64) -> Outcome {
-    let done = city.world.run_until(10 * SECOND, |world| {
-        let applied = |node| world.view(node, REGION).map_or(0, |view| view.applied);
-        let leader = world.leader(REGION).unwrap_or_default();
-        applied(node) > 0 && applied(node) >= applied(leader)
-    })?;
-    if done {
-        return Ok(());
-    }
-    broke(
-        "a new member does not get the data",
-        format!("the leader writes to store {node}, which has nothing of the region"),
-        format!("ten seconds later it shows {:?}", city.view(node, REGION)),
-    )
-}
-
-/// The first word of a leader to a store that has never heard of the region creates a peer there: with the id that the leader
-/// called it by, without a range, without a log, and without a vote in anything.
+// graded: 3B after 3B.birth, seeds 4, chapter-3b.md#members
+/// The first message of a leader to a store that does not know the region creates a peer there.
 ///
-/// Hint: which kinds of message may be a first word?
+/// The new peer has the id in the message. It has no range, no log and no vote yet.
+///
+/// Hint: which types of message may create a peer?
 fn a_first_word_creates_a_peer(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(4, 3))?;
-    city.settle()?;
-    city.put(b"a", b"1")?;
-    // Nothing comes back from store 4, so it gets no snapshot either.
-    city.world.fault(Fault::Half(Who::Node(4), true), None)?;
-    city.make(b"", Wish::Add(4))?;
-    city.world.run_for(2 * SECOND)?;
-    let id = city.region(b"").peers.iter().find(|peer| peer.store_id == 4).map(|peer| peer.id);
-    let shown = city.view(4, REGION).map(|view| (view.peer, view.range.clone(), view.last));
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 3))?;
+    cluster.settle()?;
+    cluster.put(b"a", b"1")?;
+    // Store 4 cannot send, so it gets no snapshot either.
+    cluster.world.fault(Fault::Half(Who::Node(4), true), None)?;
+    cluster.make(b"", Wish::Add(4))?;
+    cluster.world.run_for(2 * SECOND)?;
+    let id = cluster.region(b"").peers.iter().find(|peer| peer.store_id == 4).map(|peer| peer.id);
+    let shown = cluster.view(4, REGION).map(|view| (view.peer, view.range.clone(), view.last));
     if id.is_some() && shown == id.map(|id| (id, None, 0)) {
         return Ok(());
     }
     broke(
-        "a leader's first word does not create a peer",
-        format!("peer {id:?} was added on n4, which hears its leader and cannot answer"),
-        format!("n4 shows peer, range and last index as {shown:?}"),
+        "a leader's first message did not create a peer",
+        format!("peer {id:?} was added on n4, which can receive but not send"),
+        format!("n4 shows this peer, range and last index: {shown:?}"),
     )
 }
 
-/// A member is added on a store that has never heard of the region. The leader's first word creates a peer without data
-/// there, and the leader's snapshot fills it.
+// graded: 3B after 3B.gate, seeds 4, chapter-3b.md#members
+/// A new member on a store that does not know the region gets all data.
 ///
-/// Hint: which messages may create a peer, and with which id does it begin? Answers to somebody whom it does not know
-/// as a member need an address: the envelope that came has it.
+/// The leader's first message creates an empty peer, and the leader's snapshot fills it.
+///
+/// Hint: which messages may create a peer, and which id does it get? The new peer has to answer a
+/// sender that is not yet among its members. The sender's address is in the message's envelope.
 fn a_new_peer_is_born_and_filled(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(2, 1))?;
-    city.settle()?;
-    city.put(b"a", b"1")?;
-    city.make(b"", Wish::Add(2))?;
-    caught_up(&mut city, 2)?;
-    city.put(b"b", b"2")?;
-    city.expect(b"a", Some(b"1"))?;
-    city.finish()
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(2, 1))?;
+    cluster.settle()?;
+    cluster.put(b"a", b"1")?;
+    cluster.make(b"", Wish::Add(2))?;
+    caught_up(&mut cluster, 2)?;
+    cluster.put(b"b", b"2")?;
+    cluster.expect(b"a", Some(b"1"))?;
+    cluster.finish()
 }
 
-/// A learner gets the data and has no vote; the same peer is promoted.
+// graded: 3B after 3B.gate, seeds 4, chapter-3b.md#members
+/// A learner gets all data, and can then be promoted to a voter without a new peer.
 fn a_learner_is_promoted(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(2, 1))?;
-    city.settle()?;
-    city.put(b"a", b"1")?;
-    city.make(b"", Wish::AddLearner(2))?;
-    caught_up(&mut city, 2)?;
-    let peer = on(&city, 2);
-    city.make(b"", Wish::Add(2))?;
-    city.put(b"b", b"2")?;
-    let voters = city.view(1, REGION).map_or(0, |view| view.voters.len());
-    if voters != 2 || on(&city, 2) != peer {
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(2, 1))?;
+    cluster.settle()?;
+    cluster.put(b"a", b"1")?;
+    cluster.make(b"", Wish::AddLearner(2))?;
+    caught_up(&mut cluster, 2)?;
+    let peer = on(&cluster, 2);
+    cluster.make(b"", Wish::Add(2))?;
+    cluster.put(b"b", b"2")?;
+    let voters = cluster.view(1, REGION).map_or(0, |view| view.voters.len());
+    if voters != 2 || on(&cluster, 2) != peer {
         return broke(
             "a learner was not promoted",
             format!("peer {peer:?} on store 2 was a learner, and then added as a voter"),
-            format!("there are {voters} voters, and store 2 has peer {:?}", on(&city, 2)),
+            format!("there are {voters} voters, and store 2 has peer {:?}", on(&cluster, 2)),
         );
     }
-    city.finish()
+    cluster.finish()
 }
 
-/// The scheduler says who is to lead.
+// graded: 3B after 3B.operator, seeds 4, chapter-3b.md#members
+/// Leadership goes to the store that the scheduler orders.
 ///
-/// Hint: `TransferLeader` is no entry; the node acts on it at once.
+/// Hint: `TransferLeader` is not a log entry. The node acts on it at once.
 fn leadership_goes_where_the_scheduler_wants_it(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(3, 3))?;
-    city.settle()?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
+    cluster.settle()?;
     for store in [3, 1, 2, 3] {
-        city.make(b"", Wish::Lead(store))?;
-        city.put(b"a", &[b'0' + u8::try_from(store).unwrap_or(0)])?;
+        cluster.make(b"", Wish::Lead(store))?;
+        cluster.put(b"a", &[b'0' + u8::try_from(store).unwrap_or(0)])?;
     }
-    city.expect(b"a", Some(b"3"))?;
-    city.finish()
+    cluster.expect(b"a", Some(b"3"))?;
+    cluster.finish()
 }
 
-/// The scheduler wants a store to lead that was cut off a moment ago, and says so again and again. Whoever hands over takes no
-/// proposals, so a leader that waits for the silent one serves nothing. When it is back, it is to lead.
+// graded: 3B after 3B.operator, seeds 4, chapter-3b.md#members
+/// A leader does not hand over to a member from which it hears nothing.
 ///
-/// Hint: `Replica::heard` says when the leader last heard each member; every message of a member counts.
+/// During a transfer the leader refuses proposals, so waiting for a silent member would stop all
+/// writes. The scheduler repeats its order. When the member is back, the leader hands over.
+///
+/// Hint: `Replica::heard` is the time of the last message from each member, whatever its type.
 fn leadership_is_not_offered_to_the_silent(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(3, 3))?;
-    city.settle()?;
-    city.make(b"", Wish::Lead(1))?;
-    city.put(b"a", b"0")?;
-    let away = city.world.fault(Fault::Isolate(Who::Node(3)), None)?;
-    city.world.run_for(2 * SECOND)?;
-    city.wish(b"", Wish::Lead(3));
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
+    cluster.settle()?;
+    cluster.make(b"", Wish::Lead(1))?;
+    cluster.put(b"a", b"0")?;
+    let away = cluster.world.fault(Fault::Isolate(Who::Node(3)), None)?;
+    cluster.world.run_for(2 * SECOND)?;
+    cluster.wish(b"", Wish::Lead(3));
     for round in 0..20u8 {
-        city.world.run_for(SECOND / 5)?;
-        let end = city.world.call(1, Op::Put(b"a".to_vec(), vec![round]), 1)?;
+        cluster.world.run_for(SECOND / 5)?;
+        let end = cluster.world.call(1, Op::Put(b"a".to_vec(), vec![round]), 1)?;
         if end.result() != Some(&OpResult::Written) {
             return broke(
-                "a region stops to wait for a store that is away",
-                "n3 was cut off more than two seconds ago, the scheduler wants it to lead, and n1 leads, with n2".to_owned(),
-                format!("n1 does not take write {round} of twenty: {end:?}"),
+                "a region stops its writes to wait for a store that is cut off",
+                "n1 leads with n2; n3 was cut off two seconds ago, and the scheduler wants it to \
+                 lead"
+                    .to_owned(),
+                format!("write {round} of twenty failed at n1: {end:?}"),
             );
         }
     }
-    city.world.heal(away)?;
-    city.fulfil(10 * SECOND)?;
-    city.expect(b"a", Some(&[19]))?;
-    city.finish()
+    cluster.world.heal(away)?;
+    cluster.fulfil(10 * SECOND)?;
+    cluster.expect(b"a", Some(&[19]))?;
+    cluster.finish()
 }
 
-fn gone(city: &mut City<'_, '_>, node: u64, span: u64) -> Outcome {
-    let had = city.view(node, REGION).map(|view| view.peer);
-    if city.world.run_until(span, |world| world.view(node, REGION).is_none())? {
-        return Ok(());
-    }
-    broke(
-        "a removed peer is not destroyed",
-        format!("peer {had:?} on n{node} is no member any more"),
-        format!("after {} ms n{node} still shows {:?}", span / 1_000, city.view(node, REGION)),
-    )
-}
-
-/// A peer whose removal is applied is destroyed: tombstone, log, data. A restart does not bring it back.
+// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#members
+/// A peer that has applied its own removal is destroyed, and a restart does not bring it back.
 ///
-/// Hint: the tombstone first, durably. And what of the region in the store's map?
+/// Only a tombstone stays. The log and the data are deleted.
+///
+/// Hint: write the tombstone first, durably. And what happens to the region in the store's map?
 fn a_removed_peer_is_gone(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(3, 3))?;
-    city.settle()?;
-    city.put(b"a", b"1")?;
-    let leader = city.settle()?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
+    cluster.settle()?;
+    cluster.put(b"a", b"1")?;
+    let leader = cluster.settle()?;
     let victim = leader % 3 + 1;
-    city.make(b"", Wish::Remove(victim))?;
-    gone(&mut city, victim, 5 * SECOND)?;
-    city.world.fault(Fault::Crash(Who::Node(victim), Cut::Power), Some(SECOND / 2))?;
-    city.world.run_for(2 * SECOND)?;
-    if let Some(view) = city.view(victim, REGION) {
+    cluster.make(b"", Wish::Remove(victim))?;
+    gone(&mut cluster, victim, 5 * SECOND)?;
+    cluster.world.fault(Fault::Crash(Who::Node(victim), Cut::Power), Some(SECOND / 2))?;
+    cluster.world.run_for(2 * SECOND)?;
+    if let Some(view) = cluster.view(victim, REGION) {
         return broke(
-            "a destroyed peer is back after a restart",
-            format!("n{victim} had destroyed it"),
+            "a destroyed peer exists again after a restart",
+            format!("n{victim} had destroyed its peer"),
             format!("after a power cut it shows {view:?}"),
         );
     }
-    city.expect(b"a", Some(b"1"))?;
-    city.finish()
+    cluster.expect(b"a", Some(b"1"))?;
+    cluster.finish()
 }
 
-/// Who is removed and added again is another peer, with another id, and begins from nothing: an old log, an old vote or old
-/// data under the new name would be a lie.
+// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#members
+/// A peer that is added after a removal gets a new id and starts empty.
 ///
-/// Hint: what is left in `raft.redb` when the peer is destroyed? What does the new one find there?
+/// An old log, vote or data under the new id would be wrong.
+///
+/// Hint: what is left in `raft.redb` for the new peer when the old peer is destroyed?
 fn a_removed_peer_comes_back_as_another(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(3, 3))?;
-    city.settle()?;
-    city.put(b"a", b"1")?;
-    city.put(b"b", b"1")?;
-    city.make(b"", Wish::Lead(1))?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
+    cluster.settle()?;
+    cluster.put(b"a", b"1")?;
+    cluster.put(b"b", b"1")?;
+    cluster.make(b"", Wish::Lead(1))?;
     for round in 0..3u8 {
-        let before = on(&city, 3);
-        city.make(b"", Wish::Remove(3))?;
-        gone(&mut city, 3, 5 * SECOND)?;
-        city.put(b"a", &[b'2' + round])?;
+        let before = on(&cluster, 3);
+        cluster.make(b"", Wish::Remove(3))?;
+        gone(&mut cluster, 3, 5 * SECOND)?;
+        cluster.put(b"a", &[b'2' + round])?;
         if round == 1 {
-            city.world.fault(Fault::Crash(Who::Node(3), Cut::Power), Some(SECOND / 2))?;
+            cluster.world.fault(Fault::Crash(Who::Node(3), Cut::Power), Some(SECOND / 2))?;
         }
-        city.make(b"", Wish::Add(3))?;
-        caught_up(&mut city, 3)?;
-        if on(&city, 3) == before {
+        cluster.make(b"", Wish::Add(3))?;
+        caught_up(&mut cluster, 3)?;
+        if on(&cluster, 3) == before {
             return broke(
-                "a peer that was removed lives again",
+                "a removed peer exists again",
                 format!(
                     "peer {before:?} was removed from store 3, and another one was added there"
                 ),
-                "store 3 still shows the old one",
+                "store 3 still shows the old peer",
             );
         }
     }
-    city.make(b"", Wish::Lead(3))?;
-    city.expect(b"a", Some(b"4"))?;
-    city.finish()
+    cluster.make(b"", Wish::Lead(3))?;
+    cluster.expect(b"a", Some(b"4"))?;
+    cluster.finish()
 }
 
-/// The leader itself may be removed. Its region elects another, and clients go on.
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+/// A region continues to serve clients after its leader was removed.
 fn a_leader_that_is_removed_leaves_a_region_that_serves(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(4, 4))?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 4))?;
     for round in 0..2u8 {
-        let leader = city.settle()?;
-        city.put(b"a", &[b'0' + round])?;
-        city.make(b"", Wish::Remove(leader))?;
-        gone(&mut city, leader, 10 * SECOND)?;
-        city.expect(b"a", Some(&[b'0' + round]))?;
+        let leader = cluster.settle()?;
+        cluster.put(b"a", &[b'0' + round])?;
+        cluster.make(b"", Wish::Remove(leader))?;
+        gone(&mut cluster, leader, 10 * SECOND)?;
+        cluster.expect(b"a", Some(&[b'0' + round]))?;
     }
-    city.finish()
+    cluster.finish()
 }
 
-/// Of two members the leader is removed: it hands over first. If it went at once, the other might never learn that the
-/// change was committed, and could not elect itself without the one that is gone.
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+/// The leader of a region with two members can be removed, and the other member serves the region.
+///
+/// The leader has to hand over first. Otherwise the other member might never learn that the change
+/// was committed, and could not win an election without the removed peer.
 fn of_two_the_leader_can_be_removed(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(2, 2))?;
-    let leader = city.settle()?;
-    city.put(b"a", b"1")?;
-    city.make(b"", Wish::Remove(leader))?;
-    gone(&mut city, leader, 10 * SECOND)?;
-    city.put(b"a", b"2")?;
-    city.expect(b"a", Some(b"2"))?;
-    city.finish()
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(2, 2))?;
+    let leader = cluster.settle()?;
+    cluster.put(b"a", b"1")?;
+    cluster.make(b"", Wish::Remove(leader))?;
+    gone(&mut cluster, leader, 10 * SECOND)?;
+    cluster.put(b"a", b"2")?;
+    cluster.expect(b"a", Some(b"2"))?;
+    cluster.finish()
 }
 
-/// A peer is cut off, removed meanwhile, and comes back with an old log. It campaigns, in its old configuration; whoever hears
-/// that knows better, and says so: the peer destroys itself, and the region keeps its leader.
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+/// A peer that was removed while it was cut off is destroyed when it comes back, and the region
+/// keeps its leader.
 ///
-/// Hint: a message from somebody who is no member, in an older `conf_ver` than ours. What does its sender need to hear?
+/// The peer comes back with an old log and campaigns with its old members. The current members must
+/// tell it that it was removed.
+///
+/// Hint: the sender is not a member, and its `conf_ver` is smaller than ours. What is the answer?
 fn a_peer_that_was_removed_while_away_learns_of_it(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(3, 3))?;
-    let leader = city.settle()?;
-    city.put(b"a", b"1")?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
+    let leader = cluster.settle()?;
+    cluster.put(b"a", b"1")?;
     let victim = leader % 3 + 1;
-    let away = city.world.fault(Fault::Isolate(Who::Node(victim)), None)?;
-    city.put(b"a", b"2")?;
-    city.make(b"", Wish::Remove(victim))?;
-    city.put(b"a", b"3")?;
-    city.world.heal(away)?;
-    gone(&mut city, victim, 10 * SECOND)?;
-    city.expect(b"a", Some(b"3"))?;
-    city.finish()
+    let away = cluster.world.fault(Fault::Isolate(Who::Node(victim)), None)?;
+    cluster.put(b"a", b"2")?;
+    cluster.make(b"", Wish::Remove(victim))?;
+    cluster.put(b"a", b"3")?;
+    cluster.world.heal(away)?;
+    gone(&mut cluster, victim, 10 * SECOND)?;
+    cluster.expect(b"a", Some(b"3"))?;
+    cluster.finish()
 }
 
-/// A peer was removed while it was away. It asks nobody whether it is a member still, and campaigns, as one does that hears nothing.
-/// Whoever is asked for a vote by a stranger from an older configuration tells it, or it would ask for ever.
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+/// A removed peer that only campaigns is destroyed, too.
 ///
-/// Hint: no member of ours, and its `conf_ver` is smaller than ours.
+/// In this test, peers never ask whether they are still members. So a member that gets a removed
+/// peer's request for a vote must report the removal. Otherwise the peer would campaign forever.
+///
+/// Hint: the sender is not a member, and its `conf_ver` is smaller than ours.
 fn who_campaigns_in_vain_is_told_why(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { stale_ticks: 0, ..StoreConfig::new(3, 3) };
-    let mut city = City::new(run, &config)?;
-    city.make(b"", Wish::Lead(1))?;
-    city.put(b"a", b"1")?;
-    let away = city.world.fault(Fault::Isolate(Who::Node(3)), None)?;
-    city.make(b"", Wish::Remove(3))?;
-    city.put(b"a", b"2")?;
-    city.world.heal(away)?;
-    gone(&mut city, 3, 10 * SECOND)?;
-    city.expect(b"a", Some(b"2"))?;
-    city.finish()
+    let mut cluster = TestCluster::new(run, &config)?;
+    cluster.make(b"", Wish::Lead(1))?;
+    cluster.put(b"a", b"1")?;
+    let away = cluster.world.fault(Fault::Isolate(Who::Node(3)), None)?;
+    cluster.make(b"", Wish::Remove(3))?;
+    cluster.put(b"a", b"2")?;
+    cluster.world.heal(away)?;
+    gone(&mut cluster, 3, 10 * SECOND)?;
+    cluster.expect(b"a", Some(b"2"))?;
+    cluster.finish()
 }
 
-/// Two peers were removed, and one of them knows. The other one can reach nobody else. A tombstone that knows who was a member at its
-/// epoch tells it.
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+/// A removed peer is destroyed even if it can only reach the tombstone of another removed peer.
 ///
-/// Hint: it is none of those that the tombstone knows, and its `conf_ver` is smaller.
+/// The tombstone knows the members at its own epoch, so it can tell the peer.
+///
+/// Hint: the sender is not among the members in the tombstone, and its `conf_ver` is smaller.
 fn even_the_dead_tell_who_was_removed(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { stale_ticks: 0, ..StoreConfig::new(4, 3) };
-    let mut city = City::new(run, &config)?;
-    city.make(b"", Wish::Lead(2))?;
-    city.put(b"a", b"1")?;
-    let away = city.world.fault(Fault::Isolate(Who::Node(3)), None)?;
-    city.make(b"", Wish::Remove(3))?;
-    city.make(b"", Wish::Add(4))?;
-    city.make(b"", Wish::Remove(1))?;
-    gone(&mut city, 1, 10 * SECOND)?;
-    let apart = city.world.fault(Fault::Partition(vec![vec![1, 3], vec![2, 4]]), None)?;
-    city.world.heal(away)?;
-    gone(&mut city, 3, 10 * SECOND)?;
-    city.world.heal(apart)?;
-    city.expect(b"a", Some(b"1"))?;
-    city.finish()
+    let mut cluster = TestCluster::new(run, &config)?;
+    cluster.make(b"", Wish::Lead(2))?;
+    cluster.put(b"a", b"1")?;
+    let away = cluster.world.fault(Fault::Isolate(Who::Node(3)), None)?;
+    cluster.make(b"", Wish::Remove(3))?;
+    cluster.make(b"", Wish::Add(4))?;
+    cluster.make(b"", Wish::Remove(1))?;
+    gone(&mut cluster, 1, 10 * SECOND)?;
+    let apart = cluster.world.fault(Fault::Partition(vec![vec![1, 3], vec![2, 4]]), None)?;
+    cluster.world.heal(away)?;
+    gone(&mut cluster, 3, 10 * SECOND)?;
+    cluster.world.heal(apart)?;
+    cluster.expect(b"a", Some(b"1"))?;
+    cluster.finish()
 }
 
-/// A member lags behind: it does not know that another one was removed, and is destroyed. It campaigns in its old configuration and
-/// asks the dead one for its vote. If that were born again, with an empty log and no memory of its votes, the two would elect
-/// a leader whom the others know nothing of.
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+/// A destroyed peer is never created again by a request for its vote.
 ///
-/// Hint: a peer that is no more has a tombstone. What does it say about the peer that the message is for?
+/// A member that is behind may not know about the removal, and still asks the destroyed peer. A new
+/// peer with the same id would have an empty log and no memory of its votes. The two could elect a
+/// second leader.
+///
+/// Hint: a destroyed peer leaves a tombstone. What does the tombstone say about the receiver?
 fn the_dead_do_not_vote(run: &mut Run<'_, Cluster>) -> Outcome {
-    let city = City::new(run, &StoreConfig::new(3, 3))?;
-    let fact = "n3 had a peer of the region, and destroyed it when it was removed";
-    is_not_born_again(city, None, fact)
+    let cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
+    let fact = "n3 has destroyed its peer of the region, which was removed";
+    is_not_born_again(cluster, None, fact)
 }
 
-/// n3's peer dies, perhaps with its store's power just then, while n2 is away; n2 comes back, and can ask n3 alone.
-fn is_not_born_again(mut city: City<'_, '_>, cut: Option<Cut>, fact: &str) -> Outcome {
-    city.make(b"", Wish::Lead(1))?;
-    city.put(b"a", b"1")?;
-    let away = city.world.fault(Fault::Isolate(Who::Node(2)), None)?;
-    city.make(b"", Wish::Remove(3))?;
-    gone(&mut city, 3, 10 * SECOND)?;
-    if let Some(cut) = cut {
-        city.world.fault(Fault::Crash(Who::Node(3), cut), Some(SECOND / 4))?;
-    }
-    city.world.heal(away)?;
-    let apart = city.world.fault(Fault::Partition(vec![vec![2, 3], vec![1]]), None)?;
-    city.world.run_for(4 * SECOND)?;
-    if let Some(view) = city.view(3, REGION) {
-        return broke(
-            "a peer that was destroyed was born again",
-            fact,
-            format!("n2, which does not know that, asked it for its vote; n3 shows {view:?}"),
-        );
-    }
-    city.world.heal(apart)?;
-    city.put(b"a", b"2")?;
-    city.expect(b"a", Some(b"2"))?;
-    city.finish()
-}
-
-/// A store applies the removal of its peer, and its power goes before it has written all that destroys the peer. At the restart
-/// the tombstone in the commit of the removal is all that tells who died here, when a member that lags behind asks for a vote.
+// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#members
+/// A peer that has applied its removal before a power cut is never created again.
 ///
-/// Hint: applying one's own removal writes the region's state, as a tombstone. Does it name the peer that it is for?
+/// The power fails before the store has finished destroying the peer. After the restart, only the
+/// tombstone in the removal's commit shows which peer was destroyed here. A member that is behind
+/// may still ask it for a vote.
+///
+/// Hint: a peer that applies its own removal writes a tombstone. Does the tombstone name the peer?
 fn the_dead_of_a_power_cut_do_not_vote(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = StoreConfig::new(3, 3).setup();
     setup.times.apply = (20 * MS, 30 * MS);
-    let fact = "n3 had applied the removal of its peer, durably, when its power was cut";
-    is_not_born_again(City::with(run, setup)?, Some(Cut::Power), fact)
+    let fact = "n3 had durably applied the removal of its peer when its power was cut";
+    is_not_born_again(TestCluster::with(run, setup)?, Some(Cut::Power), fact)
 }
 
-/// A peer is added on a store that is cut off half: it hears the leader once, is born, and gets nothing. Then it is removed
-/// again. It has no data and no members to ask; it asks whom it has heard, and goes.
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+/// An empty peer is destroyed if it was removed before it got any data.
+///
+/// The store could receive but not send. So the peer was created but never got a snapshot. It has
+/// no members to ask, only the sender of the message that created it.
 fn a_peer_without_data_goes_when_nobody_wants_it(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(4, 3))?;
-    city.settle()?;
-    city.put(b"a", b"1")?;
-    // Nothing comes back from store 4, so it gets no snapshot either.
-    let mute = city.world.fault(Fault::Half(Who::Node(4), true), None)?;
-    city.make(b"", Wish::Add(4))?;
-    let born = city.world.run_until(5 * SECOND, |world| world.view(4, REGION).is_some())?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 3))?;
+    cluster.settle()?;
+    cluster.put(b"a", b"1")?;
+    // Store 4 cannot send, so it gets no snapshot either.
+    let mute = cluster.world.fault(Fault::Half(Who::Node(4), true), None)?;
+    cluster.make(b"", Wish::Add(4))?;
+    let born = cluster.world.run_until(5 * SECOND, |world| world.view(4, REGION).is_some())?;
     if !born {
         return broke(
-            "a peer is not born by its leader's first word",
-            "a member was added on n4, which hears its leader",
+            "a leader's first message did not create a peer",
+            "a member was added on n4, which can receive messages",
             "five seconds later n4 has no peer",
         );
     }
-    city.make(b"", Wish::Remove(4))?;
-    city.world.heal(mute)?;
-    gone(&mut city, 4, 10 * SECOND)?;
-    city.put(b"a", b"2")?;
-    city.finish()
+    cluster.make(b"", Wish::Remove(4))?;
+    cluster.world.heal(mute)?;
+    gone(&mut cluster, 4, 10 * SECOND)?;
+    cluster.put(b"a", b"2")?;
+    cluster.finish()
 }
 
-/// One after the other, all peers of a region move to other stores; clients notice nothing.
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+/// All peers of a region can move to other stores, one by one, without interrupting clients.
 fn all_peers_move_to_other_stores(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(6, 3))?;
-    city.settle()?;
-    city.put(b"a", b"1")?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(6, 3))?;
+    cluster.settle()?;
+    cluster.put(b"a", b"1")?;
     for (from, to) in [(1, 4), (2, 5), (3, 6)] {
-        city.make(b"", Wish::Add(to))?;
-        city.put(b"b", &[b'0' + u8::try_from(to).unwrap_or(0)])?;
-        city.make(b"", Wish::Remove(from))?;
-        city.expect(b"a", Some(b"1"))?;
+        cluster.make(b"", Wish::Add(to))?;
+        cluster.put(b"b", &[b'0' + u8::try_from(to).unwrap_or(0)])?;
+        cluster.make(b"", Wish::Remove(from))?;
+        cluster.expect(b"a", Some(b"1"))?;
     }
     for node in 1..=3 {
-        gone(&mut city, node, 10 * SECOND)?;
+        gone(&mut cluster, node, 10 * SECOND)?;
     }
-    city.expect(b"b", Some(b"6"))?;
-    city.finish()
+    cluster.expect(b"b", Some(b"6"))?;
+    cluster.finish()
 }
 
-/// A new member's snapshot may be installed before its log writer has written anything of it. If the power goes then, there is
-/// data, and no log: that is a snapshot that came early, and no damage.
+// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#members
+/// A crash between a snapshot's installation and the new peer's first log write loses nothing.
 ///
-/// Hint: the installation leaves a copy of the raft state beside the data.
+/// The restarted store finds data without a log. This is not damage: the snapshot was installed
+/// before the log was written.
+///
+/// Hint: the installation writes a copy of the Raft state next to the data.
 fn a_new_member_with_a_slow_log_survives_crashes(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = StoreConfig::new(2, 1).setup();
     setup.times.log_write = (100_000, 200_000);
-    let mut city = City::with(run, setup)?;
-    city.settle()?;
-    city.put(b"a", b"1")?;
+    let mut cluster = TestCluster::with(run, setup)?;
+    cluster.settle()?;
+    cluster.put(b"a", b"1")?;
     for nth in 1..=4 {
         let point = sim::cluster::faults::Point::AfterSync;
         let crash = Fault::CrashAt(Who::Node(2), point, nth, Cut::Power);
-        city.world.fault(crash, Some(SECOND / 2))?;
-        city.make(b"", Wish::Add(2))?;
-        caught_up(&mut city, 2)?;
-        city.make(b"", Wish::Lead(1))?;
-        city.make(b"", Wish::Remove(2))?;
-        gone(&mut city, 2, 10 * SECOND)?;
+        cluster.world.fault(crash, Some(SECOND / 2))?;
+        cluster.make(b"", Wish::Add(2))?;
+        caught_up(&mut cluster, 2)?;
+        cluster.make(b"", Wish::Lead(1))?;
+        cluster.make(b"", Wish::Remove(2))?;
+        gone(&mut cluster, 2, 10 * SECOND)?;
     }
-    city.expect(b"a", Some(b"1"))?;
-    city.finish()
+    cluster.expect(b"a", Some(b"1"))?;
+    cluster.finish()
 }

@@ -1,30 +1,34 @@
-//! Stage 3B: a store of many peers. Regions split, members come and go, and clients notice nothing.
+//! Stage 3B: a store with many regions. Regions split and members change while clients work without
+//! interruption.
 //!
-//! - [`config`]: how a test sets up a store; opaque to the world.
-//! - [`talk`], [`pd`]: the scheduler that the world plays.
-//! - [`dialect`]: the raw API over a map of regions.
-//! - `city`: a world, its scheduler, and what tests ask of them.
-//! - the others: the tests. Each one's doc comment is the long form of its failure text.
+//! - [`config`]: the settings of a store. The world passes them on without reading them.
+//! - [`talk`] and [`pd`]: the scheduler, which the world simulates.
+//! - [`dialect`]: clients that use the raw API and find regions through the scheduler.
+//! - `test_cluster`: the cluster under test, with its world and scheduler.
+//! - `member_steps` and `split_steps`: steps that several tests share.
+//! - All other modules contain tests. A test's doc comment is the long form of its failure message.
 
 mod behind;
 mod chaos;
-mod city;
 pub mod config;
 pub mod dialect;
 mod idle;
 mod leases;
 mod meantime;
+mod member_steps;
 mod members;
 pub mod pd;
 mod report;
 mod serve;
 mod split;
+mod split_steps;
 pub mod talk;
+mod test_cluster;
 
 use sim::cluster::protocol::Cluster;
 use sim::harness::Test;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Cluster>> {
     let extra = if crate::with_extras() { leases::tests() } else { Vec::new() };
     [

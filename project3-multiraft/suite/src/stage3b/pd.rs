@@ -1,7 +1,9 @@
-//! The scheduler that a world plays: it knows what leaders tell, gives ids, and wishes.
+//! The simulated scheduler. It learns the regions from heartbeats, allocates ids, and orders the
+//! changes that tests ask for.
 //!
-//! A wish is what a test wants of the cluster: a peer there, a leader here, a cut at this key. It is said again in answer to
-//! every heartbeat of its region until the heartbeats show that it is fulfilled, as a real scheduler's operators are.
+//! A wish is a state that a test wants: a peer on a store, a leader on a store, or a split at a
+//! key. Like a real scheduler's operator, it is ordered again after every heartbeat of its region,
+//! until a heartbeat shows that it is fulfilled.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +15,7 @@ use sim::cluster::protocol::{Micros, NodeId};
 
 use super::talk::{FromScheduler, ToScheduler};
 
-/// What a test wants, of the region that has a key.
+/// A state that a test wants for the region with a given key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Wish {
     /// A voter on this store.
@@ -24,7 +26,7 @@ pub enum Wish {
     Remove(NodeId),
     /// The leader on this store.
     Lead(NodeId),
-    /// A region that begins at this raw key's encoding.
+    /// A region that starts at the encoding of this raw key.
     Split(Vec<u8>),
 }
 
@@ -37,22 +39,22 @@ struct Known {
     down: Vec<(NodeId, u64)>,
 }
 
-/// A scheduler that finds something to change all the time.
+/// The settings of a scheduler that keeps changing the cluster at random.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Unrest {
-    /// On stores 1 to this.
+    /// The number of stores.
     pub stores: u64,
-    /// Of a hundred heartbeats so many make it wish something.
+    /// The percentage of heartbeats that may trigger a new wish.
     pub percent: u64,
-    /// Whether it cuts regions.
+    /// True if the scheduler splits regions.
     pub splits: bool,
-    /// Whether it moves peers.
+    /// True if the scheduler adds and removes peers.
     pub members: bool,
-    /// Until then.
+    /// The time at which the changes stop.
     pub until: Micros,
 }
 
-/// The scheduler. See the module.
+/// The simulated scheduler. See the module.
 #[derive(Debug, Default)]
 pub struct Pd {
     regions: BTreeMap<u64, Known>,
@@ -60,13 +62,14 @@ pub struct Pd {
     unrest: Option<Unrest>,
     last_id: u64,
     beats: u64,
-    /// The next request, in place of what the operation would be.
+    /// A request (method and bytes) that replaces the next operation of the client
+    /// [`COMMANDER`](super::dialect::COMMANDER).
     pub command: Option<(String, Vec<u8>)>,
-    /// The answer to that.
+    /// The answer to that request.
     pub answered: Option<Vec<u8>>,
 }
 
-/// The memcomparable encoding: where a region that begins with this raw key begins.
+/// Returns the start key of a region that begins with this raw key: its memcomparable encoding.
 pub fn boundary(key: &[u8]) -> Vec<u8> {
     let mut encoded = Vec::new();
     for at in 0..=key.len() / 8 {
@@ -88,12 +91,12 @@ fn epoch(region: &Region) -> (u64, u64) {
 }
 
 impl Pd {
-    /// A scheduler without a wish.
+    /// Creates a scheduler without wishes.
     pub fn new() -> Self {
         Pd { last_id: 100, ..Pd::default() }
     }
 
-    /// One that is never content.
+    /// Creates a scheduler that keeps changing the cluster at random.
     pub fn restless(unrest: Unrest) -> Self {
         Pd { unrest: Some(unrest), ..Pd::new() }
     }
@@ -103,7 +106,7 @@ impl Pd {
         self.last_id
     }
 
-    /// From now on this is wanted of the region that has `key`.
+    /// Adds a wish for the region with `key`.
     pub fn wish(&mut self, key: &[u8], wish: Wish) {
         let id = self.id();
         let key = match &wish {
@@ -113,23 +116,25 @@ impl Pd {
         self.wishes.push((key, wish, id));
     }
 
-    /// Whether all wishes are fulfilled.
+    /// Returns true if all wishes are fulfilled.
     pub fn is_content(&self) -> bool {
         self.wishes.is_empty()
     }
 
-    /// The region that has this position, and its leader, as far as heartbeats tell.
+    /// Returns the region with this encoded key, and its leader, according to the heartbeats.
     pub fn find(&self, position: &[u8]) -> Option<(&Region, Peer)> {
         let known = self.known(position)?;
         Some((&known.region, known.leader))
     }
 
-    /// On which stores the members of the region with this position are that its last report calls pending.
+    /// Returns the stores of the pending peers, according to the last heartbeat of the region with
+    /// this encoded key.
     pub fn pending(&self, position: &[u8]) -> Vec<NodeId> {
         self.known(position).map(|known| known.pending.clone()).unwrap_or_default()
     }
 
-    /// On which stores those are that it calls down, and for how many seconds they were silent.
+    /// Returns the stores of the peers that are down, with the seconds of their silence, according
+    /// to the same heartbeat.
     pub fn down(&self, position: &[u8]) -> Vec<(NodeId, u64)> {
         self.known(position).map(|known| known.down.clone()).unwrap_or_default()
     }
@@ -138,12 +143,12 @@ impl Pd {
         self.regions.values().find(|known| has(&known.region, position))
     }
 
-    /// How many regions there are.
+    /// Returns the number of regions.
     pub fn regions(&self) -> usize {
         self.regions.len()
     }
 
-    /// A store speaks; what the answer is.
+    /// Handles a store's message, and returns the answer if there is one.
     pub fn hear(&mut self, now: Micros, bytes: &[u8]) -> Option<FromScheduler> {
         match ToScheduler::decode(bytes)? {
             ToScheduler::Region(bytes) => {
@@ -260,7 +265,7 @@ impl Pd {
         Some(response)
     }
 
-    // Finds something to wish, now and then.
+    // Sometimes adds a random wish.
     fn complain(&mut self, now: Micros, region: &Region, leader: Peer) {
         let Some(unrest) = self.unrest.filter(|unrest| now < unrest.until) else { return };
         self.beats += 1;

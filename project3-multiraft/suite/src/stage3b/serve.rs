@@ -1,4 +1,4 @@
-//! One region on a store of many: it opens, it serves, and it knows what is wrong with a request.
+//! One region on a store that can hold many: it starts, serves requests, and refuses wrong ones.
 
 use proto::errorpb;
 use sim::cluster::faults::{Cut, Fault, Who};
@@ -9,8 +9,8 @@ use sim::harness::{Run, Test};
 use sim::scenario::Scenario;
 
 use super::chaos::quiet;
-use super::city::{City, Said, broke, epoch, put_command};
 use super::config::StoreConfig;
+use super::test_cluster::{CommandOutcome, TestCluster, broke, epoch, put_command};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("serve.rs":
@@ -23,67 +23,81 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     )
 }
 
-/// A store opens its disk, finds (or makes) its region, elects itself, tells the scheduler, and answers reads.
+// graded: 3B after 3B.seal, seeds 4, chapter-3b.md#serve
+/// A store opens its disk, creates or finds its region, elects a leader, reports to the scheduler,
+/// and answers reads.
 ///
-/// Hint: a round's effects have an order. Who reads after an answer must find what it was about: what do reads wait for?
+/// Hint: the effects of a round have an order. After an answer, a client's next read must find the
+/// data that the answer was about. What do reads have to wait for?
 fn a_store_answers_reads(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(1, 1))?;
-    city.settle()?;
-    city.expect(b"a", None)?;
-    city.finish()
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
+    cluster.settle()?;
+    cluster.expect(b"a", None)?;
+    cluster.finish()
 }
 
-/// A store with one region of one peer is project 2 with another loop: what is written is there to be read.
+// graded: 3B after 3B.propose, seeds 4, chapter-3b.md#serve
+/// A value that was written to a region with one peer can be read.
 ///
-/// Hint: a Ready's entries are committed when the log writer says that they are durable, and `log_written` must find the
-/// peer whose Ready it was.
+/// This is project 2 with another event loop.
+///
+/// Hint: the entries of a Ready are committed when the log writer reports that they are durable.
+/// `log_written` must find the peer that the Ready belongs to.
 fn a_store_serves_its_region(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(1, 1))?;
-    city.settle()?;
-    city.expect(b"a", None)?;
-    city.put(b"a", b"1")?;
-    city.expect(b"a", Some(b"1"))?;
-    city.finish()
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
+    cluster.settle()?;
+    cluster.expect(b"a", None)?;
+    cluster.put(b"a", b"1")?;
+    cluster.expect(b"a", Some(b"1"))?;
+    cluster.finish()
 }
 
-/// Three stores, one region: the leader's followers get what it proposes, and all come to the same data.
+// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#serve
+/// Three stores replicate one region: followers get all entries, and all peers reach the same data.
 fn three_stores_serve_their_region(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(3, 3).setup(), quiet).clients(3, 15).length(3 * SECOND).run(run)
 }
 
-/// A store that was stopped, or whose power went, finds its regions and what was in them.
+// graded: 3B after 3B.propose, seeds 4, chapter-3b.md#serve
+/// After a stop or a power cut, a store finds its regions with all their data.
 ///
-/// Hint: which region states are there, and what does `peer_storage::open` need for each that is normal?
+/// Hint: which region states are on disk, and what does `peer_storage::open` need for each normal
+/// one?
 fn a_restarted_store_finds_its_region(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(1, 1))?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
     for round in 0..3u8 {
-        city.settle()?;
+        cluster.settle()?;
         let (key, value) = ([b'k', b'0' + round], [b'v', b'0' + round]);
-        city.put(&key, &value)?;
+        cluster.put(&key, &value)?;
         let cut = if round == 1 { Cut::Kill } else { Cut::Power };
-        city.world.fault(Fault::Crash(Who::Node(1), cut), Some(SECOND / 2))?;
-        city.world.run_for(SECOND)?;
-        city.settle()?;
-        city.expect(&key, Some(&value))?;
+        cluster.world.fault(Fault::Crash(Who::Node(1), cut), Some(SECOND / 2))?;
+        cluster.world.run_for(SECOND)?;
+        cluster.settle()?;
+        cluster.expect(&key, Some(&value))?;
     }
-    city.finish()
+    cluster.finish()
 }
 
 type Has = fn(&errorpb::Error) -> bool;
 
-/// A request for a region that is not here, to another peer, in an old epoch, of another term, for a key outside: each has
-/// an error of its own, and each is definite. A client that gets the wrong one asks the wrong place next.
+// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#serve
+/// Each kind of wrong request gets its own region error, and is not executed.
 ///
-/// Hint: `docs/src/errors.md` has the table. `EpochNotMatch` is never empty: clients ask again without a pause if it is.
+/// The request may name a region that is not on this store, another peer, an old epoch or another
+/// term, or go to a follower. A client that gets the wrong error sends its next request to the
+/// wrong place.
+///
+/// Hint: `docs/src/errors.md` has the table. `EpochNotMatch` must contain at least one region,
+/// otherwise clients ask again without a pause.
 fn each_wrong_request_has_its_error(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut city = City::new(run, &StoreConfig::new(3, 3))?;
-    let leader = city.settle()?;
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
+    let leader = cluster.settle()?;
     let follower = leader % 3 + 1;
-    city.put(b"a", b"1")?;
-    let right = city.header(b"", leader);
+    cluster.put(b"a", b"1")?;
+    let right = cluster.header(b"", leader);
     let cases: [(&str, u64, proto::raft_cmdpb::RaftRequestHeader, Has); 5] = [
         (
-            "a region that is not here: RegionNotFound",
+            "a region that is not on this store: RegionNotFound",
             leader,
             proto::raft_cmdpb::RaftRequestHeader { region_id: 77, ..right },
             |e| e.region_not_found.as_ref().is_some_and(|e| e.region_id == 77),
@@ -97,43 +111,48 @@ fn each_wrong_request_has_its_error(run: &mut Run<'_, Cluster>) -> Outcome {
             },
             |e| e.mismatch_peer_id.is_some(),
         ),
-        ("a follower: NotLeader", follower, city.header(b"", follower), |e| e.not_leader.is_some()),
+        ("a follower: NotLeader", follower, cluster.header(b"", follower), |e| {
+            e.not_leader.is_some()
+        }),
         (
-            "a version that is over: EpochNotMatch with the region as it is",
+            "an old version: EpochNotMatch with the current region",
             leader,
             proto::raft_cmdpb::RaftRequestHeader { region_epoch: Some(epoch(1, 7)), ..right },
             |e| e.epoch_not_match.as_ref().is_some_and(|e| !e.current_regions.is_empty()),
         ),
         (
-            "a term that is over: StaleCommand",
+            "another term: StaleCommand",
             leader,
             proto::raft_cmdpb::RaftRequestHeader { term: 4_000, ..right },
             |e| e.stale_command.is_some(),
         ),
     ];
     for (what, to, header, has) in cases {
-        match city.command(to, &put_command(header, b"~x", b"1"))? {
-            Said::Region(error) if has(&error) => {}
+        match cluster.command(to, &put_command(header, b"~x", b"1"))? {
+            CommandOutcome::Region(error) if has(&error) => {}
             other => {
                 return broke(
-                    "a wrong request did not get its own error",
-                    format!("asked for {what}"),
+                    "a wrong request did not get the right error",
+                    format!("the request and its expected error: {what}"),
                     format!("the answer was {other:?}"),
                 );
             }
         }
     }
-    match city.command(leader, &put_command(right, b"~x", b"1"))? {
-        Said::Done(_) => city.finish(),
+    match cluster.command(leader, &put_command(right, b"~x", b"1"))? {
+        CommandOutcome::Done(_) => cluster.finish(),
         other => broke(
-            "a request with nothing wrong in it was refused",
+            "a valid request was refused",
             "region, peer, epoch and key are those of the leader",
             format!("the answer was {other:?}"),
         ),
     }
 }
 
-/// The power goes between any two things that three stores do: nothing that was promised is lost.
+// graded: 3B after 3B.admit, seeds 2, chapter-3b.md#serve
+/// A power cut between any two effects of a store loses no acknowledged write.
+///
+/// The test cuts the power at different points of a run on three stores.
 fn a_power_cut_at_any_point_loses_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(3, 3).setup(), quiet)
         .clients(2, 6)

@@ -1,55 +1,56 @@
-//! What stores and the scheduler say to each other in a world: the messages are `pdpb`'s, encoded; around them stands what
-//! gRPC would know (which method, which question an answer belongs to).
+//! The messages between stores and the simulated scheduler. They hold encoded `pdpb` messages. They
+//! also contain the information that gRPC would add: the method, and the request that an answer
+//! belongs to.
 
 use serde::{Deserialize, Serialize};
 
-/// The scheduler's place in a world: no store has this id.
+/// The scheduler's address in a world. No store has this id.
 pub const SCHEDULER: u64 = 1_000;
 
-/// A store speaks.
+/// A message from a store to the scheduler.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum ToScheduler {
-    /// `RegionHeartbeatRequest`.
+    /// An encoded `RegionHeartbeatRequest`.
     Region(Vec<u8>),
-    /// `AskBatchSplitRequest`.
+    /// An encoded `AskBatchSplitRequest`.
     AskSplit(Vec<u8>),
-    /// `ReportBatchSplitRequest`.
+    /// An encoded `ReportBatchSplitRequest`.
     ReportSplit(Vec<u8>),
 }
 
-/// The scheduler speaks.
+/// A message from the scheduler to a store.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum FromScheduler {
-    /// `RegionHeartbeatResponse`, with something to do.
+    /// An encoded `RegionHeartbeatResponse` with an order.
     Operator(Vec<u8>),
-    /// The answer to a split.
+    /// The ids for a split.
     SplitIds {
-        /// The region of the question, `metapb.Region`.
+        /// The region of the request, an encoded `metapb.Region`.
         asked: Vec<u8>,
-        /// `AskBatchSplitResponse`.
+        /// An encoded `AskBatchSplitResponse`.
         ids: Vec<u8>,
     },
 }
 
 impl ToScheduler {
-    /// As bytes.
+    /// Encodes the message.
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_stdvec(self).unwrap_or_default()
     }
 
-    /// From bytes.
+    /// Decodes a message.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         postcard::from_bytes(bytes).ok()
     }
 }
 
 impl FromScheduler {
-    /// As bytes.
+    /// Encodes the message.
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_stdvec(self).unwrap_or_default()
     }
 
-    /// From bytes.
+    /// Decodes a message.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         postcard::from_bytes(bytes).ok()
     }

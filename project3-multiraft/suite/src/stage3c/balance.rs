@@ -1,4 +1,5 @@
-//! balance-region and balance-leader: what moves, where from, where to, and when it is not worth it.
+//! balance-region and balance-leader: which peers and leaders they move, and when a move is not
+//! worthwhile.
 
 use std::collections::BTreeSet;
 
@@ -43,8 +44,9 @@ fn leaders(limit: u64) -> Settings {
     Settings { leader_schedule_limit: limit, ..Settings::default() }
 }
 
-// A cluster of these stores, each filled with one region of this size, which is too large to be moved. What came with the
-// bootstrap stands on a store that is being emptied, and so does not count.
+// Starts a cluster with these stores, as pairs of id and size. Each store gets one region of its
+// size, which is too large to move. The regions from the bootstrap are moved to a store that is
+// being emptied, so they do not count.
 fn opened<'w, 'a>(
     run: &'w mut World<'a>,
     settings: Settings,
@@ -76,7 +78,8 @@ fn region(id: u64, stores: &[u64]) -> Shape {
     Shape::new(id, &format!("k{id:03}"), &format!("k{id:03}x")).on(stores).at(3, 5)
 }
 
-// A second passes; what was ordered for these regions is done to its end. Which peers have moved, from where and to where?
+// Waits one second, and carries out all orders for these regions. Returns the peers that have
+// moved: the region, the old store and the new store.
 fn moved(pd: &mut Pd, shapes: &mut [Shape]) -> Outcome<Vec<(u64, u64, u64)>> {
     let alive: BTreeSet<u64> = (0..=GARAGE).collect();
     pd.wait(1000)?;
@@ -87,8 +90,8 @@ fn moved(pd: &mut Pd, shapes: &mut [Shape]) -> Outcome<Vec<(u64, u64, u64)>> {
         orders.retain(|other| other.region_id != order.region_id);
         let Some(shape) = shapes.iter_mut().find(|shape| shape.id == order.region_id) else {
             return Err(Failure::broke(
-                "a region was to be moved that must stay",
-                "none of the regions that are this test's has an order",
+                "a region that must stay was ordered to move",
+                "only the regions of this test may get an order",
                 told(&order),
             ));
         };
@@ -115,7 +118,7 @@ fn expect_move(pd: &mut Pd, shapes: &mut [Shape], wanted: (u64, u64, u64), why: 
     let before: Vec<String> = shapes.iter().map(ToString::to_string).collect();
     let seen = moved(pd, shapes)?;
     expect_eq(
-        || format!("what moves (region, from, to), {why}; regions {before:?}"),
+        || format!("wrong moves (region, from, to) with {why}; regions {before:?}"),
         &vec![wanted],
         &seen,
     )
@@ -125,14 +128,18 @@ fn expect_rest(pd: &mut Pd, why: &str) -> Outcome {
     for _ in 0..3 {
         pd.wait(1000)?;
         if let Some(order) = pd.take_orders().first() {
-            return Err(Failure::broke("something was moved that should stay", why, told(order)));
+            return Err(Failure::broke("an order came in a balanced cluster", why, told(order)));
         }
     }
     Ok(())
 }
 
-/// With one replica: from the fullest store to the emptiest that is fit. When that one is leaving, to the next; and when
-/// the stores are even enough, nowhere.
+// graded: 3C after 3C.balance_region, chapter-3c.md#balance
+/// With one replica per region, a peer moves from the fullest store to the emptiest one that can
+/// take it.
+///
+/// If the emptiest store is leaving, the next one is the target. If the stores are even enough,
+/// nothing moves.
 fn a_peer_moves_from_the_fullest_store_to_the_emptiest(run: &mut World) -> Outcome {
     let settings = Settings { max_replicas: 1, ..regions(1) };
     let mut pd = opened(run, settings, &[(1, 60), (2, 80), (3, 85), (4, 160)])?;
@@ -145,14 +152,17 @@ fn a_peer_moves_from_the_fullest_store_to_the_emptiest(run: &mut World) -> Outco
     expect_move(&mut pd, &mut shapes, (20, 4, 2), "sizes 60 (leaving), 80, 85, 170")?;
     expect_rest(
         &mut pd,
-        "sizes 60 (leaving), 90, 85, 160; the regions left are larger than half of any difference",
+        "sizes 60 (leaving), 90, 85, 160; no region is small enough for a worthwhile move",
     )
 }
 
-/// With three replicas: a store that has a peer of the region cannot get another. If only such stores are left, nothing
-/// moves; if there is another one, it is the target, although it is not the emptiest.
+// graded: 3C after 3C.balance_region, chapter-3c.md#balance
+/// A peer never moves to a store that already has a peer of the region.
 ///
-/// Hint: two peers of a region on one store are lost together.
+/// If there is no other store, the peer stays. If there is, that one is the target, even if it is
+/// not the emptiest.
+///
+/// Hint: two peers of a region on one store would be lost together.
 fn a_target_has_no_peer_of_the_region(run: &mut World) -> Outcome {
     let mut pd = opened(run, regions(1), &[(1, 160), (2, 150), (3, 20)])?;
     let mut shapes = [region(20, &[1, 2, 3])];
@@ -164,11 +174,12 @@ fn a_target_has_no_peer_of_the_region(run: &mut World) -> Outcome {
         &mut pd,
         &mut shapes,
         (20, 1, 4),
-        "sizes 170, 160, 30, and 50 on store 4 without a peer of it",
+        "sizes 170, 160, 30, and 50 on store 4, which has no peer of the region",
     )
 }
 
-/// With five replicas: the peer on the fullest of them goes, also when the leader is elsewhere, to the emptiest store.
+// graded: 3C after 3C.balance_region, chapter-3c.md#balance
+/// Of a region with five replicas, the peer on the fullest store moves, even if another one leads.
 fn of_five_replicas_the_one_on_the_fullest_store_moves(run: &mut World) -> Outcome {
     let settings = Settings { max_replicas: 5, ..regions(1) };
     let stores = [(1, 40), (2, 50), (3, 60), (4, 70), (5, 280), (6, 10), (7, 50)];
@@ -178,8 +189,10 @@ fn of_five_replicas_the_one_on_the_fullest_store_moves(run: &mut World) -> Outco
     expect_move(&mut pd, &mut shapes, (20, 5, 6), "sizes 50, 60, 70, 80, 290, 10, 50")
 }
 
-/// Of the regions on the fullest store, one whose peer there is far behind goes first: it needs a snapshot anyway. Then one
-/// that the store follows, before one that it leads.
+// graded: 3C after 3C.balance_region, chapter-3c.md#balance
+/// Pending peers on the fullest store move first, then its followers, and then its leaders.
+///
+/// A pending peer needs a snapshot anyway.
 fn a_pending_peer_is_moved_first(run: &mut World) -> Outcome {
     let mut pd = opened(run, regions(1), &[(1, 160), (2, 70), (3, 90), (4, 20)])?;
     let mut shapes =
@@ -187,15 +200,18 @@ fn a_pending_peer_is_moved_first(run: &mut World) -> Outcome {
     for shape in &shapes {
         pd.beat(shape)?;
     }
-    expect_move(&mut pd, &mut shapes, (22, 1, 4), "region 22 is pending on the fullest store")?;
-    expect_move(&mut pd, &mut shapes, (21, 1, 4), "store 1 leads region 20 and follows in 21")?;
-    expect_move(&mut pd, &mut shapes, (20, 1, 4), "region 20 is left")
+    expect_move(&mut pd, &mut shapes, (22, 1, 4), "region 22 pending on the fullest store")?;
+    expect_move(&mut pd, &mut shapes, (21, 1, 4), "store 1 leading region 20 and following in 21")?;
+    expect_move(&mut pd, &mut shapes, (20, 1, 4), "only region 20 left")
 }
 
-/// A region whose peer on *another* store is far behind stays: while that one catches up, the peer that would be taken away
-/// is one of the two that have the log.
+// graded: 3C after 3C.balance_region, chapter-3c.md#balance
+/// A region with a pending peer on *another* store does not move.
 ///
-/// Hint: `pending` of the whole region, not of the peer that would go.
+/// While that peer catches up, only two peers have the whole log. The move would take one of them
+/// away.
+///
+/// Hint: check `pending` for the whole region, not only for the peer that would move.
 fn a_region_that_lags_elsewhere_stays(run: &mut World) -> Outcome {
     let mut pd = opened(run, regions(1), &[(1, 160), (2, 10), (3, 10), (4, 20)])?;
     let mut shapes = [region(20, &[1, 2, 3]).pending_on(2), region(21, &[2, 1, 3]).pending_on(3)];
@@ -204,15 +220,19 @@ fn a_region_that_lags_elsewhere_stays(run: &mut World) -> Outcome {
     }
     expect_rest(
         &mut pd,
-        "the fullest store leads region 20 and follows in region 21; a peer of each, on another store, is far behind",
+        "the fullest store leads region 20 and follows in region 21; each has a pending peer on \
+         another store",
     )?;
     shapes[0].pending.clear();
     pd.beat(&shapes[0])?;
-    expect_move(&mut pd, &mut shapes, (20, 1, 4), "all peers of region 20 have caught up")
+    expect_move(&mut pd, &mut shapes, (20, 1, 4), "all peers of region 20 caught up")
 }
 
-/// A region that lacks a peer must be made whole first, and one that has too many will lose one: only those with exactly
-/// `max_replicas` move. (TinyKV's text does not say so, its tests do.)
+// graded: 3C after 3C.balance_region, chapter-3c.md#balance
+/// Only regions with exactly `max_replicas` peers move.
+///
+/// A region that lacks a peer must get it first, and a region with too many will lose one.
+/// (TinyKV's text does not mention this rule, but its tests follow it.)
 fn only_regions_with_all_their_replicas_move(run: &mut World) -> Outcome {
     let mut pd = opened(run, regions(1), &[(1, 160), (2, 100), (3, 100), (4, 100), (5, 10)])?;
     let mut shapes = [region(20, &[1, 2]), region(21, &[1, 2, 3, 4]), region(22, &[1, 2, 3])];
@@ -221,15 +241,18 @@ fn only_regions_with_all_their_replicas_move(run: &mut World) -> Outcome {
     }
     expect_rest(&mut pd, "region 20 has two replicas, region 21 has four; three are wanted")?;
     pd.beat(&shapes[2])?;
-    expect_move(&mut pd, &mut shapes, (22, 1, 5), "region 22 has three")
+    expect_move(&mut pd, &mut shapes, (22, 1, 5), "three peers of region 22")
 }
 
-/// The fullest store may have nothing that can be moved: then the next is tried. Else one stuck store ends all balance.
+// graded: 3C after 3C.balance_region, chapter-3c.md#balance
+/// If no region can leave the fullest store, balance tries the next store.
+///
+/// Otherwise one such store would stop all balance.
 ///
 /// Hint: `continue`, not `return`.
 fn if_the_fullest_store_is_stuck_the_next_is_tried(run: &mut World) -> Outcome {
     let mut pd = opened(run, regions(1), &[(1, 500), (2, 200), (3, 80), (4, 20)])?;
-    // On the fullest store: nothing but peers of a region that the emptiest has, too.
+    // The fullest store has only peers of a region that the emptiest store has, too.
     let mut shapes =
         [region(20, &[1, 3, 4]).of(60), region(21, &[2, 3, 4]), region(22, &[3, 2, 1])];
     shapes[1] = region(21, &[2, 3, 1]).of(5);
@@ -238,7 +261,8 @@ fn if_the_fullest_store_is_stuck_the_next_is_tried(run: &mut World) -> Outcome {
     for shape in &shapes[..2] {
         pd.beat(shape)?;
     }
-    // 560, 205, 145, 80: region 20 could go from 1 to 2 only (355 > 120), unless store 2 is out of the question.
+    // With sizes 560, 205, 145 and 80, region 20 could only move from store 1 to store 2 (355 >
+    // 120). So it gets a peer that is down, and must stay.
     pd.beat(&Shape { conf_ver: 6, ..region(20, &[1, 2, 4]).of(60) })?;
     shapes[0] = Shape { conf_ver: 6, ..region(20, &[1, 2, 4]).of(60) };
     pd.beat(&Shape { conf_ver: 7, ..region(20, &[1, 2, 3]).of(60) })?;
@@ -249,12 +273,14 @@ fn if_the_fullest_store_is_stuck_the_next_is_tried(run: &mut World) -> Outcome {
         &mut pd,
         &mut shapes[..2],
         (21, 2, 4),
-        "on the fullest store is only region 20, with a peer that is down",
+        "only region 20 on the fullest store, with a peer that is down",
     )
 }
 
-/// A store that has been silent for too long, or that is leaving, is neither a source nor a target: peers that go there
-/// never come up, and what comes from there is the replica checker's business.
+// graded: 3C after 3C.balance_region, chapter-3c.md#balance
+/// A store that is lost or leaving is neither the source nor the target of a balance move.
+///
+/// A new peer there would never come up, and the replica checker takes care of its old peers.
 fn a_store_that_is_lost_or_leaving_is_left_alone(run: &mut World) -> Outcome {
     let mut pd =
         opened(run, regions(1), &[(1, 160), (2, 50), (3, 50), (4, 10), (5, 300), (6, 10)])?;
@@ -271,14 +297,16 @@ fn a_store_that_is_lost_or_leaving_is_left_alone(run: &mut World) -> Outcome {
         "stores 4 and 5 have been silent for more than ten minutes, store 6 is leaving",
     )?;
     pd.store_beats(&[4])?;
-    expect_move(&mut pd, &mut [shape, other], (20, 1, 4), "store 4 is back")
+    expect_move(&mut pd, &mut [shape, other], (20, 1, 4), "store 4 back")
 }
 
-/// A move of a region of size w is worth it if the stores differ by more than 2w: then the source is still the fuller one
-/// afterwards, and nobody moves it back.
+// graded: 3C after 3C.balance_region, chapter-3c.md#balance
+/// A region of size w moves only if the sizes of the stores differ by more than 2w.
+///
+/// Then the source is still fuller afterwards, so the region does not move back.
 fn a_move_must_be_worth_it(run: &mut World) -> Outcome {
     for (size, wanted) in [(60, false), (59, true)] {
-        // 100 + w against 40: differs by 60 + w.
+        // The sizes are 100 + w and 40, so they differ by 60 + w.
         let settings = Settings { max_replicas: 1, ..regions(1) };
         let mut pd = opened(run, settings, &[(1, 100), (2, 40)])?;
         let mut shapes = [region(20, &[1]).of(size)];
@@ -286,26 +314,26 @@ fn a_move_must_be_worth_it(run: &mut World) -> Outcome {
         if wanted {
             expect_move(&mut pd, &mut shapes, (20, 1, 2), "sizes 159 and 40, 119 > 2 * 59")?;
         } else {
-            expect_rest(
-                &mut pd,
-                "sizes 160 and 40; a move of 60 would turn them round, and is not worth it at 120",
-            )?;
+            expect_rest(&mut pd, "sizes 160 and 40 differ by 120, which is not more than 2 * 60")?;
         }
     }
-    // The emptiest store has a peer of it; what counts is the one that it would move to.
+    // The emptiest store already has a peer. So the difference to the next possible target counts.
     let settings = Settings { max_replicas: 2, ..regions(1) };
     let mut pd = opened(run, settings, &[(1, 100), (2, 70), (3, 5)])?;
     pd.beat(&region(20, &[1, 3]).of(30))?;
     expect_rest(
         &mut pd,
-        "sizes 130, 70 and 35, of which the last has a peer of it; 60 is not more than 2 * 30",
+        "sizes 130, 70 and 35; the last store has a peer, and 60 is not more than 2 * 30",
     )
 }
 
-/// What is under way counts as done: else each tick would find the same store the emptiest, and fill it far beyond the
-/// others before the first peer has arrived.
+// graded: 3C after 3C.balance_region, chapter-3c.md#balance
+/// Running moves count as done when balance compares the stores.
 ///
-/// Hint: `Board::score` counts it.
+/// Otherwise each tick would find the same store the emptiest, and would overfill it before the
+/// first peer arrives.
+///
+/// Hint: `Board::score` includes running operators.
 fn moves_under_way_count(run: &mut World) -> Outcome {
     let settings = Settings { max_replicas: 1, ..regions(100) };
     let mut pd = opened(run, settings, &[(1, 0), (2, 0)])?;
@@ -320,13 +348,14 @@ fn moves_under_way_count(run: &mut World) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        "moves under way are not counted",
-        "store 1 has 20 regions, store 2 none; when nine have moved it is even enough",
-        format!("in three ticks {} moves were begun", moving.len()),
+        "running moves are not counted",
+        "store 1 has 20 regions and store 2 none; after nine moves they are even enough",
+        format!("{} moves were started in three ticks", moving.len()),
     ))
 }
 
-/// With the policy `count` every region weighs the same.
+// graded: 3C after 3C.balance_region, chapter-3c.md#balance
+/// With the policy `count`, balance compares the number of peers, whatever their size.
 fn stores_can_be_compared_by_count(run: &mut World) -> Outcome {
     let settings = Settings { max_replicas: 1, by_count: true, ..regions(1) };
     let mut pd = opened(run, settings, &[(1, 500), (2, 0)])?;
@@ -337,13 +366,14 @@ fn stores_can_be_compared_by_count(run: &mut World) -> Outcome {
     let seen = moved(&mut pd, &mut shapes)?;
     let ways: Vec<(u64, u64)> = seen.iter().map(|(_, from, to)| (*from, *to)).collect();
     expect_eq(
-        || "what moves, with one region on store 1 and four small ones on store 2".into(),
+        || "wrong moves (from, to); store 1 has one region, store 2 four small ones".into(),
         &vec![(2, 1)],
         &ways,
     )
 }
 
-// What leadership moves in a second: region, and to which store. The region does it.
+// Waits one second, and carries out all transfers for these regions. Returns each region with its
+// new leader's store.
 fn transferred(pd: &mut Pd, shapes: &mut [Shape]) -> Outcome<Vec<(u64, u64)>> {
     pd.wait(1000)?;
     let mut seen = Vec::new();
@@ -360,8 +390,11 @@ fn transferred(pd: &mut Pd, shapes: &mut [Shape]) -> Outcome<Vec<(u64, u64)>> {
     Ok(seen)
 }
 
-/// From the store that leads the most regions to the one that leads the fewest of those that have a peer, until they are
-/// even.
+// graded: 3C after 3C.balance_leader, chapter-3c.md#balance
+/// A leader moves from the store with the most leaders to the store with the fewest that has a peer
+/// of the region.
+///
+/// This continues until the leaders are spread evenly.
 fn a_leader_moves_from_the_most_to_the_fewest(run: &mut World) -> Outcome {
     let mut pd = opened(run, leaders(1), &[(1, 0), (2, 0), (3, 0), (4, 0)])?;
     let mut shapes: Vec<Shape> = (20..26).map(|id| region(id, &[1, 2, 3])).collect();
@@ -372,7 +405,7 @@ fn a_leader_moves_from_the_most_to_the_fewest(run: &mut World) -> Outcome {
     let first = transferred(&mut pd, &mut shapes)?;
     let ways: Vec<u64> = first.iter().map(|(_, to)| *to).collect();
     expect_eq(
-        || "where the first leader goes; stores lead 6, 1, 0, and 0 without a peer".into(),
+        || "wrong target; the stores lead 6, 1, 0 and 0 regions, and the last has no peers".into(),
         &vec![3],
         &ways,
     )?;
@@ -385,14 +418,16 @@ fn a_leader_moves_from_the_most_to_the_fewest(run: &mut World) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        "leadership is not even",
-        "7 regions on 3 stores, and time for 11 transfers",
-        format!("the stores lead {spread:?}"),
+        "leaders are not spread evenly",
+        "there are 7 regions on 3 stores, and there was time for 11 transfers",
+        format!("the stores lead {spread:?} regions"),
     ))
 }
 
-/// A transfer is worth it if the source leads at least two regions more than the target; with one more, they would only
-/// swap their places.
+// graded: 3C after 3C.balance_leader, chapter-3c.md#balance
+/// A leader moves only if the source leads at least two regions more than the target.
+///
+/// With a difference of one, the two stores would only swap their numbers.
 fn a_transfer_must_be_worth_it(run: &mut World) -> Outcome {
     let mut pd = opened(run, leaders(4), &[(1, 0), (2, 0), (3, 0)])?;
     for (id, stores) in [(20, [1, 2, 3]), (21, [2, 1, 3]), (22, [1, 3, 2])] {
@@ -402,11 +437,17 @@ fn a_transfer_must_be_worth_it(run: &mut World) -> Outcome {
     expect_rest(&mut pd, "the stores lead 2, 1 and 1 regions")?;
     pd.beat(&region(24, &[1, 2, 3]))?;
     let seen = transferred(&mut pd, &mut [])?;
-    expect_eq(|| "transfers when the stores lead 3, 1 and 1".into(), &1, &seen.len())
+    expect_eq(
+        || "wrong number of transfers; the stores lead 3, 1 and 1 regions".into(),
+        &1,
+        &seen.len(),
+    )
 }
 
-/// Leadership goes to a voter that has the log and whose store is alive and in service: not to a learner, not to a peer
-/// that lags, not to a store that is silent or leaving.
+// graded: 3C after 3C.balance_leader, chapter-3c.md#balance
+/// Leadership moves only to a voter that has caught up, on a store that is up and alive.
+///
+/// So it does not go to a learner, a pending peer, or a store that is silent or leaving.
 fn leadership_goes_to_a_voter_that_is_fit(run: &mut World) -> Outcome {
     let mut pd = opened(run, leaders(4), &[(1, 0), (2, 0), (3, 0), (4, 0), (5, 0)])?;
     let lagging = |id| region(id, &[1, 2, 3]).pending_on(2);
@@ -420,20 +461,18 @@ fn leadership_goes_to_a_voter_that_is_fit(run: &mut World) -> Outcome {
     for id in 24..26 {
         pd.beat(&region(id, &[1, 5, 3]).with_learner(4, 900 + id))?;
     }
-    expect_rest(
-        &mut pd,
-        "store 1 leads six regions; their other peers lag, are learners, or stand on a silent or leaving store",
-    )?;
+    expect_rest(&mut pd, "store 1 leads six regions; no other peer of them can lead")?;
     let mut shapes: Vec<Shape> = (20..24).map(|id| region(id, &[1, 2, 3])).collect();
     for shape in &shapes {
         pd.beat(shape)?;
     }
     let seen: BTreeSet<u64> =
         transferred(&mut pd, &mut shapes)?.iter().map(|(_, to)| *to).collect();
-    expect_eq(|| "where leaders go when store 2 has caught up".into(), &BTreeSet::from([2]), &seen)
+    expect_eq(|| "wrong target after store 2 has caught up".into(), &BTreeSet::from([2]), &seen)
 }
 
-/// The store with the most leaders may have none that can move: then the next is tried.
+// graded: 3C after 3C.balance_leader, chapter-3c.md#balance
+/// If no leader can move away from the store with the most leaders, balance tries the next store.
 fn if_the_first_leader_cannot_move_the_next_is_tried(run: &mut World) -> Outcome {
     let mut pd = opened(run, leaders(4), &[(1, 0), (2, 0), (3, 0)])?;
     for id in 20..30 {
@@ -445,13 +484,15 @@ fn if_the_first_leader_cannot_move_the_next_is_tried(run: &mut World) -> Outcome
     }
     let seen: Vec<u64> = transferred(&mut pd, &mut shapes)?.iter().map(|(_, to)| *to).collect();
     expect_eq(
-        || "where leaders go; store 1 leads ten that have one peer only, store 2 leads four".into(),
+        || "wrong targets; store 1 leads ten regions with one peer, store 2 leads four".into(),
         &vec![3, 3],
         &seen,
     )
 }
 
-/// The tail holds nothing and is asked for nothing: neither its peers nor its leadership are worth a move.
+// graded: 3C after 3C.balance_leader, chapter-3c.md#balance
+/// Balance moves neither the peers nor the leader of the tail, which holds no data and gets no
+/// requests.
 fn the_tail_stays_where_it_is(run: &mut World) -> Outcome {
     let settings = Settings { leader_schedule_limit: 4, ..regions(4) };
     let mut pd = Pd::start(run, settings)?;
@@ -468,8 +509,8 @@ fn the_tail_stays_where_it_is(run: &mut World) -> Outcome {
             pd.take_orders().iter().find(|order| order.region_id == super::world::TAIL)
         {
             return Err(Failure::broke(
-                "the tail was to be moved",
-                "it is exempt from balance; only the replica checker looks after it",
+                "the tail was ordered to move",
+                "balance must ignore the tail; only the replica checker handles it",
                 told(order),
             ));
         }
@@ -477,9 +518,10 @@ fn the_tail_stays_where_it_is(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A more urgent plan takes the place of a less urgent one, which ends; a less urgent one waits.
+// graded: 3C after 3C.balance_leader, chapter-3c.md#balance
+/// A more urgent operator replaces a less urgent one of the same region.
 ///
-/// Hint: `Kind` is ordered.
+/// Hint: `Kind` is ordered by urgency.
 fn a_more_urgent_plan_takes_the_place_of_balance(run: &mut World) -> Outcome {
     let mut pd = opened(run, leaders(1), &[(1, 0), (2, 0)])?;
     let shapes: Vec<Shape> = (20..24).map(|id| region(id, &[1, 2])).collect();
@@ -490,19 +532,19 @@ fn a_more_urgent_plan_takes_the_place_of_balance(run: &mut World) -> Outcome {
     let orders = pd.take_orders();
     let Some(region_id) = orders.first().map(|order| order.region_id) else {
         return Err(Failure::broke(
-            "leadership is not balanced",
-            "stores lead 4 and 0",
-            "no order",
+            "balance-leader has done nothing",
+            "the stores lead 4 and 0 regions",
+            "there was no order",
         ));
     };
     if let Err(why) = pd.plan(region_id, vec![Change::Remove(2)])? {
         return Err(Failure::broke(
-            "a person's plan was refused for the sake of balance",
+            "a person's request was refused because of a balance operator",
             format!("region {region_id} has an operator of balance-leader"),
             why,
         ));
     }
     let request = proto::pdpb::GetOperatorRequest { region_id, ..Default::default() };
     let kind = pd.done(request)?.kind;
-    expect_eq(|| "the kind of the operator under way".into(), &b"admin".to_vec(), &kind.to_vec())
+    expect_eq(|| "wrong kind of the running operator".into(), &b"admin".to_vec(), &kind.to_vec())
 }

@@ -1,4 +1,4 @@
-//! Everything together: clusters of stores that the judge plays.
+//! Whole clusters of simulated stores.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,8 @@ fn settings(limit: u64) -> Settings {
     }
 }
 
-// `many` regions side by side, each on three of the first `filled` stores, drawn at random; led by the first of them.
+// Creates `many` neighbouring regions. Each has peers on three random stores among the first
+// `filled` ones, and the first of them leads.
 fn cluster(pd: &mut Pd, many: u64, filled: u64, stores: u64) -> Outcome<Fake> {
     pd.open_with_tail(stores)?;
     let key = |at: u64| format!("k{at:05}");
@@ -59,8 +60,8 @@ fn expect_even(what: &str, spread: &BTreeMap<u64, usize>, at_most: usize) -> Out
         return Ok(());
     }
     Err(Failure::broke(
-        format!("the cluster came to rest, and its {what} are not even"),
-        format!("the fullest and the emptiest store may differ by {at_most}"),
+        format!("the cluster came to rest, but its {what} are not even"),
+        format!("the fullest and the emptiest store may differ by at most {at_most}"),
         format!("{what} by store: {spread:?}"),
     ))
 }
@@ -71,9 +72,9 @@ fn expect_still(fake: &mut Fake, pd: &mut Pd, seconds: u32) -> Outcome {
         let orders = fake.second(pd)?;
         if orders > 0 {
             return Err(Failure::broke(
-                "a cluster that was at rest began to move again",
-                "nothing has happened to it; its leaders reported what they had reported before",
-                format!("{second} s later there were {orders} orders"),
+                "a cluster that was at rest started to move again",
+                "there was no change, and the leaders repeated their last reports",
+                format!("there were {orders} orders {second} s later"),
             ));
         }
     }
@@ -86,30 +87,35 @@ fn evens_out(run: &mut World, many: u64, filled: u64, stores: u64, calm: u32) ->
     fake.settle(&mut pd, calm, 400)?;
     expect_even("peers", &fake.peers(stores), 3)?;
     expect_even("leaders", &fake.leaders(stores), 3)?;
-    // What has to go: the share of the empty stores, and what chance has put on one store too many. None goes twice.
+    // The necessary moves are the share of the empty stores, and some more because the random
+    // placement is uneven. No peer should move twice.
     let most = many * 3 * (stores - filled) / stores * 5 / 4 + many / 10;
     if fake.added > most {
         return Err(Failure::broke(
-            "the cluster moved more than it had to",
-            format!("{} peers, all of them on {filled} of {stores} stores", many * 3),
-            format!("{} peers were added until it came to rest", fake.added),
+            "the cluster moved more peers than necessary",
+            format!("there were {} peers, on {filled} of {stores} stores", many * 3),
+            format!("{} peers were added before the cluster came to rest", fake.added),
         ));
     }
     expect_still(&mut fake, &mut pd, calm)
 }
 
-/// 300 regions, all on 8 of 20 stores: balance spreads peers and leaders over all of them, moves little more than
-/// it must, and then, when nothing happens, does nothing.
+// graded: 3C after 3C.balance_leader, seeds 3, chapter-3c.md#the-whole-cluster
+/// Balance spreads peers and leaders evenly with few moves, and then stops.
+///
+/// The test has 300 regions, which are all on 8 of 20 stores at first.
 fn an_uneven_cluster_becomes_even_and_stays_still(run: &mut World) -> Outcome {
     evens_out(run, 300, 8, 20, 8)
 }
 
-/// The same with 10,000 regions, on 90 of 100 stores.
+// graded: 3C after 3C.balance_leader, chapter-3c.md#the-whole-cluster
+/// Balance also works with 10,000 regions on 90 of 100 stores.
 fn a_large_cluster_becomes_even_and_stays_still(run: &mut World) -> Outcome {
     evens_out(run, 10_000, 90, 100, 15)
 }
 
-/// An empty store joins, and gets its share of peers and leaders.
+// graded: 3C after 3C.balance_leader, seeds 2, chapter-3c.md#the-whole-cluster
+/// A new, empty store gets its share of peers and leaders.
 fn a_new_store_is_filled(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, settings(32))?;
     let mut fake = cluster(&mut pd, 60, 4, 5)?;
@@ -118,8 +124,11 @@ fn a_new_store_is_filled(run: &mut World) -> Outcome {
     expect_even("leaders", &fake.leaders(5), 3)
 }
 
-/// One of six stores dies. After `max_store_down_time` every region has three peers on the other five, and the cluster is
-/// even.
+// graded: 3C after 3C.balance_leader, seeds 3, chapter-3c.md#the-whole-cluster
+/// After the loss of a store, every region has all its replicas on the other stores, and the
+/// cluster is even.
+///
+/// One of six stores dies, and counts as lost after `max_store_down_time`.
 fn a_lost_store_is_made_up_for_everywhere(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings { max_store_down_time: 60_000, ..settings(16) })?;
     let mut fake = cluster(&mut pd, 40, 6, 6)?;
@@ -133,8 +142,8 @@ fn a_lost_store_is_made_up_for_everywhere(run: &mut World) -> Outcome {
     for shape in fake.regions.values() {
         if shape.peers.len() != 3 || shape.peer_on(dead).is_some() {
             return Err(Failure::broke(
-                "a region was not made whole after a store was lost",
-                format!("store {dead} died, and five others are alive"),
+                "a region lacks a replica after a store was lost",
+                format!("store {dead} died, and the five others are alive"),
                 format!("{shape}"),
             ));
         }
@@ -144,11 +153,14 @@ fn a_lost_store_is_made_up_for_everywhere(run: &mut World) -> Outcome {
     expect_even("peers", &peers, 3)
 }
 
-/// The scheduler crashes again and again while it moves things. What it knew about its operators is lost, what it knew
-/// about ids is not: no peer's id is used twice, no learner stays behind, nothing is ordered by an old map, and in the end
-/// the cluster is even.
+// graded: 3C after 3C.balance_leader, seeds 4, chapter-3c.md#the-whole-cluster
+/// A scheduler that crashes again and again leaves no learners behind, and the cluster becomes
+/// even.
 ///
-/// Hint: after a restart nothing is judged before most leaders have reported.
+/// A crash loses the operators, but not the ids. The scheduler must not use an id twice, and must
+/// not base an order on an old map.
+///
+/// Hint: after a restart, wait until most leaders have reported before you schedule anything.
 fn a_scheduler_that_restarts_ends_what_it_began(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, settings(16))?;
     let mut fake = cluster(&mut pd, 60, 4, 8)?;
@@ -158,7 +170,7 @@ fn a_scheduler_that_restarts_ends_what_it_began(run: &mut World) -> Outcome {
             fake.second(&mut pd)?;
         }
         pd.crash()?;
-        // The stores' streams break; each leader reports when it is connected again.
+        // The stores' streams break, and each leader reports when it has connected again.
         fake.report_all();
     }
     fake.settle(&mut pd, 8, 400)?;
@@ -167,8 +179,8 @@ fn a_scheduler_that_restarts_ends_what_it_began(run: &mut World) -> Outcome {
         let whole = shape.peers.len() == 3 && shape.peers.iter().all(|peer| peer.role == 0);
         if !whole || !shape.peers.iter().all(|peer| ids.insert(peer.id)) {
             return Err(Failure::broke(
-                "a restart of the scheduler has left something behind",
-                "each region shall have three voters, each with an id of its own",
+                "a restart of the scheduler has left an incomplete operator behind",
+                "each region should have three voters with unique ids",
                 format!("{shape}: {:?}", shape.peers),
             ));
         }
@@ -176,8 +188,11 @@ fn a_scheduler_that_restarts_ends_what_it_began(run: &mut World) -> Outcome {
     expect_even("peers", &fake.peers(8), 3)
 }
 
-/// New peers on one store never catch up (its disk is full, say). It gets no more of them than `max_pending_peers`, moves
-/// there time out and are given up; everything else goes on, and no region is left without a majority.
+// graded: 3C after 3C.balance_leader, chapter-3c.md#the-whole-cluster
+/// A store on which new peers never catch up does not stop the balance of the other stores.
+///
+/// For example, the store's disk is full. It gets at most `max_pending_peers` new peers, and the
+/// moves there time out. No region is left without a majority.
 fn a_peer_that_never_catches_up_does_not_block_the_rest(run: &mut World) -> Outcome {
     let timeout = Settings { region_operator_timeout: 20_000, ..settings(32) };
     let mut pd = Pd::start(run, timeout)?;
@@ -193,8 +208,8 @@ fn a_peer_that_never_catches_up_does_not_block_the_rest(run: &mut World) -> Outc
         return Ok(());
     }
     Err(Failure::broke(
-        "one stuck store keeps others from being filled",
-        "stores 5 and 6 are new and empty; on 6 no new peer ever catches up, on 5 they do",
-        format!("after 150 s the peers by store are {:?}", fake.peers(6)),
+        "one stuck store stops the balance of the others",
+        "stores 5 and 6 are new and empty; new peers catch up on 5, but never on 6",
+        format!("after 150 s, the numbers of peers by store are {:?}", fake.peers(6)),
     ))
 }

@@ -1,7 +1,8 @@
-//! Stores that the judge plays: they report, and do what they are told, as far as a real group could.
+//! Simulated stores. They send heartbeats and follow orders, as far as a real group could.
 //!
-//! Whatever no real group could survive ends the test: an order to remove the leader, a second peer on one store, a group
-//! left without a majority that is alive. That is how "it adds before it removes" is checked, without asking how.
+//! An order that no real group could survive ends the test. Examples are the removal of the leader,
+//! a second peer on one store, or a group without a live majority. So the tests check that
+//! operators add before they remove, without prescribing the steps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,24 +13,24 @@ use sim::failure::{Failure, Outcome};
 
 use super::world::{Pd, Shape, told};
 
-/// A cluster of stores.
+/// A cluster of simulated stores.
 pub struct Fake {
-    /// By id.
+    /// The regions, by id.
     pub regions: BTreeMap<u64, Shape>,
-    /// Those that report; one that does not is dead.
+    /// The live stores, which send heartbeats.
     pub alive: BTreeSet<u64>,
-    /// These are being emptied, and stop when they are empty.
+    /// The stores that are being emptied. Each stops when it has no peers left.
     pub leaving: BTreeSet<u64>,
-    /// New peers on these stores never catch up.
+    /// The stores on which new peers never catch up.
     pub stuck: BTreeSet<u64>,
-    /// Peers that were added, over all regions.
+    /// The number of peers that were added to all regions.
     pub added: u64,
     changed: BTreeSet<u64>,
     fresh: BTreeSet<u64>,
 }
 
 impl Fake {
-    /// Stores 1 to `stores`, and these regions, none of which has reported yet.
+    /// Creates the stores 1 to `stores` with these regions. No region has reported yet.
     pub fn new(stores: u64, regions: impl IntoIterator<Item = Shape>) -> Self {
         let regions: BTreeMap<u64, Shape> = regions.into_iter().map(|r| (r.id, r)).collect();
         Fake {
@@ -43,7 +44,7 @@ impl Fake {
         }
     }
 
-    /// A store dies. What it led is led by another of its peers.
+    /// Kills a store. Each region that it led gets another leader.
     pub fn kill(&mut self, store: u64) {
         self.alive.remove(&store);
         for shape in self.regions.values_mut() {
@@ -62,18 +63,18 @@ impl Fake {
         }
     }
 
-    /// All regions report again, as they do every minute.
+    /// Lets all regions report again, as real leaders do every minute.
     pub fn report_all(&mut self) {
         self.changed.extend(self.regions.keys());
     }
 
-    /// A second passes: what has changed is reported, the scheduler ticks, its orders are followed. Returns how many
-    /// orders there were.
+    /// Simulates one second: changed regions report, the scheduler ticks, and its orders are
+    /// followed. Returns the number of orders.
     ///
     /// # Errors
-    /// A broken rule.
+    /// An order or an answer breaks a rule.
     pub fn second(&mut self, pd: &mut Pd) -> Outcome<usize> {
-        // Who got a peer in the last second has sent its snapshot.
+        // The peers that were added in the last second have got their snapshots.
         for id in std::mem::take(&mut self.fresh) {
             if let Some(shape) = self.regions.get_mut(&id) {
                 let before = shape.pending.len();
@@ -92,8 +93,8 @@ impl Fake {
         let beats = beats.collect();
         if let Some(error) = pd.beats(beats)?.into_iter().flatten().next() {
             return Err(Failure::broke(
-                "the report of a region was refused that is the newest there is",
-                "the leader reports what has just been done",
+                "the newest report of a region was refused",
+                "the leader has reported its latest change",
                 error.message,
             ));
         }
@@ -112,10 +113,10 @@ impl Fake {
         Ok(count)
     }
 
-    /// Seconds pass until nothing was ordered for `calm` of them; at most `most`.
+    /// Simulates up to `most` seconds, until `calm` seconds in a row bring no order.
     ///
     /// # Errors
-    /// A broken rule, or it never comes to rest.
+    /// A rule is broken, or the cluster never comes to rest.
     pub fn settle(&mut self, pd: &mut Pd, calm: u32, most: u32) -> Outcome<u32> {
         let mut quiet = 0;
         for second in 0..most {
@@ -126,15 +127,15 @@ impl Fake {
         }
         Err(Failure::broke(
             "the cluster never comes to rest",
-            format!("for {most} s nothing has happened to it but what was ordered"),
-            format!("in each stretch of {calm} s there was an order"),
+            format!("for {most} s, the only changes were those that the scheduler ordered"),
+            format!("there were never {calm} s without an order"),
         ))
     }
 
-    /// A leader does what it is told, if it is meant.
+    /// Lets a leader follow an order, if the order is for this leader and epoch.
     ///
     /// # Errors
-    /// A broken rule.
+    /// The order breaks a rule.
     pub fn follow(&mut self, order: &RegionHeartbeatResponse) -> Outcome {
         let Some(shape) = self.regions.get_mut(&order.region_id) else { return Ok(()) };
         let leader = shape.peer_on(shape.leader_store());
@@ -158,7 +159,7 @@ impl Fake {
         Ok(())
     }
 
-    /// How many peers each store has; those without any, too.
+    /// Returns the number of peers of each store, including empty ones.
     pub fn peers(&self, stores: u64) -> BTreeMap<u64, usize> {
         let mut all: BTreeMap<u64, usize> = (1..=stores).map(|store| (store, 0)).collect();
         for peer in self.regions.values().flat_map(|shape| &shape.peers) {
@@ -167,7 +168,7 @@ impl Fake {
         all
     }
 
-    /// How many regions each store leads.
+    /// Returns the number of leaders of each store.
     pub fn leaders(&self, stores: u64) -> BTreeMap<u64, usize> {
         let mut all: BTreeMap<u64, usize> = (1..=stores).map(|store| (store, 0)).collect();
         for shape in self.regions.values() {
@@ -177,10 +178,10 @@ impl Fake {
     }
 }
 
-/// A group does what its leader was told. A new peer is far behind at first.
+/// Applies an order to a region. A new peer is pending at first.
 ///
 /// # Errors
-/// No real group could do that and live.
+/// No real group could survive the order.
 pub fn obey(shape: &mut Shape, order: &RegionHeartbeatResponse, alive: &BTreeSet<u64>) -> Outcome {
     let deadly = |what: &str, shape: &Shape| {
         Err(Failure::broke(
@@ -193,7 +194,7 @@ pub fn obey(shape: &mut Shape, order: &RegionHeartbeatResponse, alive: &BTreeSet
         let to = transfer.peer.unwrap_or_default();
         let heir = shape.peers.contains(&to) && to.role() == PeerRole::Voter;
         if !heir {
-            return deadly("leadership was ordered to go to a peer that cannot lead", shape);
+            return deadly("a transfer was ordered to a peer that cannot lead", shape);
         }
         if alive.contains(&to.store_id) && !shape.pending.contains(&to.store_id) {
             shape.leader = to.store_id;
@@ -205,13 +206,13 @@ pub fn obey(shape: &mut Shape, order: &RegionHeartbeatResponse, alive: &BTreeSet
     let peer = change.peer.unwrap_or_default();
     let known = shape.peer_on(peer.store_id);
     if known.is_some_and(|known| known.id != peer.id) {
-        return deadly("a second peer of a region was ordered on one store", shape);
+        return deadly("a second peer of the region was ordered on one store", shape);
     }
     shape.leader = shape.leader_store();
     match change.change_type() {
         ConfChangeType::RemoveNode => {
             if peer.store_id == shape.leader_store() {
-                return deadly("the leader was ordered to be removed", shape);
+                return deadly("the removal of the leader was ordered", shape);
             }
             if known.is_none() {
                 return Ok(());
@@ -238,7 +239,10 @@ pub fn obey(shape: &mut Shape, order: &RegionHeartbeatResponse, alive: &BTreeSet
     let (all, up) =
         voters.fold((0, 0), |(all, up), peer| (all + 1, up + usize::from(fit(peer.store_id))));
     if up * 2 <= all {
-        return deadly("a group was left without a majority that is alive and has the data", shape);
+        return deadly(
+            "the order leaves the group without a live majority that has the data",
+            shape,
+        );
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! What leaders report: newer replaces older, never the other way round.
+//! Region heartbeats: a newer report replaces an older one, and never the other way round.
 
 use proto::metapb::Peer;
 use proto::pdpb::RegionHeartbeatRequest;
@@ -36,10 +36,10 @@ fn opened<'w, 'a>(run: &'w mut World<'a>) -> Outcome<Pd<'w, 'a>> {
     Ok(pd)
 }
 
-/// How many keys the test of splits and merges cuts apart.
+/// The number of keys between which the test of splits and merges can set borders.
 const CELLS: usize = 32;
 
-// r8 ["c", "f") on three stores, at 3:5.
+// Returns region 8, ["c", "f"), on stores 1 to 3, at 3:5.
 fn eight() -> Shape {
     Shape::new(8, "c", "f").on(&[1, 2, 3]).at(3, 5)
 }
@@ -56,21 +56,24 @@ fn expect_known(pd: &mut Pd, shape: &Shape) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        format!("region {} is not known as it was reported", shape.id),
+        format!("the scheduler's region {} differs from its last report", shape.id),
         format!("reported: {shape}, pending on {:?}, down on {:?}", shape.pending, shape.down),
-        format!("answered: {answer:?}"),
+        format!("the answer is {answer:?}"),
     ))
 }
 
 fn expect_owner(pd: &mut Pd, key: &[u8], wanted: u64) -> Outcome {
     let answer = pd.get_region(key)?;
     let seen = answer.region.as_ref().map_or(0, |region| region.id);
-    expect_eq(|| format!("the region with the key {} (0: nobody)", show(key)), &wanted, &seen)
+    expect_eq(|| format!("wrong region for the key {} (0: none)", show(key)), &wanted, &seen)
 }
 
-/// The same report twice is accepted twice: leaders report every minute, and mostly nothing has changed.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// A report with the same epoch as the known region is accepted.
 ///
-/// Hint: stale is what is *older*, not what is as old.
+/// Leaders report every minute, and mostly nothing has changed.
+///
+/// Hint: a report is only stale if it is *older*.
 fn a_report_can_be_repeated(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     for _ in 0..3 {
@@ -80,7 +83,8 @@ fn a_report_can_be_repeated(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A report with a larger version replaces the region.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// A report with a larger version replaces the known region.
 fn a_larger_version_replaces(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;
@@ -90,7 +94,10 @@ fn a_larger_version_replaces(run: &mut World) -> Outcome {
     expect_owner(&mut pd, b"e", 0)
 }
 
-/// A report with a smaller version is refused, however large its conf_ver: its range is out of date.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// A smaller version is refused, whatever the conf_ver.
+///
+/// The report's range is out of date.
 fn a_smaller_version_is_refused(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;
@@ -101,10 +108,12 @@ fn a_smaller_version_is_refused(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A report with a smaller conf_ver is refused, however large its version: its peers are out of date. An old leader would
-/// bring removed peers back.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// A smaller conf_ver is refused, whatever the version.
 ///
-/// Hint: the epoch has two counters, and either alone makes a report stale.
+/// The report's peers are out of date. A deposed leader would bring removed peers back.
+///
+/// Hint: the epoch has two counters. One that is smaller is enough to make a report stale.
 fn a_smaller_conf_ver_is_refused(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;
@@ -115,7 +124,8 @@ fn a_smaller_conf_ver_is_refused(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A report in which both counters have grown is accepted.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// A report in which both counters have grown replaces the known region.
 fn both_counters_may_grow_at_once(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;
@@ -124,9 +134,10 @@ fn both_counters_may_grow_at_once(run: &mut World) -> Outcome {
     expect_known(&mut pd, &newer)
 }
 
-/// Who leads, how large it is, which peers lag or are silent: none of it changes the epoch, all of it is news.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// A new leader, size, or list of pending or silent peers is accepted without a new epoch.
 ///
-/// Hint: an equal epoch is not a stale one.
+/// Hint: a report with the same epoch is not stale.
 fn leader_size_and_pending_peers_change_without_the_epoch(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;
@@ -144,7 +155,10 @@ fn leader_size_and_pending_peers_change_without_the_epoch(run: &mut World) -> Ou
     Ok(())
 }
 
-/// Peers that were removed are gone from the map, and those that are added back are there.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// The map always has exactly the peers of the newest report.
+///
+/// The test removes peers and adds them back.
 fn peers_come_and_go(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     let life = [
@@ -161,8 +175,11 @@ fn peers_come_and_go(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Two leaders may report the same epoch: one of them has been deposed and does not know it. The higher term is right,
-/// in whichever order they come. A term of 0 says nothing and is older than any.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// Of two reports with the same epoch, the one with the higher term wins, in any order.
+///
+/// A deposed leader may not know yet that it has a successor. A term of 0 means that the term is
+/// unknown, and is older than any other.
 fn of_two_leaders_the_later_term_is_right(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     let later = Shape { term: 9, ..eight().led_from(2) };
@@ -171,16 +188,19 @@ fn of_two_leaders_the_later_term_is_right(run: &mut World) -> Outcome {
     expect_known(&mut pd, &later)?;
     pd.stale_beat(&eight(), "r8 at 3:5, led from s2 in term 9")?;
     expect_known(&mut pd, &later)?;
-    // A newer epoch was committed by a majority, whatever its leader's term is now.
+    // A majority has committed the newer epoch, so it wins, whatever the leader's term is.
     let changed = eight().at(3, 6).on(&[1, 2]);
     pd.beat(&changed)?;
     expect_known(&mut pd, &changed)
 }
 
-/// A report replaces every region that has some of its keys and is not newer: those are gone from the map, by key and by
-/// id. Their other keys are a hole until somebody reports.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// A report replaces all regions that overlap its range and are not newer.
 ///
-/// Hint: the region's range may have grown (a merge), so there may be several.
+/// These regions can no longer be found, neither by key nor by id. Their other keys belong to no
+/// region until a leader reports them.
+///
+/// Hint: after a merge the region is larger, so it may replace several others.
 fn overlapping_regions_are_replaced(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     let left = Shape::new(8, "c", "f").on(&[1, 2, 3]).at(3, 1);
@@ -199,26 +219,29 @@ fn overlapping_regions_are_replaced(run: &mut World) -> Outcome {
     for gone in [left, middle, right] {
         if pd.by_id(gone.id)?.region.is_some() {
             return Err(Failure::broke(
-                "a region that was replaced is still found by its id",
+                "a replaced region can still be found by its id",
                 format!("{gone} was replaced by {wide}"),
-                format!("GetRegionByID finds region {}", gone.id),
+                format!("GetRegionByID returns region {}", gone.id),
             ));
         }
     }
     Ok(())
 }
 
-/// A report of an unknown region that has keys of a region with a larger version is stale: it is the news of a time when
-/// it had not been merged or split.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// A report is refused if it overlaps another region with a larger version.
 ///
-/// Hint: look at all that overlap, before you change anything.
+/// This also holds if the reported region itself is unknown. The report is from a time before a
+/// split or a merge.
+///
+/// Hint: check all overlapping regions before you change anything.
 fn an_older_neighbour_replaces_nobody(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     let (new, old) = (eight().at(6, 1), Shape::new(9, "f", "h").on(&[1]).at(2, 1));
     pd.beat(&old)?;
     pd.beat(&new)?;
     pd.stale_beat(&Shape::new(11, "d", "g").on(&[2, 3]).at(5, 9), "r8 [\"c\", \"f\") at 6:1")?;
-    // The other way round: the older one lies before the newer one.
+    // Now the older region comes before the newer one in key order.
     let before = Shape::new(7, "b", "c").on(&[1]).at(2, 1);
     pd.beat(&before)?;
     pd.stale_beat(&Shape::new(11, "b", "d").on(&[2, 3]).at(5, 9), "r8 [\"c\", \"f\") at 6:1")?;
@@ -228,8 +251,11 @@ fn an_older_neighbour_replaces_nobody(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// After a split the new left half and the new right half report, in any order, and in between a key may belong to nobody,
-/// but never to the wrong half.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// After a split, the two regions may report in any order, and no key ever belongs to the wrong
+/// one.
+///
+/// Until both have reported, some keys belong to no region.
 fn the_halves_of_a_split_come_in_any_order(run: &mut World) -> Outcome {
     for right_first in [false, true] {
         let mut pd = opened(run)?;
@@ -243,16 +269,17 @@ fn the_halves_of_a_split_come_in_any_order(run: &mut World) -> Outcome {
         pd.beat(second)?;
         expect_owner(&mut pd, b"c", 8)?;
         expect_owner(&mut pd, b"e", 12)?;
-        // The whole region's last report was under way all the time.
-        pd.stale_beat(&eight(), "both halves at 4:5")?;
+        // This was the last report before the split, and it arrives late.
+        pd.stale_beat(&eight(), "both regions at 4:5")?;
     }
     Ok(())
 }
 
-/// Whatever splits and merges are reported, each key belongs to the region that was reported last for it.
+// graded: 3C after 3C.region_heartbeat, seeds 4, chapter-3c.md#reports
+/// After any splits and merges, each key belongs to the region that was last reported for it.
 fn splits_and_merges_keep_the_map_whole(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
-    // Regions lie side by side: cell i begins at key i.
+    // The regions are neighbours: border number i is at key i.
     let key = |at: usize| format!("k{at:03}");
     let shape = |id: u64, from: usize, to: usize, version| {
         Shape::new(id, &key(from), &key(to)).on(&[1, 2, 3]).at(version, 1)
@@ -292,10 +319,12 @@ fn splits_and_merges_keep_the_map_whole(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Reports overtake each other on the way. Whatever the order in which a region's history arrives, what is known at the
-/// end is its newest chapter.
+// graded: 3C after 3C.region_heartbeat, seeds 4, chapter-3c.md#reports
+/// If a region's reports arrive in any order, the newest one is known in the end.
 ///
-/// Hint: check and change in one step, and never let an older one through.
+/// Reports can overtake each other in the network.
+///
+/// Hint: check and change the map in one step, and never accept an older report.
 fn reports_in_any_order_end_with_the_newest(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     let mut history = Vec::new();
@@ -319,12 +348,13 @@ fn reports_in_any_order_end_with_the_newest(run: &mut World) -> Outcome {
     expect_known(&mut pd, &newest)
 }
 
-/// After a crash the map is still there (its leaders are not known until they report), and it does not go back: a region
-/// that was replaced does not return.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// After a crash, the map still has its regions, and no replaced region comes back.
 ///
-/// The map's writes need not be durable, so the newest of them may be lost. Here a write that is durable follows them.
+/// The leaders are unknown until they report. The writes of the map need not be synced, so a crash
+/// may lose the newest of them. In this test, a synced write follows them.
 ///
-/// Hint: `Outbox::remember` for what is new, `Outbox::forget` for what was replaced.
+/// Hint: use `Outbox::remember` for new regions, and `Outbox::forget` for replaced ones.
 fn the_map_survives_a_crash(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;
@@ -332,22 +362,26 @@ fn the_map_survives_a_crash(run: &mut World) -> Outcome {
     pd.beat(&Shape::new(12, "h", "j").on(&[1]).at(3, 1))?;
     let wide = Shape::new(9, "d", "i").on(&[2, 3]).at(4, 2);
     pd.beat(&wide)?;
-    // Its state is saved, and all before it.
+    // The new state of store 5 is synced, and so are all writes before it.
     pd.remove_store(5)?;
     pd.crash()?;
     let answer = pd.get_region(b"e")?;
     expect_eq(
-        || "the region with \"e\" after a crash".into(),
+        || "wrong region for the key \"e\" after a crash".into(),
         &Some(wide.region()),
         &answer.region,
     )?;
-    expect_eq(|| "its leader, before it has reported".into(), &None, &answer.leader)?;
+    expect_eq(|| "a leader is known before it has reported".into(), &None, &answer.leader)?;
     expect_owner(&mut pd, b"c", 0)?;
     expect_owner(&mut pd, &TAIL_START, 2)
 }
 
-/// Whoever is told that a dead store leads waits there in vain. A leader whose store has been silent for longer than
-/// `disconnect_after` is left out of answers; when the store reports again, it is back.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// The answer to a client has no leader if the leader's store was silent for longer than
+/// `disconnect_after`.
+///
+/// A client that is sent to a dead store runs into a timeout. When the store reports again, the
+/// leader is back in the answers.
 fn a_leader_on_a_silent_store_is_not_named(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;
@@ -356,13 +390,15 @@ fn a_leader_on_a_silent_store_is_not_named(run: &mut World) -> Outcome {
     expect_known(&mut pd, &eight())?;
     pd.wait(2_000)?;
     let answer = pd.get_region(b"d")?;
-    expect_eq(|| "the leader on store 1, silent for 21 s".into(), &None, &answer.leader)?;
+    expect_eq(|| "wrong leader: store 1 has been silent for 21 s".into(), &None, &answer.leader)?;
     pd.store_beats(&[1])?;
     expect_known(&mut pd, &eight())
 }
 
-/// The region that reaches to the end of all keys is ordered to split at the tail's start, until it has. Then clients are
-/// told the way.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// The last region gets an order to split off the tail, until it has done so.
+///
+/// Only then can clients look up regions.
 fn the_tail_is_ordered_to_be_split_off(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     pd.open_cluster(1)?;
@@ -374,7 +410,7 @@ fn the_tail_is_ordered_to_be_split_off(run: &mut World) -> Outcome {
             orders.iter().filter_map(|order| order.split_region.as_ref()).map(|split| &split.keys);
         let keys: Vec<_> = keys.flatten().map(|key| key.to_vec()).collect();
         expect_eq(
-            || "the keys at which the first region is to split".into(),
+            || "wrong split keys in the order for the first region".into(),
             &vec![TAIL_START.to_vec()],
             &keys,
         )?;
@@ -383,13 +419,20 @@ fn the_tail_is_ordered_to_be_split_off(run: &mut World) -> Outcome {
     pd.beat(&left)?;
     expect_owner(&mut pd, b"k", 0)?;
     pd.beat(&Shape::tail(&[1]))?;
-    expect_eq(|| "orders when the tail is there".into(), &0, &pd.take_orders().len())?;
+    expect_eq(
+        || "wrong number of orders after the tail was split off".into(),
+        &0,
+        &pd.take_orders().len(),
+    )?;
     expect_owner(&mut pd, b"k", 1)?;
     expect_owner(&mut pd, &TAIL_START, 2)
 }
 
-/// A report without a region, an epoch, or a leader that is one of the peers, and one whose range is empty, changes
-/// nothing.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+/// An invalid report is refused and changes nothing.
+///
+/// A report is invalid without a region, an epoch or a leader, if the leader is not one of the
+/// peers, or if the range is empty.
 fn a_report_that_makes_no_sense_is_refused(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;
@@ -414,9 +457,9 @@ fn a_report_that_makes_no_sense_is_refused(run: &mut World) -> Outcome {
     for (nth, beat) in bad.into_iter().enumerate() {
         if pd.beats(vec![beat.clone()])?.pop().flatten().is_none() {
             return Err(Failure::broke(
-                "a report that makes no sense was accepted",
+                "an invalid report was accepted",
                 format!("case {nth}: {beat:?}"),
-                "it was answered without an error",
+                "the answer has no error",
             ));
         }
     }

@@ -1,4 +1,4 @@
-//! The map of regions, as a restart finds it on the disk.
+//! The region map after a restart, loaded from disk.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub(super) fn tests() -> Vec<Test<Scheduler>> {
     )
 }
 
-// A disk with these regions, as `multiraft::scheduler`'s file `saved.rs` describes it.
+// Returns a disk with these regions, in the format of `saved.rs` in `multiraft::scheduler`.
 fn disk(shapes: &[Shape]) -> BTreeMap<Vec<u8>, Vec<u8>> {
     let number = |n: u64| n.to_be_bytes().to_vec();
     let region = |shape: &Shape| {
@@ -38,7 +38,7 @@ fn disk(shapes: &[Shape]) -> BTreeMap<Vec<u8>, Vec<u8>> {
         .collect()
 }
 
-// a-c, c-f, (f-h is a hole), h-tail, tail
+// Returns these regions: a-c, c-f, h-tail and the tail. There is a hole from f to h.
 fn shapes() -> Vec<Shape> {
     let mut last = Shape::new(6, "h", "").on(&[3]);
     last.end = TAIL_START.to_vec();
@@ -63,9 +63,13 @@ fn expect(what: &str, key: &[u8], answer: &GetRegionResponse, wanted: u64) -> Ou
     ))
 }
 
-/// A region has the keys from its start (included) to its end (excluded); the empty key is the first of all.
+// graded: 3C after 3C.region_map, chapter-3c.md#the-map
+/// A region contains the keys from its start key up to, but not including, its end key.
 ///
-/// Hint: the last region that starts at or before the key, if it reaches to it.
+/// The first region starts at the empty key.
+///
+/// Hint: take the last region that starts at or before the key. Then check whether it reaches the
+/// key.
 fn a_key_belongs_to_one_region(run: &mut World) -> Outcome {
     let mut pd = Pd::start_on(run, Settings::default(), disk(&shapes()))?;
     let cases: [(&[u8], u64); 9] = [
@@ -86,8 +90,11 @@ fn a_key_belongs_to_one_region(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Between two regions there may be a hole: a half of a split that nobody has reported yet. The honest answer is that
-/// nobody has the key; the region before it does not have it.
+// graded: 3C after 3C.region_map, chapter-3c.md#the-map
+/// A key in a hole belongs to no region, and the answer is an error.
+///
+/// After a split, there is a hole until both regions have reported. The region before the hole does
+/// not contain the key.
 fn a_key_in_a_hole_belongs_to_nobody(run: &mut World) -> Outcome {
     let mut pd = Pd::start_on(run, Settings::default(), disk(&shapes()))?;
     for key in [&b"f"[..], b"g"] {
@@ -95,19 +102,21 @@ fn a_key_in_a_hole_belongs_to_nobody(run: &mut World) -> Outcome {
         expect("the region with the key", key, &answer, 0)?;
         if answer.header.and_then(|header| header.error).is_none() {
             return Err(Failure::broke(
-                "a key that nobody has was answered without an error",
+                "a key without a region was answered without an error",
                 format!("the key {} lies in a hole", show(key)),
-                "an official client takes an answer without region and error for a fault of the line",
+                "official clients treat an answer without region and error as a broken connection",
             ));
         }
     }
     Ok(())
 }
 
-/// GetPrevRegion gives the region that ends where the key's region starts. Before the first region there is none, and
-/// before a hole neither.
+// graded: 3C after 3C.region_map, chapter-3c.md#the-map
+/// `GetPrevRegion` returns the region that ends exactly where the key's region starts.
 ///
-/// Hint: not the region before the *key*: the one before the key's *region*.
+/// The first region has none, and neither has a region after a hole.
+///
+/// Hint: look for the region before the key's *region*, not before the *key*.
 fn the_region_before_ends_where_this_one_starts(run: &mut World) -> Outcome {
     let mut pd = Pd::start_on(run, Settings::default(), disk(&shapes()))?;
     let cases: [(&[u8], u64); 5] = [(b"", 0), (b"b", 0), (b"d", 3), (b"z", 0), (&TAIL_START, 6)];
@@ -118,8 +127,11 @@ fn the_region_before_ends_where_this_one_starts(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// ScanRegions lists the regions that have keys in the range, in key order: the first one may begin before the start,
-/// the end is excluded, an empty end is no bound, and a limit is kept.
+// graded: 3C after 3C.region_map, chapter-3c.md#the-map
+/// `ScanRegions` returns exactly the regions that have keys in the range, in key order.
+///
+/// The first region may begin before the start key. The end key is not part of the range, and an
+/// empty end key means no upper bound. The answer has at most `limit` regions.
 fn a_scan_lists_the_regions_of_a_range(run: &mut World) -> Outcome {
     let mut pd = Pd::start_on(run, Settings::default(), disk(&shapes()))?;
     let cases: [(&str, &str, i32, &[u64]); 8] = [
@@ -144,9 +156,9 @@ fn a_scan_lists_the_regions_of_a_range(run: &mut World) -> Outcome {
         if seen != wanted || !forms {
             return Err(Failure::broke(
                 format!("a scan of [\"{start}\", \"{end}\") with limit {limit} is wrong"),
-                format!("regions {wanted:?} have keys there"),
+                format!("regions {wanted:?} have keys in this range"),
                 format!(
-                    "answered: {seen:?}, {} leaders, {} regions",
+                    "the answer has the regions {seen:?}, {} leaders and {} entries",
                     answer.leaders.len(),
                     answer.regions.len()
                 ),
@@ -156,14 +168,15 @@ fn a_scan_lists_the_regions_of_a_range(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// GetRegionByID finds every region as it was saved, and refuses an id that no region has.
+// graded: 3C after 3C.region_map, chapter-3c.md#the-map
+/// `GetRegionByID` returns each region as it was saved, and an error for an unknown id.
 fn a_region_is_found_by_its_id(run: &mut World) -> Outcome {
     let mut pd = Pd::start_on(run, Settings::default(), disk(&shapes()))?;
     for shape in shapes() {
         let answer = pd.by_id(shape.id)?;
         if answer.region != Some(shape.region()) {
             return Err(Failure::broke(
-                "a region is not as it was saved",
+                "a region differs from its saved state",
                 format!("saved: {shape}"),
                 format!("answered: {:?}", answer.region),
             ));
@@ -174,14 +187,17 @@ fn a_region_is_found_by_its_id(run: &mut World) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        "an unknown region was answered",
+        "a request for an unknown region got no error",
         "no region has the id 4",
         format!("answered: {:?}", answer.region),
     ))
 }
 
-/// Between bootstrap and the first split one region covers everything, the tail included. Nobody is told the way by
-/// such a map: official raw clients scan in circles when they meet a region without an end that holds data.
+// graded: 3C after 3C.region_map, chapter-3c.md#the-map
+/// Before the tail is split off, clients get no regions.
+///
+/// After the bootstrap, one region covers everything. Official raw clients scan in an endless loop
+/// if a region with data has no end key.
 fn nobody_is_told_the_way_before_the_tail_is_split_off(run: &mut World) -> Outcome {
     let whole = Shape::new(3, "", "").on(&[1]);
     let mut pd = Pd::start_on(run, Settings::default(), disk(&[whole]))?;
@@ -189,7 +205,7 @@ fn nobody_is_told_the_way_before_the_tail_is_split_off(run: &mut World) -> Outco
     for answer in answers {
         if answer.region.is_some() || answer.header.and_then(|header| header.error).is_none() {
             return Err(Failure::broke(
-                "a client was told the way by a map without a tail",
+                "a client got a region before the tail was split off",
                 "region 3 is [\"\", \"\"): the tail is not split off yet",
                 format!("answered: {:?}", answer.region),
             ));

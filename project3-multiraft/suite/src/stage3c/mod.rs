@@ -1,5 +1,8 @@
-//! Stage 3C: the scheduler. Numbers first, then the map, the stores, the reports; then what is planned, and a cluster
-//! of stores that are played by the judge.
+//! Stage 3C: the scheduler.
+//!
+//! The tests begin with ids and timestamps, the region map, stores, heartbeats and splits, and a
+//! scheduler whose disk was restored from an older copy. Then come operators, replicas and balance.
+//! The last tests run whole clusters of simulated stores.
 
 pub mod protocol;
 pub mod shape;
@@ -13,6 +16,7 @@ mod map;
 mod numbers;
 mod operator;
 mod replicas;
+mod restore;
 mod split;
 mod stores;
 
@@ -20,7 +24,7 @@ use sim::harness::Test;
 
 use protocol::Scheduler;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Scheduler>> {
     [
         numbers::tests(),
@@ -28,6 +32,7 @@ pub fn tests() -> Vec<Test<Scheduler>> {
         stores::tests(),
         heartbeat::tests(),
         split::tests(),
+        restore::tests(),
         operator::tests(),
         replicas::tests(),
         balance::tests(),

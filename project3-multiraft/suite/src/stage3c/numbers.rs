@@ -1,4 +1,4 @@
-//! Ids and timestamps: each given out once, whatever happens.
+//! Ids and timestamps: none is allocated twice, whatever happens.
 
 use proto::pdpb::{AllocIdRequest, TsoRequest};
 use sim::failure::{Failure, Outcome};
@@ -23,7 +23,10 @@ fn alloc(pd: &mut Pd) -> Outcome<u64> {
     Ok(pd.done(AllocIdRequest::default())?.id)
 }
 
-/// Every id is larger than 0 and different from all before: two regions with one id would be one region.
+// graded: 3C after 3C.ids, chapter-3c.md#numbers-that-nobody-has-had
+/// Every id is larger than 0 and different from all earlier ids.
+///
+/// If two regions had the same id, the scheduler would take them for one.
 ///
 /// Hint: 0 means "none".
 fn an_id_is_given_out_once(run: &mut World) -> Outcome {
@@ -31,13 +34,14 @@ fn an_id_is_given_out_once(run: &mut World) -> Outcome {
     distinct(&mut pd, 2500, 0)
 }
 
-/// The same over crashes: what was given out just before one is not given out after it.
+// graded: 3C after 3C.ids, seeds 3, chapter-3c.md#numbers-that-nobody-has-had
+/// An id that was allocated before a crash is never allocated again after it.
 ///
-/// An id whose answer has left must be below a bound that is on the disk. Saving the last id given out, after the answer,
-/// is too late.
+/// When the answer with an id is sent, a bound above this id must be on disk. It is too late to
+/// save the last id after the answer.
 ///
-/// Hint: `Outbox::save` makes the answer wait; `Outbox::remember` does not. After a restart begin at the bound, not
-/// below it.
+/// Hint: `Outbox::save` delays the answer, `Outbox::remember` does not. After a restart, continue
+/// at the bound, not below it.
 fn an_id_is_given_out_once_over_restarts(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     distinct(&mut pd, 600, 5)
@@ -50,16 +54,16 @@ fn distinct(pd: &mut Pd, many: usize, crash_percent: u32) -> Outcome {
         let id = alloc(pd)?;
         if id == 0 {
             return Err(Failure::broke(
-                "an id is 0",
-                format!("the answer to call {nth} of AllocID"),
+                "an allocated id is 0",
+                format!("it was the answer to call {nth} of AllocID"),
                 "0 means \"none\" in every message",
             ));
         }
         if let Some(earlier) = seen.insert(id, nth) {
             return Err(Failure::broke(
-                "an id was given out twice",
-                format!("call {earlier} of AllocID was answered with {id}"),
-                format!("call {nth} was, too, after crashes of the scheduler or without"),
+                "an id was allocated twice",
+                format!("call {earlier} of AllocID returned {id}"),
+                format!("call {nth} returned it, too; the scheduler may have crashed in between"),
             ));
         }
         last = last.max(id);
@@ -70,7 +74,10 @@ fn distinct(pd: &mut Pd, many: usize, crash_percent: u32) -> Outcome {
     Ok(())
 }
 
-/// A thousand ids cost a few saves, not a thousand: an fsync for each would make every split wait for the disk.
+// graded: 3C after 3C.ids, chapter-3c.md#numbers-that-nobody-has-had
+/// A thousand ids cost only a few saves.
+///
+/// With an fsync per id, every split would have to wait for the disk.
 ///
 /// Hint: save a bound that is `ID_STEP` ahead.
 fn ids_do_not_cost_a_save_each(run: &mut World) -> Outcome {
@@ -84,41 +91,44 @@ fn ids_do_not_cost_a_save_each(run: &mut World) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        "ids cost too many saves",
-        "1000 ids were asked for",
-        format!("something was saved {saves} times"),
+        "allocating ids costs too many saves",
+        "1000 ids were allocated",
+        format!("there were {saves} synced saves, but at most 100 are allowed"),
     ))
 }
 
-fn timestamp(pd: &mut Pd, count: u32) -> Outcome<(i64, i64)> {
+pub(super) fn timestamp(pd: &mut Pd, count: u32) -> Outcome<(i64, i64)> {
     let answer = pd.call(TsoRequest { count, ..Default::default() })?;
     let at = answer.timestamp.unwrap_or_default();
     if answer.count != count || at.logical >= 1 << 18 || at.logical < i64::from(count) - 1 {
         return Err(Failure::broke(
-            "an answer of timestamps that clients cannot use",
-            format!("{count} timestamps were asked for"),
-            format!("the answer is {answer:?}; logical is below 2^18 and counts the batch"),
+            "clients cannot use an answer to a request for timestamps",
+            format!("the request was for {count} timestamps"),
+            format!("the answer is {answer:?}; `logical` must be in `count - 1 .. 2^18`"),
         ));
     }
     Ok((at.physical, at.logical))
 }
 
-// Whether all of the new batch is above the last one's end.
+// Checks that the whole new batch is above the last timestamp.
 fn above(last: (i64, i64), new: (i64, i64), count: u32, when: &str) -> Outcome {
     let first = (new.0, new.1 - i64::from(count) + 1);
     if first > last {
         return Ok(());
     }
     Err(Failure::broke(
-        "a timestamp is not larger than one that was given out before",
-        format!("given out: {}.{}", last.0, last.1),
-        format!("then, {when}: {count} up to {}.{}", new.0, new.1),
+        "a timestamp is not larger than an earlier one",
+        format!("allocated: {}.{}", last.0, last.1),
+        format!("then, {when}: {count} timestamps up to {}.{}", new.0, new.1),
     ))
 }
 
-/// Each timestamp is larger than all before it, also when the millisecond's 2^18 are used up.
+// graded: 3C after 3C.tso, chapter-3c.md#numbers-that-nobody-has-had
+/// Each timestamp is larger than all before it, even if a millisecond's 2^18 timestamps are used
+/// up.
 ///
-/// Hint: `standalone::pd::Tso` knows what to give out; do what it says until it says `Send`.
+/// Hint: `standalone::pd::Tso` decides which timestamps come next. Do what its answer says until
+/// the answer is `Send`.
 fn timestamps_grow(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let mut last = (0, 0);
@@ -133,11 +143,12 @@ fn timestamps_grow(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Timestamps grow over crashes, and while the machine's clock is set back by an hour.
+// graded: 3C after 3C.tso, seeds 4, chapter-3c.md#numbers-that-nobody-has-had
+/// Timestamps keep growing after crashes, and after the machine's clock is set back by an hour.
 ///
-/// The bound is on the disk before anything below it is given out, and a restart begins at it.
+/// A bound must be on disk before any timestamp below it is sent. A restart continues at the bound.
 ///
-/// Hint: `Outbox::save` with `saved::TSO_BOUND`, before the answer; then `Tso::saved`.
+/// Hint: call `Outbox::save` with `saved::TSO_BOUND` before the answer, and then `Tso::saved`.
 fn timestamps_grow_over_restarts_and_clock_steps(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let mut last = (0, 0);
@@ -167,8 +178,11 @@ fn timestamps_grow_over_restarts_and_clock_steps(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// The answer to a request for `count` timestamps is the largest of them, and none of the others was given out before.
-/// A count of 0, or of more than a millisecond has, ends the stream with an error: a client would wait for ever.
+// graded: 3C after 3C.tso, chapter-3c.md#numbers-that-nobody-has-had
+/// The answer to a request for `count` timestamps is the largest of them, and all of them are new.
+///
+/// A count of 0, or of more than a millisecond has, ends the stream with an error. Otherwise the
+/// client would wait forever.
 fn a_batch_of_timestamps_is_counted_from_its_end(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let first = timestamp(&mut pd, 1)?;
@@ -179,18 +193,21 @@ fn a_batch_of_timestamps_is_counted_from_its_end(run: &mut World) -> Outcome {
     for count in [0, 1 << 18] {
         if let Ok(answer) = pd.try_call(TsoRequest { count, ..Default::default() })? {
             return Err(Failure::broke(
-                "a request for timestamps was answered that cannot be",
-                format!("asked for {count} at once"),
-                format!("answered {answer:?}"),
+                "an invalid request for timestamps was answered",
+                format!("the request was for {count} timestamps; 1 to 262143 are possible"),
+                format!("the answer is {answer:?}"),
             ));
         }
     }
     Ok(())
 }
 
-/// A timestamp's physical part is the wall clock's milliseconds, give or take a few seconds: locks live by it.
+// graded: 3C after 3C.tso, chapter-3c.md#numbers-that-nobody-has-had
+/// The physical part of a timestamp is close to the wall clock, in milliseconds.
 ///
-/// Hint: `now.wall`, not the uptime.
+/// It may be up to five seconds ahead. Locks expire by these timestamps.
+///
+/// Hint: use `now.wall`, not the uptime.
 fn a_timestamp_is_near_the_clock(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     for _ in 0..20 {

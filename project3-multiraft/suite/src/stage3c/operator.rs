@@ -1,4 +1,4 @@
-//! Plans: their steps, how they go on and end, and which are taken up.
+//! Operators: their steps, their progress and end, and the rules for accepting them.
 
 use std::collections::BTreeSet;
 
@@ -34,10 +34,13 @@ fn eight() -> Shape {
     Shape::new(8, "c", "f").on(&[1, 2, 3]).at(3, 5)
 }
 
-/// A step is done when the region looks like it, and a new peer must have caught up: a group with a peer that has no data
-/// is one failure nearer to a standstill.
+// graded: 3C after 3C.steps, chapter-3c.md#plans
+/// A step that adds a peer is done only when the region has this peer and the peer has caught up.
 ///
-/// Hint: compare the peer's id, too; an earlier peer on that store is another one.
+/// The other steps are done when the region shows their result. A group with an empty peer
+/// tolerates one failure less.
+///
+/// Hint: compare the peer's id, too. An earlier peer on the same store is a different one.
 fn a_step_is_done_when_the_region_shows_it(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let learner = eight().with_learner(4, 900);
@@ -63,7 +66,7 @@ fn a_step_is_done_when_the_region_shows_it(run: &mut World) -> Outcome {
         let (done, _) = look(&mut pd, step, &shape)?;
         let pending = &shape.pending;
         expect_eq(
-            || format!("whether {step:?} is done in {shape}, pending on {pending:?}"),
+            || format!("wrong answer whether {step:?} is done in {shape}, pending on {pending:?}"),
             &wanted,
             &done,
         )?;
@@ -75,17 +78,21 @@ fn look(pd: &mut Pd, step: Step, shape: &Shape) -> Outcome<(bool, RegionHeartbea
     let Effect::Looked(done, order) =
         pd.ask(Input::Look(step, shape.beat().encode_to_vec().into()))?
     else {
-        return Err(nonsense("to a look at a step"));
+        return Err(nonsense("to a check of a step"));
     };
     let order =
         RegionHeartbeatResponse::decode(&order[..]).map_err(|e| nonsense(&e.to_string()))?;
     Ok((done, order))
 }
 
-/// An order carries the region's id and epoch and its leader, and one thing to do: a peer to add (as a learner, or as a
-/// voter, which is also how a learner is promoted), the very peer to remove, or the peer to lead.
+// graded: 3C after 3C.steps, chapter-3c.md#plans
+/// An order has the region's id, epoch and leader, and exactly one change.
 ///
-/// Hint: a leader that gets an order for another epoch ignores it.
+/// The change is a peer to add, to promote or to remove, or the new leader. A learner is added with
+/// its role. A voter is added in the same way as a learner is promoted. The peer to remove is sent
+/// as the region lists it.
+///
+/// Hint: a leader ignores an order for another epoch.
 fn an_order_says_what_to_whom_and_when(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let shape = eight().with_learner(4, 900).led_from(2);
@@ -107,13 +114,17 @@ fn an_order_says_what_to_whom_and_when(run: &mut World) -> Outcome {
     for (step, wanted) in cases {
         let (_, order) = look(&mut pd, step, &shape)?;
         let change = order.change_peer.map(|c| (c.change_type(), c.peer.unwrap_or_default()));
-        expect_eq(|| format!("the change of peers in the order of {step:?}"), &wanted, &change)?;
+        expect_eq(|| format!("wrong change of peers in the order for {step:?}"), &wanted, &change)?;
         let to = order.transfer_leader.and_then(|transfer| transfer.peer);
         let heir = shape.peer_on(1).filter(|_| wanted.is_none());
-        expect_eq(|| format!("the new leader in the order of {step:?}"), &heir, &to)?;
+        expect_eq(|| format!("wrong new leader in the order for {step:?}"), &heir, &to)?;
         let head = (order.region_id, order.region_epoch, order.target_peer);
         let right = (8, shape.region().region_epoch, shape.peer_on(2));
-        expect_eq(|| format!("region, epoch and leader in the order of {step:?}"), &right, &head)?;
+        expect_eq(
+            || format!("wrong region, epoch or leader in the order for {step:?}"),
+            &right,
+            &head,
+        )?;
     }
     Ok(())
 }
@@ -121,7 +132,7 @@ fn an_order_says_what_to_whom_and_when(run: &mut World) -> Outcome {
 const MOVE: [Step; 4] =
     [Step::AddLearner(4, 900), Step::Promote(4, 900), Step::Transfer(4), Step::Remove(1)];
 
-// The states of region 8 while `MOVE` goes on; it was planned at conf_ver 5.
+// Returns the states of region 8 during `MOVE`, which was planned at conf_ver 5.
 fn moving() -> [Shape; 5] {
     let learner = eight().with_learner(4, 900).at(3, 6);
     let mut voter = learner.clone().at(3, 7);
@@ -139,7 +150,7 @@ fn advance(pd: &mut Pd, steps: &[Step], at: u64, shape: &Shape, now: u64) -> Out
     let (steps, conf_ver) = (steps.to_vec(), 5);
     let ask = Input::Advance { steps, at, conf_ver, started: 1000, region, now, timeout: 10_000 };
     let Effect::Advanced(at, next) = pd.ask(ask)? else {
-        return Err(nonsense("to a look at an operator"));
+        return Err(nonsense("to a check of an operator"));
     };
     let next = match next {
         Ok(order) => {
@@ -151,10 +162,13 @@ fn advance(pd: &mut Pd, steps: &[Step], at: u64, shape: &Shape, now: u64) -> Out
     Ok((at, next))
 }
 
-/// An operator passes every step that is done, also several at one look, and orders the first that is not. When all are
-/// done it has succeeded, even if its time is up.
+// graded: 3C after 3C.operator, chapter-3c.md#plans
+/// An operator skips all steps that are done, and orders the first one that is not.
 ///
-/// Hint: a loop, not an if.
+/// One heartbeat may show several completed steps. When all steps are done, the operator has
+/// succeeded, even after its timeout.
+///
+/// Hint: use a loop, not an `if`.
 fn an_operator_passes_the_steps_that_are_done(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let orders = ["r8: add learner 900 on s4", "r8: add 900 on s4", "r8: transfer to 900 on s4"];
@@ -167,27 +181,32 @@ fn an_operator_passes_the_steps_that_are_done(run: &mut World) -> Outcome {
         };
         for before in 0..=at {
             let seen = advance(&mut pd, &MOVE, before, shape, 2000)?;
-            let what = || format!("what comes after step {before}, when the region is {shape}");
+            let what = || format!("wrong result after step {before} with the region {shape}");
             expect_eq(what, &(at, wanted.clone()), &seen)?;
         }
     }
     let late = advance(&mut pd, &MOVE, 0, &moving()[4], 1_000_000)?;
-    expect_eq(|| "an operator that is done, late".into(), &(4, Err(OperatorStatus::Success)), &late)
+    expect_eq(
+        || "wrong end of an operator that is done after its timeout".into(),
+        &(4, Err(OperatorStatus::Success)),
+        &late,
+    )
 }
 
-/// An operator that is not done when its time is up ends as a timeout; before, it goes on.
+// graded: 3C after 3C.operator, chapter-3c.md#plans
+/// An operator that is not done after its timeout ends with `Timeout`, and not before.
 fn an_operator_ends_when_it_takes_too_long(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     for (at, shape) in moving().iter().take(4).enumerate() {
         let (_, next) = advance(&mut pd, &MOVE, 0, shape, 11_000)?;
         expect_eq(
-            || format!("whether step {at} goes on after 10 s of 10 s"),
+            || format!("step {at} ends after exactly 10 s, with a timeout of 10 s"),
             &true,
             &next.is_ok(),
         )?;
         let (_, next) = advance(&mut pd, &MOVE, 0, shape, 11_001)?;
         expect_eq(
-            || format!("step {at} after more than 10 s"),
+            || format!("wrong result of step {at} after its timeout of 10 s"),
             &Err(OperatorStatus::Timeout),
             &next,
         )?;
@@ -195,29 +214,43 @@ fn an_operator_ends_when_it_takes_too_long(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// If the region's peers have changed by more than the operator's own steps account for, somebody else has changed them
-/// too: the plan was made for another region and ends. Its own changes do not end it, a change of the version (a split)
-/// does not, and a peer that is there but has not caught up has changed the peers already.
+// graded: 3C after 3C.operator, chapter-3c.md#plans
+/// An operator ends with `Cancel` if someone else has changed the region's peers.
 ///
-/// Hint: `Step::has_changed_peers` of all steps up to the present one.
+/// This is the case if `conf_ver` has grown by more than the operator's own steps explain. The plan
+/// was made for other peers. The operator's own changes do not end it, and neither does a split,
+/// which changes only the version. A new peer that has not caught up counts as a change, too.
+///
+/// Hint: use `Step::has_changed_peers` for all steps up to the current one.
 fn an_operator_ends_when_others_change_the_peers(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     for shape in moving().into_iter().take(4) {
         let foreign = Shape { conf_ver: shape.conf_ver + 1, ..shape.clone() };
         let (_, next) = advance(&mut pd, &MOVE, 0, &foreign, 2000)?;
         let wanted = Err(OperatorStatus::Cancel);
-        expect_eq(|| format!("an operator of conf_ver 5 that meets {foreign}"), &wanted, &next)?;
+        expect_eq(
+            || format!("wrong result of an operator from conf_ver 5 for {foreign}"),
+            &wanted,
+            &next,
+        )?;
         let split = Shape { version: 9, ..shape };
         let (_, next) = advance(&mut pd, &MOVE, 0, &split, 2000)?;
-        expect_eq(|| format!("whether an operator goes on in {split}"), &true, &next.is_ok())?;
+        expect_eq(|| format!("a split to {split} must not end an operator"), &true, &next.is_ok())?;
     }
     let pending = moving()[1].clone().pending_on(4);
     let (at, next) = advance(&mut pd, &MOVE, 0, &pending, 2000)?;
-    expect_eq(|| "an operator whose learner is far behind".into(), &(0, true), &(at, next.is_ok()))
+    expect_eq(
+        || "a pending learner must not end an operator".into(),
+        &(0, true),
+        &(at, next.is_ok()),
+    )
 }
 
-/// A step that the region cannot take ends the operator: a peer on a store that has another one, a transfer to a peer that
-/// lags, the removal of the leader.
+// graded: 3C after 3C.operator, chapter-3c.md#plans
+/// An operator ends with `Cancel` if the region cannot take its current step.
+///
+/// Examples are a new peer on a store that already has one, a transfer to a pending peer, and the
+/// removal of the leader.
 fn an_operator_ends_when_its_step_has_an_obstacle(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let cases = [
@@ -229,7 +262,11 @@ fn an_operator_ends_when_its_step_has_an_obstacle(run: &mut World) -> Outcome {
     ];
     for (step, shape) in cases {
         let (_, next) = advance(&mut pd, &[step], 0, &shape, 2000)?;
-        expect_eq(|| format!("{step:?} of {shape}"), &Err(OperatorStatus::Cancel), &next)?;
+        expect_eq(
+            || format!("wrong result of {step:?} for {shape}"),
+            &Err(OperatorStatus::Cancel),
+            &next,
+        )?;
     }
     Ok(())
 }
@@ -246,8 +283,8 @@ fn expect_taken(pd: &mut Pd, changes: Vec<Change>) -> Outcome {
     let what = format!("{changes:?}");
     pd.plan(8, changes)?.map_err(|why| {
         Failure::broke(
-            "a plan was not taken up",
-            format!("region 8 is {}; plan: {what}", eight()),
+            "a valid request for an operator was refused",
+            format!("region 8 is {}; the changes are {what}", eight()),
             why,
         )
     })
@@ -257,7 +294,7 @@ fn expect_refused(pd: &mut Pd, changes: Vec<Change>, why: &str) -> Outcome {
     let what = format!("{changes:?}");
     match pd.plan(8, changes)? {
         Err(_) => Ok(()),
-        Ok(()) => Err(Failure::broke("a plan was taken up that must not be", why, what)),
+        Ok(()) => Err(Failure::broke("an operator was accepted that must be refused", why, what)),
     }
 }
 
@@ -265,9 +302,13 @@ fn status(pd: &mut Pd) -> Outcome<OperatorStatus> {
     Ok(pd.done(GetOperatorRequest { region_id: 8, ..Default::default() })?.status())
 }
 
-/// A plan to move a leader's peer: a learner is added, caught up, promoted, made the leader; only then the old peer goes.
-/// The first order comes at once, each next one with the report that shows the step before; then it is over, and
-/// GetOperator says SUCCESS.
+// graded: 3C after 3C.admit, chapter-3c.md#plans
+/// An operator that moves a leader's peer adds the new peer and transfers leadership before it
+/// removes the old peer.
+///
+/// The new peer is first a learner, and becomes a voter when it has caught up. The first order
+/// comes at once. Each further one comes with the heartbeat that shows the step before. At the end,
+/// GetOperator returns SUCCESS.
 fn a_plan_is_carried_out_step_by_step(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;
     expect_taken(&mut pd, vec![Change::Move(1, 4)])?;
@@ -278,7 +319,7 @@ fn a_plan_is_carried_out_step_by_step(run: &mut World) -> Outcome {
         let orders = pd.take_orders();
         let Some(order) = orders.last() else { break };
         expect_eq(
-            || "GetOperator's status under way".into(),
+            || "wrong status from GetOperator while the operator runs".into(),
             &OperatorStatus::Running,
             &status(&mut pd)?,
         )?;
@@ -300,26 +341,29 @@ fn a_plan_is_carried_out_step_by_step(run: &mut World) -> Outcome {
     }
     let wanted = ["add learner on s4", "add on s4", "transfer to on s4", "remove on s1"];
     expect_eq(
-        || "the orders of a move from s1 to s4".into(),
+        || "wrong orders for a move from s1 to s4".into(),
         &wanted.map(String::from).to_vec(),
         &seen,
     )?;
     expect_eq(
-        || "GetOperator's status at the end".into(),
+        || "wrong status from GetOperator at the end".into(),
         &OperatorStatus::Success,
         &status(&mut pd)?,
     )
 }
 
-/// An order may be lost. It is given again with the next report, and after a few seconds without one, until the operator
-/// ends; a plan that only moves leadership ends after ten seconds.
+// graded: 3C after 3C.admit, chapter-3c.md#plans
+/// An order is repeated until it has taken effect or the operator ends.
+///
+/// Orders may be lost. The order comes again with each heartbeat of the region, and after a few
+/// seconds without one. A transfer of leadership has a shorter timeout than a change of peers.
 fn an_order_is_given_again_until_it_is_followed(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;
     expect_taken(&mut pd, vec![Change::Add(4)])?;
     let first = pd.take_orders();
     pd.beat(&eight())?;
     let again = pd.take_orders();
-    expect_eq(|| "the order that comes with a report".into(), &first, &again)?;
+    expect_eq(|| "wrong order after a heartbeat".into(), &first, &again)?;
     let mut later = Vec::new();
     for _ in 0..10 {
         pd.wait(1000)?;
@@ -327,30 +371,33 @@ fn an_order_is_given_again_until_it_is_followed(run: &mut World) -> Outcome {
     }
     if later.first() != first.first() {
         return Err(Failure::broke(
-            "an order that was lost is not given again",
-            format!("ordered once: {}", first.first().map_or_else(String::new, told)),
-            "for ten seconds the region did not report, and nothing was ordered",
+            "a lost order is not repeated",
+            format!("the order was: {}", first.first().map_or_else(String::new, told)),
+            "the region did not report for ten seconds, and got no further order",
         ));
     }
     pd.wait(600_000)?;
     expect_eq(
-        || "GetOperator's status after ten minutes".into(),
+        || "wrong status from GetOperator after ten minutes".into(),
         &OperatorStatus::Timeout,
         &status(&mut pd)?,
     )
 }
 
-/// A region has one operator at a time; the second plan is refused, as long as it is not more urgent. When the first has
-/// ended there is room again.
+// graded: 3C after 3C.admit, chapter-3c.md#plans
+/// A region has at most one operator, and a further one is refused unless it is more urgent.
+///
+/// When the operator has ended, the next one is accepted.
 fn a_region_has_one_operator(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;
     expect_taken(&mut pd, vec![Change::Transfer(2)])?;
-    expect_refused(&mut pd, vec![Change::Move(1, 4)], "region 8 has an operator under way")?;
+    expect_refused(&mut pd, vec![Change::Move(1, 4)], "region 8 already has an operator")?;
     pd.beat(&eight().led_from(2))?;
     expect_taken(&mut pd, vec![Change::Move(1, 4)])
 }
 
-/// A plan for a region that has no known leader, or nothing to do, is not taken up.
+// graded: 3C after 3C.admit, chapter-3c.md#plans
+/// An operator without steps, or for a region without a known leader, is refused.
 fn a_plan_for_an_older_region_is_not_taken_up(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;
     expect_refused(&mut pd, Vec::new(), "there is nothing to do")?;
@@ -359,16 +406,18 @@ fn a_plan_for_an_older_region_is_not_taken_up(run: &mut World) -> Outcome {
     expect_refused(
         &mut pd,
         vec![Change::Transfer(2)],
-        "after a restart, no leader of region 8 has reported yet",
+        "the scheduler has restarted, and the leader of region 8 has not reported yet",
     )?;
     pd.beat(&eight())?;
     expect_taken(&mut pd, vec![Change::Transfer(2)])
 }
 
-/// A store gets at most `store_limit` peers a minute, and loses at most as many; time gives it more. A plan that one store
-/// has no room for takes nothing from the other's limit.
+// graded: 3C after 3C.admit, chapter-3c.md#plans
+/// A store gets at most `store_limit` new peers per minute, and loses at most as many.
 ///
-/// Hint: ask all stores before you take from any.
+/// A refused operator uses up no store's limit.
+///
+/// Hint: check all stores before you take from any budget.
 fn a_store_is_given_no_more_than_its_limit(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings { store_limit: 4, ..Settings::default() })?;
     let regions: Vec<Shape> = (20..30)
@@ -380,18 +429,23 @@ fn a_store_is_given_no_more_than_its_limit(run: &mut World) -> Outcome {
     let mut given = [0, 0];
     for (minute, given) in given.iter_mut().enumerate() {
         for (nth, shape) in regions.iter().enumerate() {
-            // The first five from s1, the others from s2: what s4 has no room for must not cost s2 anything.
+            // The first five moves start from s1, the others from s2. A move that s4 refuses must
+            // not use up the limit of s2.
             let from = if nth < 5 { 1 } else { 2 };
             let taken = pd.plan(shape.id, vec![Change::Move(from, 4)])?.is_ok();
             *given += usize::from(taken);
             if minute == 0 && from == 2 {
-                let what = || "whether s4, which has no room for more from s1, has some for s2's";
+                let what = || "s4 has used up its limit, but accepted a peer from s2";
                 expect_eq(|| what().into(), &false, &taken)?;
             }
         }
         if minute == 0 {
             let other = pd.plan(29, vec![Change::Move(2, 5)])?;
-            expect_eq(|| "whether s2 can still lose a peer, to s5".into(), &true, &other.is_ok())?;
+            expect_eq(
+                || "refused operators have used up the limit of s2".into(),
+                &true,
+                &other.is_ok(),
+            )?;
             for _ in 0..60 {
                 pd.wait(1000)?;
             }
@@ -402,13 +456,14 @@ fn a_store_is_given_no_more_than_its_limit(run: &mut World) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        "a store's limit was not kept, or never filled up again",
-        "s4 may be given 4 peers a minute",
-        format!("it was given {} at once, and {} a minute later", given[0], given[1]),
+        "a store's limit was exceeded, or has not recovered after a minute",
+        "s4 may get 4 peers per minute",
+        format!("it got {} at once, and {} a minute later", given[0], given[1]),
     ))
 }
 
-/// Regions that lie all on the same three stores are spread by ScatterRegion over all that there are.
+// graded: 3C after 3C.places, chapter-3c.md#plans
+/// `ScatterRegion` spreads regions that share three stores over all stores.
 fn regions_are_scattered(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;
     let regions = (20..32)
@@ -419,7 +474,11 @@ fn regions_are_scattered(run: &mut World) -> Outcome {
         regions_id: fake.regions.keys().copied().collect(),
         ..Default::default()
     })?;
-    expect_eq(|| "the percentage that was started".into(), &100, &answer.finished_percentage)?;
+    expect_eq(
+        || "wrong percentage of regions with an operator".into(),
+        &100,
+        &answer.finished_percentage,
+    )?;
     for order in pd.take_orders() {
         fake.follow(&order)?;
     }
@@ -428,7 +487,7 @@ fn regions_are_scattered(run: &mut World) -> Outcome {
         let (most, least) = (spread.values().max(), spread.values().min());
         if most.zip(least).is_none_or(|(most, least)| most - least > 2) {
             return Err(Failure::broke(
-                format!("the {what} of scattered regions are not spread"),
+                format!("the {what} of scattered regions are not spread evenly"),
                 "12 regions with 3 peers each, on 6 stores",
                 format!("{what} by store: {spread:?}"),
             ));

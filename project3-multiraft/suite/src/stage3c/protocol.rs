@@ -1,13 +1,14 @@
-//! What the judge says to a scheduler, and what the scheduler says back.
+//! The protocol between the judge and a scheduler.
 //!
-//! Requests, answers and orders are `pdpb` messages as bytes, so that any scheduler that speaks TiKV's protocol can be
-//! judged. What it wants saved is pairs of bytes: the judge is its disk, and on a crash keeps what a disk would.
+//! Requests, answers and orders are encoded `pdpb` messages, so the judge can test any scheduler
+//! that speaks TiKV's protocol. The scheduler's saved data is a set of key-value pairs. The judge
+//! acts as its disk, and after a crash it keeps what a disk would keep.
 
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use sim::seam::Protocol;
 
-/// The vocabulary of stage 3C.
+/// The protocol of stage 3C.
 pub struct Scheduler;
 
 impl Protocol for Scheduler {
@@ -15,16 +16,16 @@ impl Protocol for Scheduler {
     type Effect = Effect;
 }
 
-/// The time, by both clocks, in milliseconds.
+/// The time on both clocks, in milliseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Now {
-    /// Since the process was started: never steps back.
+    /// The time since the process started. It never steps back.
     pub uptime: u64,
-    /// Since 1970, by the machine's clock: may step.
+    /// The time since 1970 by the machine's clock, which may step.
     pub wall: u64,
 }
 
-/// How a scheduler is set up. The names are those of its configuration.
+/// The settings of a scheduler. The names are those of its configuration.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "as in `multiraft::scheduler::Config`")]
 pub struct Settings {
@@ -42,7 +43,7 @@ pub struct Settings {
 }
 
 impl Default for Settings {
-    /// Nothing is scheduled by itself, and no limit is in the way.
+    /// Returns settings with all schedulers off and without effective store limits.
     fn default() -> Self {
         Settings {
             max_replicas: 3,
@@ -60,94 +61,97 @@ impl Default for Settings {
     }
 }
 
-/// A step, as plain values.
+/// A step of an operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
-    /// Store and peer.
+    /// Adds a learner: store and peer id.
     AddLearner(u64, u64),
-    /// Store and peer.
+    /// Adds a voter: store and peer id.
     AddPeer(u64, u64),
-    /// Store and peer.
+    /// Promotes a learner: store and peer id.
     Promote(u64, u64),
-    /// The new leader's store.
+    /// Transfers leadership to this store.
     Transfer(u64),
-    /// Store.
+    /// Removes the peer on this store.
     Remove(u64),
 }
 
 /// A change that a person asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// From one store to another.
+    /// Moves a peer from one store to another.
     Move(u64, u64),
-    /// A peer more, on this store.
+    /// Adds a peer on this store.
     Add(u64),
-    /// The peer on this store less.
+    /// Removes the peer on this store.
     Remove(u64),
-    /// The new leader's store.
+    /// Transfers leadership to this store.
     Transfer(u64),
 }
 
-/// What the judge says.
+/// An input to the scheduler.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Input {
-    /// Start on a disk that has these pairs.
+    /// Start with the saved data on disk.
     Open {
-        /// Its settings.
+        /// The settings.
         settings: Settings,
-        /// What its former lives have saved.
+        /// The pairs that earlier processes have saved.
         saved: Vec<(ByteBuf, ByteBuf)>,
         /// The time.
         now: Now,
     },
-    /// These calls, one after the other: the name of the RPC, and the encoded request. `RegionHeartbeat` and `Tso` are
-    /// one item of their streams.
+    /// Handle these calls, one after the other. Each has the name of an RPC and an encoded request.
+    /// A `RegionHeartbeat` or a `Tso` is one item of its stream.
     Calls(Vec<(String, ByteBuf)>, Now),
     /// Time has passed.
     Tick(Now),
-    /// A person makes a plan for a region.
+    /// A person asks for changes to a region.
     Admin(u64, Vec<Change>, Now),
-    /// A person has a store emptied.
+    /// A person asks to empty a store.
     RemoveStore(u64, Now),
-    /// A step, alone, looks at a region, given as an encoded `RegionHeartbeatRequest`.
+    /// Check one step against a region, which is given as an encoded `RegionHeartbeatRequest`.
     Look(Step, ByteBuf),
-    /// An operator, alone, looks at a region.
+    /// Check one operator against a region.
     Advance {
-        /// Its steps.
+        /// The operator's steps.
         steps: Vec<Step>,
-        /// The one under way.
+        /// The index of the current step.
         at: u64,
-        /// The region's `conf_ver` when it was planned.
+        /// The region's `conf_ver` when the operator was created.
         conf_ver: u64,
-        /// When that was (uptime).
+        /// The time when the operator was created, in uptime.
         started: u64,
-        /// An encoded `RegionHeartbeatRequest`.
+        /// The region, as an encoded `RegionHeartbeatRequest`.
         region: ByteBuf,
-        /// Uptime.
+        /// The current uptime.
         now: u64,
-        /// After how long it is given up.
+        /// The operator's timeout, in milliseconds.
         timeout: u64,
     },
 }
 
-/// What the scheduler says.
+/// An effect that the scheduler reports.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Effect {
-    /// It wants these saved; a pair without a value is deleted.
+    /// Save these pairs. A key without a value is deleted.
     Save {
-        /// In this order.
+        /// The writes, in this order.
         writes: Vec<(ByteBuf, Option<ByteBuf>)>,
-        /// Whether what follows waits until they are durable.
+        /// True if the effects that follow must wait until the writes are durable.
         sync: bool,
     },
-    /// It sends this `RegionHeartbeatResponse` to the store of its `target_peer`.
+    /// Send this `RegionHeartbeatResponse` to the store of its `target_peer`.
     Order(ByteBuf),
-    /// The answer to a call; for a `RegionHeartbeat` a header alone, for a `Tso` that ends the stream the text.
+    /// The answer to a call. For a `RegionHeartbeat` it is only a header. For a `Tso` that ends the
+    /// stream, it is the error's text.
     Answer(Result<ByteBuf, String>),
-    /// Whether a plan was taken up, or why not.
+    /// The result of [`Input::Admin`] or [`Input::RemoveStore`]: accepted, or the reason for the
+    /// refusal.
     Planned(Result<(), String>),
-    /// What a step has said: whether it is done, and its order.
+    /// The result of [`Input::Look`]: true if the step is done, and the step's order.
     Looked(bool, ByteBuf),
-    /// What an operator has said: how many steps are done, and its order, or how it ended (`OperatorStatus`).
+    /// The result of [`Input::Advance`]: the number of steps that are done, and the next order or
+    /// the final `OperatorStatus`.
     Advanced(u64, Result<ByteBuf, i32>),
 }

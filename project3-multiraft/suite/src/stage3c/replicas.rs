@@ -1,4 +1,5 @@
-//! Every region has its replicas, on stores that are there to stay.
+//! The replica checker: every region has all its replicas, on stores that are neither lost nor
+//! leaving.
 
 use std::collections::BTreeSet;
 
@@ -34,7 +35,7 @@ fn opened<'w, 'a>(run: &'w mut World<'a>, stores: u64) -> Outcome<Pd<'w, 'a>> {
     Ok(pd)
 }
 
-// Regions 1 and the tail have what they need, so that only region 8 is looked after.
+// Region 1, region 9 and the tail have all their replicas, so the checker only acts on region 8.
 fn fake(stores: u64, eight: Shape) -> Fake {
     let mut first = Shape::new(1, "", "c").on(&[1, 2, 3]).at(3, 3);
     first.end = b"c".to_vec();
@@ -53,11 +54,17 @@ fn stores_of(fake: &Fake, region: u64) -> BTreeSet<u64> {
 
 fn expect_stores(fake: &Fake, region: u64, wanted: &[u64], why: &str) -> Outcome {
     let wanted: BTreeSet<u64> = wanted.iter().copied().collect();
-    expect_eq(|| format!("the stores of region {region}: {why}"), &wanted, &stores_of(fake, region))
+    expect_eq(
+        || format!("wrong stores for region {region}: {why}"),
+        &wanted,
+        &stores_of(fake, region),
+    )
 }
 
-/// A region with fewer voters than `max_replicas` gets more, one after the other. After bootstrap that is every region,
-/// the tail included.
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas
+/// A region with fewer than `max_replicas` voters gets the missing ones, one after the other.
+///
+/// After the bootstrap, this concerns every region, including the tail.
 fn a_missing_replica_is_made_up(run: &mut World) -> Outcome {
     let mut pd = opened(run, 3)?;
     let mut fake = fake(3, eight(&[2]));
@@ -67,17 +74,20 @@ fn a_missing_replica_is_made_up(run: &mut World) -> Outcome {
     expect_stores(&fake, 2, &[1, 2, 3], "the tail had one peer")
 }
 
-/// A region with more voters than `max_replicas` loses one, and not its leader as long as there is another. If the leader's
-/// store is to be emptied, the leader hands over first. One that is down, or behind, goes before those that are well.
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas
+/// A region with more than `max_replicas` voters loses one, preferably one that is down or pending.
+///
+/// The leader stays if another voter can go. If the leader's store is being emptied, the leader
+/// hands over first.
 fn an_extra_replica_is_removed(run: &mut World) -> Outcome {
     let mut pd = opened(run, 4)?;
     let mut healthy = fake(4, eight(&[1, 2, 3, 4]));
     healthy.settle(&mut pd, 10, 200)?;
-    expect_eq(|| "the number of peers of region 8".into(), &3, &stores_of(&healthy, 8).len())?;
-    expect_eq(|| "the leader's store".into(), &1, &healthy.regions[&8].leader_store())?;
+    expect_eq(|| "wrong number of peers of region 8".into(), &3, &stores_of(&healthy, 8).len())?;
+    expect_eq(|| "wrong store of the leader".into(), &1, &healthy.regions[&8].leader_store())?;
     let sick = [
         (Shape { down: vec![2], ..eight(&[1, 2, 3, 4]) }, "its peer on store 2 was down"),
-        (Shape { pending: vec![2], ..eight(&[1, 2, 3, 4]) }, "its peer on store 2 was behind"),
+        (Shape { pending: vec![2], ..eight(&[1, 2, 3, 4]) }, "its peer on store 2 was pending"),
     ];
     for (shape, why) in sick {
         let mut pd = opened(run, 4)?;
@@ -88,7 +98,8 @@ fn an_extra_replica_is_removed(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A region has an extra replica, and just that one is on a store that was lost. It is removed, and not built anew first.
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas
+/// An extra replica on a lost store is removed without a replacement.
 fn an_extra_replica_on_a_lost_store_is_not_replaced(run: &mut World) -> Outcome {
     let mut pd = opened(run, 5)?;
     let mut fake = fake(5, eight(&[1, 2, 3]));
@@ -100,11 +111,14 @@ fn an_extra_replica_on_a_lost_store_is_not_replaced(run: &mut World) -> Outcome 
     fake.report_all();
     fake.settle(&mut pd, 10, 200)?;
     expect_stores(&fake, 8, &[1, 2, 3], "it had a fourth peer on store 4, which is lost")?;
-    expect_eq(|| "peers that were added meanwhile".into(), &0, &fake.added)
+    expect_eq(|| "wrong number of peers that were added meanwhile".into(), &0, &fake.added)
 }
 
-/// The peers of a store that has been silent for longer than `max_store_down_time` are built anew elsewhere: on a new
-/// store first, then the lost peer is removed.
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas
+/// If a store is silent for longer than `max_store_down_time`, its peers are replaced on other
+/// stores.
+///
+/// The new peer comes first, and then the lost one is removed.
 fn a_lost_store_is_replaced(run: &mut World) -> Outcome {
     let mut pd = opened(run, 4)?;
     let mut fake = fake(4, eight(&[1, 2, 3]));
@@ -126,10 +140,12 @@ fn a_lost_store_is_replaced(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A store that comes back before `max_store_down_time` keeps what it has; and a scheduler that has just been started does
-/// not take a store for lost that it has not heard of yet.
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas
+/// A store that is silent for less than `max_store_down_time` keeps its peers.
 ///
-/// Hint: silence is counted from the last report, or from the scheduler's own start.
+/// After a restart, the scheduler has not heard from any store yet. This does not make them lost.
+///
+/// Hint: count the silence from the last message or from the scheduler's start, whichever is later.
 fn a_store_that_was_silent_for_a_while_is_not_replaced(run: &mut World) -> Outcome {
     let mut pd = opened(run, 4)?;
     let mut fake = fake(4, eight(&[1, 2, 3]));
@@ -149,17 +165,20 @@ fn a_store_that_was_silent_for_a_while_is_not_replaced(run: &mut World) -> Outco
         let orders = fake.second(&mut pd)?;
         if orders > 0 {
             return Err(Failure::broke(
-                "a store was taken for lost that is not",
-                "store 1 was silent from second 0 to 400 and from 500 on; the scheduler restarted at 800; ten minutes are allowed",
-                format!("at second {second} something was ordered"),
+                "a store counts as lost that is not",
+                "store 1 was silent for 400 s, then for 300 s, then the scheduler restarted; 600 s \
+                 are allowed",
+                format!("there was an order at second {second}"),
             ));
         }
     }
     Ok(())
 }
 
-/// A store that is to be emptied loses its peers one by one, leaders hand over first, and when it has none left it is a
-/// tombstone.
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas
+/// A store that is being emptied loses all its peers, and then becomes a tombstone.
+///
+/// Each leader there hands over before its peer is removed.
 fn a_leaving_store_is_drained(run: &mut World) -> Outcome {
     let mut pd = opened(run, 4)?;
     let mut fake = fake(4, eight(&[1, 2, 3]));
@@ -168,15 +187,18 @@ fn a_leaving_store_is_drained(run: &mut World) -> Outcome {
     fake.leaving.insert(1);
     fake.settle(&mut pd, 10, 300)?;
     for region in [1, 2, 8, 9] {
-        expect_stores(&fake, region, &[2, 3, 4], "store 1 was to be emptied")?;
+        expect_stores(&fake, region, &[2, 3, 4], "store 1 was being emptied")?;
     }
     let state = pd.call(proto::pdpb::GetStoreRequest { store_id: 1, ..Default::default() })?;
     let state = state.store.unwrap_or_default().state();
-    expect_eq(|| "store 1's state".into(), &proto::metapb::StoreState::Tombstone, &state)
+    expect_eq(|| "wrong state of store 1".into(), &proto::metapb::StoreState::Tombstone, &state)
 }
 
-/// An operator that ended half-way leaves a learner behind. If voters are missing it is promoted, as soon as it is neither down nor
-/// behind; if they are not it is removed.
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas
+/// A learner that was left over is promoted if voters are missing, and removed otherwise.
+///
+/// An operator that ended early can leave a learner behind. It is promoted only when it is neither
+/// down nor pending.
 fn a_learner_that_was_left_over_is_not_forgotten(run: &mut World) -> Outcome {
     for (stores, wanted) in [(&[1, 2, 3][..], &[1, 2, 3][..]), (&[1, 2], &[1, 2, 4])] {
         let mut pd = opened(run, 4)?;
@@ -189,7 +211,7 @@ fn a_learner_that_was_left_over_is_not_forgotten(run: &mut World) -> Outcome {
             &format!("voters on {stores:?}, and a learner on store 4"),
         )?;
         let learners = fake.regions[&8].peers.iter().filter(|peer| peer.role != 0).count();
-        expect_eq(|| "learners that are left".into(), &0, &learners)?;
+        expect_eq(|| "wrong number of learners in the end".into(), &0, &learners)?;
     }
     let shape = || eight(&[1, 2]).with_learner(4, 900);
     for shape in [Shape { pending: vec![4], ..shape() }, Shape { down: vec![4], ..shape() }] {
@@ -200,16 +222,19 @@ fn a_learner_that_was_left_over_is_not_forgotten(run: &mut World) -> Outcome {
         }
         let peers = &fake.regions[&8].peers;
         let learner = peers.iter().any(|peer| peer.store_id == 4 && peer.role != 0);
-        let what = || "whether a learner that is down or behind is a learner still".to_owned();
+        let what = || "a learner that is down or pending was promoted or removed".to_owned();
         expect_eq(what, &true, &learner)?;
     }
     Ok(())
 }
 
-/// While balance moves a peer its region has a learner more than it should, then a voter more. That is not left over: the
-/// checker lets a move go on, however long its snapshot takes. Else the two would work against each other, for ever.
+// graded: 3C after 3C.balance_region, chapter-3c.md#replicas
+/// The replica checker does not disturb a balance move, however long its snapshot takes.
 ///
-/// Hint: whose operator is under way?
+/// During a move, the region has an extra learner, and then an extra voter. The checker must not
+/// remove them. Otherwise balance and the checker would undo each other's work forever.
+///
+/// Hint: which operator is running?
 fn what_balance_is_moving_is_not_left_over(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings { region_schedule_limit: 1, ..settings() })?;
     pd.open_with_tail(4)?;
@@ -223,21 +248,24 @@ fn what_balance_is_moving_is_not_left_over(run: &mut World) -> Outcome {
         peers.filter(|peer| peer.role != 0 && peer.store_id == 4).count()
     };
     expect_eq(
-        || "learners on store 4, which is empty and gets its first peer slowly".into(),
+        || "wrong number of learners on store 4, whose first peer gets its snapshot slowly".into(),
         &1,
         &learners(&fake),
     )?;
-    expect_eq(|| "peers that were added to get it there".into(), &1, &fake.added)?;
+    expect_eq(|| "wrong number of peers that were added for this move".into(), &1, &fake.added)?;
     fake.stuck.clear();
     fake.settle(&mut pd, 10, 200)?;
     let (added, there) = (fake.added, fake.peers(4)[&4] as u64);
-    expect_eq(|| "peers that were added, of which none must be in vain".into(), &there, &added)?;
+    expect_eq(|| "some peers were added and removed again".into(), &there, &added)?;
     let whole = fake.regions.values().all(|shape| shape.peers.len() == 3);
-    expect_eq(|| "whether all regions have three peers".into(), &true, &whole)
+    expect_eq(|| "not all regions have three peers".into(), &true, &whole)
 }
 
-/// With three stores, one of them lost or leaving, there is no place for a third peer. Then nothing is done: to remove a
-/// peer without adding one makes it worse, and two peers on one store are lost together.
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas
+/// If no store can take a new peer, the old peers stay.
+///
+/// With three stores, one of them lost or leaving, there is no place for a new third peer. Removing
+/// the old one would make the problem worse, and two peers on one store would be lost together.
 fn without_a_place_nothing_is_done(run: &mut World) -> Outcome {
     for leaving in [false, true] {
         let mut pd = opened(run, 3)?;
@@ -256,19 +284,20 @@ fn without_a_place_nothing_is_done(run: &mut World) -> Outcome {
             &fake,
             8,
             &[1, 2, 3],
-            &format!("store 3 is {what}, and there is no fourth one"),
+            &format!("store 3 is {what}, and there is no fourth store"),
         )?;
     }
     Ok(())
 }
 
-/// A new peer goes to the store with the lowest score that is in service, alive and not busy, and has no peer of the
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas
+/// A new peer goes to the emptiest store that is up, alive and not busy, and has no peer of the
 /// region.
 ///
 /// Hint: `StoreInfo::is_target`.
 fn a_new_peer_goes_to_the_emptiest_store_that_is_fit(run: &mut World) -> Outcome {
     let mut pd = opened(run, 7)?;
-    // By size: s3 0 (silent), s4 0 (leaving), s5 0 (busy), s6 32, s7 20.
+    // The sizes are: s3 0 (silent), s4 1 (leaving), s5 0 (busy), s6 32, s7 20.
     let mut first = Shape::new(1, "", "c").on(&[1, 2, 6]).at(3, 3);
     first.size = 1;
     pd.beat(&first)?;
@@ -286,14 +315,14 @@ fn a_new_peer_goes_to_the_emptiest_store_that_is_fit(run: &mut World) -> Outcome
     let orders = pd.take_orders();
     let Some(order) = orders.iter().find(|order| order.region_id == 8) else {
         return Err(Failure::broke(
-            "a missing replica was not made up",
-            "region 8 has two of three peers, and stores 6 and 7 are fit",
-            "nothing was ordered for it",
+            "a missing replica was not added",
+            "region 8 has two of three peers, and stores 6 and 7 can take one",
+            "there was no order for the region",
         ));
     };
     let change = order.change_peer.as_ref().and_then(|change| change.peer);
     expect_eq(
-        || format!("the store of the new peer ({})", told(order)),
+        || format!("wrong store for the new peer ({})", told(order)),
         &7,
         &change.unwrap_or_default().store_id,
     )

@@ -1,16 +1,16 @@
-//! A region as a test wants it to be reported.
+//! A region in short form, as tests report it.
 
 use proto::metapb::{self, Peer, PeerRole, RegionEpoch};
 use proto::pdpb::{PeerStats, RegionHeartbeatRequest};
 
 use super::world::{TAIL, TAIL_START};
 
-/// The id of a region's peer on a store, in these tests.
+/// Returns the id that these tests use for a region's peer on a store.
 pub fn peer_id(region: u64, store: u64) -> u64 {
     (1 << 40) + region * 1_000 + store
 }
 
-/// A region as a leader reports it, made in one line.
+/// The content of a region's heartbeat, which tests can build in one line.
 #[derive(Debug, Clone)]
 #[expect(missing_docs, reason = "as in `pdpb.RegionHeartbeatRequest`")]
 pub struct Shape {
@@ -20,18 +20,18 @@ pub struct Shape {
     pub version: u64,
     pub conf_ver: u64,
     pub peers: Vec<Peer>,
-    /// By its store; 0: the first peer's.
+    /// The leader's store, or 0 for the store of the first peer.
     pub leader: u64,
     pub term: u64,
     pub size: u64,
-    /// By store.
+    /// The stores of the pending peers.
     pub pending: Vec<u64>,
-    /// By store.
+    /// The stores of the peers that are down.
     pub down: Vec<u64>,
 }
 
 impl Shape {
-    /// A region with this range at epoch 1:1, without peers.
+    /// Creates a region with this range at epoch 1:1, without peers.
     pub fn new(id: u64, start: &str, end: &str) -> Self {
         Shape {
             id,
@@ -48,13 +48,13 @@ impl Shape {
         }
     }
 
-    /// The tail.
+    /// Creates the tail region on these stores.
     pub fn tail(stores: &[u64]) -> Self {
         Shape { start: TAIL_START.to_vec(), size: 1, ..Shape::new(TAIL, "", "").at(2, 1) }
             .on(stores)
     }
 
-    /// With voters on these stores; the first leads.
+    /// Sets voters on these stores. The first one leads.
     #[must_use]
     pub fn on(mut self, stores: &[u64]) -> Self {
         let peer =
@@ -63,44 +63,44 @@ impl Shape {
         self
     }
 
-    /// At this version and `conf_ver`.
+    /// Sets the version and the `conf_ver`.
     #[must_use]
     pub fn at(self, version: u64, conf_ver: u64) -> Self {
         Shape { version, conf_ver, ..self }
     }
 
-    /// With this leader, by its store.
+    /// Sets the leader's store.
     #[must_use]
     pub fn led_from(self, leader: u64) -> Self {
         Shape { leader, ..self }
     }
 
-    /// Of this size, in mebibytes.
+    /// Sets the size, in bytes.
     #[must_use]
     pub fn of(self, size: u64) -> Self {
         Shape { size, ..self }
     }
 
-    /// With a learner more.
+    /// Adds a learner.
     #[must_use]
     pub fn with_learner(mut self, store_id: u64, id: u64) -> Self {
         self.peers.push(Peer { id, store_id, role: PeerRole::Learner.into() });
         self
     }
 
-    /// With a peer there that is far behind.
+    /// Marks the peer on this store as pending.
     #[must_use]
     pub fn pending_on(mut self, store: u64) -> Self {
         self.pending.push(store);
         self
     }
 
-    /// The peer on a store.
+    /// Returns the peer on a store.
     pub fn peer_on(&self, store: u64) -> Option<Peer> {
         self.peers.iter().find(|peer| peer.store_id == store).copied()
     }
 
-    /// The leader's store.
+    /// Returns the leader's store.
     pub fn leader_store(&self) -> u64 {
         if self.leader != 0 {
             return self.leader;
@@ -108,7 +108,7 @@ impl Shape {
         self.peers.first().map_or(0, |peer| peer.store_id)
     }
 
-    /// As metadata.
+    /// Returns the region's metadata.
     pub fn region(&self) -> metapb::Region {
         metapb::Region {
             id: self.id,
@@ -119,7 +119,7 @@ impl Shape {
         }
     }
 
-    /// As a report.
+    /// Returns the region's heartbeat.
     pub fn beat(&self) -> RegionHeartbeatRequest {
         let down = |store: &u64| PeerStats { peer: self.peer_on(*store), down_seconds: 60 };
         RegionHeartbeatRequest {
@@ -134,7 +134,7 @@ impl Shape {
     }
 }
 
-/// `r7 ["a", "b") at 3:2 on s1 s2 s3, led from s1`.
+/// Formats a region: `r7 ["a", "b") at 3:2 on s1 s2 s3, led from s1`.
 impl std::fmt::Display for Shape {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (start, end) = (self.start.escape_ascii(), self.end.escape_ascii());

@@ -1,4 +1,4 @@
-//! Ids for splits, and reports of splits.
+//! Ids for splits, and reports of completed splits.
 
 use std::collections::BTreeSet;
 
@@ -21,8 +21,10 @@ fn ask(shape: &Shape, split_count: u32) -> AskBatchSplitRequest {
     AskBatchSplitRequest { region: Some(shape.region()), split_count, ..Default::default() }
 }
 
-/// A split into several gets as many new regions as were asked for, each with a peer id for every peer of the old
-/// region; no id is given out twice, also if the same region asks again, and over a crash.
+// graded: 3C after 3C.split, chapter-3c.md#splits
+/// Each new region of a split gets a new id, and a new peer id for every peer of the old region.
+///
+/// No id is allocated twice, even if the same region asks again, or after a crash.
 ///
 /// Hint: learners are peers, too.
 fn each_new_region_gets_ids_for_all_its_peers(run: &mut World) -> Outcome {
@@ -33,15 +35,15 @@ fn each_new_region_gets_ids_for_all_its_peers(run: &mut World) -> Outcome {
     let mut seen = BTreeSet::from([1, 2, 3]);
     for round in 0..4_u32 {
         let ids = pd.done(ask(&shape, round + 1))?.ids;
-        expect_eq(|| "the number of new regions".into(), &(round as usize + 1), &ids.len())?;
+        expect_eq(|| "wrong number of new regions".into(), &(round as usize + 1), &ids.len())?;
         for id in ids {
-            expect_eq(|| "the number of new peer ids".into(), &4, &id.new_peer_ids.len())?;
+            expect_eq(|| "wrong number of new peer ids".into(), &4, &id.new_peer_ids.len())?;
             for id in id.new_peer_ids.into_iter().chain([id.new_region_id]) {
                 if id == 0 || !seen.insert(id) {
                     return Err(Failure::broke(
-                        "a split got an id that is not new",
-                        format!("{id} was given out before, or is 0"),
-                        format!("AskBatchSplit gave it out in round {round}"),
+                        "a split got an id that is already in use",
+                        format!("the id {id} was allocated before, or is 0"),
+                        format!("AskBatchSplit returned it in round {round}"),
                     ));
                 }
             }
@@ -49,14 +51,19 @@ fn each_new_region_gets_ids_for_all_its_peers(run: &mut World) -> Outcome {
         if round == 1 {
             pd.crash()?;
             pd.beat(&shape)?;
+            pd.wait_for_ids(&[1, 2, 3, 4])?;
         }
     }
     let old = pd.done(AskSplitRequest { region: Some(shape.region()), ..Default::default() })?;
-    expect_eq(|| "peer ids of AskSplit".into(), &4, &old.new_peer_ids.len())
+    expect_eq(|| "wrong number of peer ids from AskSplit".into(), &4, &old.new_peer_ids.len())
 }
 
-/// A region that is unknown, or older than what is known, gets no ids: its split would fail anyway. Nor does a request for
-/// no regions at all, nor one for a region with more peers than any region has: each of them would cost ids.
+// graded: 3C after 3C.split, chapter-3c.md#splits
+/// A region that is unknown or older than the known one gets no ids for a split.
+///
+/// Such a split would fail anyway. A request for 0 new regions is refused, too. So is one for a
+/// region without peers, or with more peers than a region can have, because each of them would cost
+/// ids.
 fn a_stale_region_gets_no_ids(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     pd.open_with_tail(4)?;
@@ -69,19 +76,24 @@ fn a_stale_region_gets_no_ids(run: &mut World) -> Outcome {
     for crowd in [Vec::new(), (1..=1_000).collect()] {
         let text = pd.refused(ask(&shape.clone().on(&crowd), 1_024))?.message;
         let named = text.contains(&format!("{} peers", crowd.len()));
-        expect_eq(|| format!("whether `{text}` names how many peers there are"), &true, &named)?;
+        expect_eq(
+            || format!("the error `{text}` does not contain the number of peers"),
+            &true,
+            &named,
+        )?;
     }
     let unknown = pd.refused(ask(&Shape::new(9, "f", "g").on(&[1]), 1))?;
     expect_eq(
-        || "the error for an unknown region".into(),
+        || "wrong error for an unknown region".into(),
         &ErrorType::RegionNotFound,
         &unknown.r#type(),
     )?;
-    // The scheduler may be the one that is behind.
+    // The request may be newer than the scheduler's map.
     pd.done(ask(&shape.at(4, 6), 1)).map(drop)
 }
 
-/// A reported split is on the map at once; who leads the new half is known only when it says so itself.
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#splits
+/// A reported split is in the map at once, and the new region's leader only after it has reported.
 fn a_reported_split_is_on_the_map(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     pd.open_with_tail(4)?;
@@ -93,17 +105,25 @@ fn a_reported_split_is_on_the_map(run: &mut World) -> Outcome {
     pd.done(ReportBatchSplitRequest { regions: regions.clone(), ..Default::default() })?;
     for (key, shape, led) in [(b"c", &left, true), (b"d", &right, false)] {
         let answer = pd.get_region(key)?;
-        expect_eq(|| "a half of a reported split".into(), &Some(shape.region()), &answer.region)?;
+        expect_eq(
+            || "wrong region after a reported split".into(),
+            &Some(shape.region()),
+            &answer.region,
+        )?;
         let leader = shape.peer_on(1).filter(|_| led);
-        expect_eq(|| format!("the leader of region {}", shape.id), &leader, &answer.leader)?;
+        expect_eq(|| format!("wrong leader of region {}", shape.id), &leader, &answer.leader)?;
     }
     pd.beat(&right.clone().led_from(2))?;
     pd.done(ReportBatchSplitRequest { regions, ..Default::default() })?;
     let answer = pd.get_region(b"d")?;
-    expect_eq(|| "the leader that has reported itself".into(), &right.peer_on(2), &answer.leader)?;
+    expect_eq(
+        || "the report of a split has replaced a leader that has reported".into(),
+        &right.peer_on(2),
+        &answer.leader,
+    )?;
     let torn = vec![left.region(), Shape::new(10, "e", "f").on(&[1]).at(5, 5).region()];
     pd.refused(ReportBatchSplitRequest { regions: torn, ..Default::default() })?;
-    // Its end is no key behind its beginning: there is no such range.
+    // This region's end key is smaller than its start key.
     let backwards = vec![left.region(), Shape::new(10, "d", "b").on(&[1]).at(5, 5).region()];
     pd.refused(ReportBatchSplitRequest { regions: backwards, ..Default::default() }).map(drop)
 }

@@ -1,4 +1,4 @@
-//! Opening the cluster, and its stores.
+//! The bootstrap of the cluster, and its stores.
 
 use proto::metapb::{Store, StoreLabel, StoreState};
 use proto::pdpb::{
@@ -34,15 +34,18 @@ fn get(pd: &mut Pd, store_id: u64) -> Outcome<Store> {
 }
 
 fn expect_kind(what: &str, wanted: ErrorType, seen: &proto::pdpb::Error) -> Outcome {
-    expect_eq(|| format!("{what} is refused with another error"), &wanted, &seen.r#type())
+    expect_eq(|| format!("wrong error for {what}"), &wanted, &seen.r#type())
 }
 
-/// The first store opens the cluster, with a region that covers all keys. The second one that tries is told so and
-/// changes nothing. Before, no store is taken in; and a first region that does not cover everything is refused.
+// graded: 3C after 3C.region_map, chapter-3c.md#stores
+/// Exactly one store can bootstrap the cluster, with a region that covers all keys.
+///
+/// A second attempt gets an error and changes nothing. Before the bootstrap, other stores are
+/// refused. A first region that does not cover all keys is refused, too.
 fn a_cluster_is_opened_once(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let early = pd.refused(PutStoreRequest { store: Some(store(1)), ..Default::default() })?;
-    expect_kind("a store before the cluster is open", ErrorType::NotBootstrapped, &early)?;
+    expect_kind("a store before the bootstrap", ErrorType::NotBootstrapped, &early)?;
     let half = Shape::new(1, "", "m").on(&[1]).region();
     let two = Shape::new(1, "", "").on(&[1, 2]).region();
     for region in [half, two] {
@@ -53,15 +56,18 @@ fn a_cluster_is_opened_once(run: &mut World) -> Outcome {
     let region = Some(Shape::new(4, "", "").on(&[3]).region());
     let late =
         pd.refused(BootstrapRequest { store: Some(store(3)), region, ..Default::default() })?;
-    expect_kind("the second to open the cluster", ErrorType::AlreadyBootstrapped, &late)?;
+    expect_kind("the second bootstrap", ErrorType::AlreadyBootstrapped, &late)?;
     pd.crash()?;
     let open = pd.done(IsBootstrappedRequest::default())?.bootstrapped;
-    expect_eq(|| "whether the cluster is open was forgotten".into(), &true, &open)?;
+    expect_eq(|| "the bootstrap was forgotten after a crash".into(), &true, &open)?;
     pd.refused(GetStoreRequest { store_id: 3, ..Default::default() }).map(drop)
 }
 
-/// A store is taken in with what it says about itself, as `Up`; id 0 is refused, and so is the report of a store that
-/// nobody has announced.
+// graded: 3C after 3C.announce, chapter-3c.md#stores
+/// A store is known, with state `Up`, after it has announced itself.
+///
+/// The scheduler keeps all its data. An announcement with id 0 is refused, and so is a heartbeat of
+/// an unknown store.
 fn a_store_is_known_when_it_has_announced_itself(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     pd.open_cluster(1)?;
@@ -73,14 +79,18 @@ fn a_store_is_known_when_it_has_announced_itself(run: &mut World) -> Outcome {
     let announced = Store { labels: vec![label], version: "1.0".into(), ..store(2) };
     put(&mut pd, announced.clone())?;
     pd.store_beats(&[2])?;
-    expect_eq(|| "a store is not as it announced itself".into(), &announced, &get(&mut pd, 2)?)?;
+    expect_eq(|| "a store differs from its announcement".into(), &announced, &get(&mut pd, 2)?)?;
     let all = pd.done(GetAllStoresRequest::default())?.stores;
     let ids: Vec<u64> = all.iter().map(|store| store.id).collect();
-    expect_eq(|| "the list of all stores".into(), &vec![1, 2], &ids)
+    expect_eq(|| "wrong list of all stores".into(), &vec![1, 2], &ids)
 }
 
-/// A store that is being emptied restarts and says, as stores do, that it is `Up`. Its new address counts; its opinion
-/// about its state does not, or a removal would be undone by every restart.
+// graded: 3C after 3C.announce, chapter-3c.md#stores
+/// A store keeps its state when it announces itself again.
+///
+/// A store that is being emptied does not know that, and announces itself as `Up` after each
+/// restart. If the scheduler accepted this state, every restart would undo the removal. It does
+/// accept a new address.
 ///
 /// Hint: the state is the scheduler's decision.
 fn a_store_keeps_its_state_when_it_announces_itself_again(run: &mut World) -> Outcome {
@@ -89,12 +99,22 @@ fn a_store_keeps_its_state_when_it_announces_itself_again(run: &mut World) -> Ou
     pd.remove_store(2)?;
     put(&mut pd, Store { address: "127.0.0.1:9".into(), ..store(2) })?;
     let seen = get(&mut pd, 2)?;
-    expect_eq(|| "the store's new address".into(), &"127.0.0.1:9".to_owned(), &seen.address)?;
-    expect_eq(|| "the state of a store being emptied".into(), &StoreState::Offline, &seen.state())
+    expect_eq(
+        || "wrong address after a new announcement".into(),
+        &"127.0.0.1:9".to_owned(),
+        &seen.address,
+    )?;
+    expect_eq(
+        || "wrong state of a store that is being emptied".into(),
+        &StoreState::Offline,
+        &seen.state(),
+    )
 }
 
-/// Two stores with one address cannot both be right: the later one is refused, until the earlier one is gone for good.
-/// The store itself may of course announce its address again.
+// graded: 3C after 3C.announce, chapter-3c.md#stores
+/// A store is refused if another store already has its address, unless that one is a tombstone.
+///
+/// A store may announce its own address again.
 fn an_address_belongs_to_one_store(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     pd.open_cluster(2)?;
@@ -102,14 +122,17 @@ fn an_address_belongs_to_one_store(run: &mut World) -> Outcome {
     let twin = Store { address: store(2).address, ..store(5) };
     let refused =
         pd.refused(PutStoreRequest { store: Some(twin.clone()), ..Default::default() })?;
-    expect_kind("a second store with one address", ErrorType::DuplicatedEntry, &refused)?;
+    expect_kind("a second store with the same address", ErrorType::DuplicatedEntry, &refused)?;
     pd.remove_store(2)?;
     pd.wait(1000)?;
     put(&mut pd, twin)
 }
 
-/// A store that was removed and has no peer left is a tombstone: it is left out of lists that ask for that, and neither
-/// its reports nor a new announcement bring it back. One that still has peers is not buried.
+// graded: 3C after 3C.announce, chapter-3c.md#stores
+/// A store that was removed becomes a tombstone when it has no peers left, and never comes back.
+///
+/// Its heartbeats and announcements are refused, and lists can leave it out. A removed store that
+/// still has peers is not a tombstone yet.
 fn an_emptied_store_is_gone_for_good(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     pd.open_cluster(3)?;
@@ -117,27 +140,30 @@ fn an_emptied_store_is_gone_for_good(run: &mut World) -> Outcome {
     pd.remove_store(1)?;
     pd.wait(1000)?;
     expect_eq(
-        || "the state of store 1, with peers".into(),
+        || "wrong state of store 1, which was removed but still has peers".into(),
         &StoreState::Offline,
         &get(&mut pd, 1)?.state(),
     )?;
     expect_eq(
-        || "the state of store 2, empty".into(),
+        || "wrong state of store 2, which was removed and is empty".into(),
         &StoreState::Tombstone,
         &get(&mut pd, 2)?.state(),
     )?;
     pd.crash()?;
     let stats = Some(StoreStats { store_id: 2, ..Default::default() });
     let refused = pd.refused(StoreHeartbeatRequest { stats, ..Default::default() })?;
-    expect_kind("a tombstone's report", ErrorType::StoreTombstone, &refused)?;
+    expect_kind("the heartbeat of a tombstone", ErrorType::StoreTombstone, &refused)?;
     let refused = pd.refused(PutStoreRequest { store: Some(store(2)), ..Default::default() })?;
-    expect_kind("a tombstone's announcement", ErrorType::StoreTombstone, &refused)?;
+    expect_kind("the announcement of a tombstone", ErrorType::StoreTombstone, &refused)?;
     let request = GetAllStoresRequest { exclude_tombstone_stores: true, ..Default::default() };
     let ids: Vec<u64> = pd.done(request)?.stores.iter().map(|store| store.id).collect();
-    expect_eq(|| "the stores that are not tombstones".into(), &vec![1, 3], &ids)
+    expect_eq(|| "wrong list of the stores that are not tombstones".into(), &vec![1, 3], &ids)
 }
 
-/// Stores are on the disk when their announcement is answered, with their state.
+// graded: 3C after 3C.announce, chapter-3c.md#stores
+/// An announced store is still known after a crash, with its address and state.
+///
+/// So the scheduler must save it before it answers.
 fn stores_survive_a_crash(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     pd.open_cluster(4)?;
@@ -154,10 +180,13 @@ fn stores_survive_a_crash(run: &mut World) -> Outcome {
             id => (id, store(id).address, StoreState::Up),
         })
         .collect();
-    expect_eq(|| "the stores after a crash".into(), &wanted, &seen)
+    expect_eq(|| "wrong stores after a crash".into(), &wanted, &seen)
 }
 
-/// The garbage collection safe point never goes back, not over a crash either, and a service can hold it for a while.
+// graded: 3C after 3C.region_map, chapter-3c.md#stores
+/// The safe point of garbage collection never goes back, not even after a crash.
+///
+/// A service can hold it for a while.
 fn the_safe_point_only_grows(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     pd.open_cluster(1)?;
@@ -175,29 +204,42 @@ fn the_safe_point_only_grows(run: &mut World) -> Outcome {
         let what = what.to_owned();
         move || what
     };
-    expect_eq(what("a first safe point"), &100, &raise(&mut pd, 100)?)?;
-    expect_eq(what("a wish below it"), &100, &raise(&mut pd, 50)?)?;
-    // Nobody who begins before it could write any more: a timestamp that the oracle cannot have given out is none.
+    expect_eq(what("wrong answer to the first safe point"), &100, &raise(&mut pd, 100)?)?;
+    expect_eq(what("wrong answer to a request below the safe point"), &100, &raise(&mut pd, 50)?)?;
+    // A safe point that the scheduler cannot have allocated as a timestamp is refused. Otherwise no
+    // transaction could write until that time.
     for safe_point in [u64::MAX, u64::MAX - 1, (pd.now.wall + 3_600_000) << 18] {
         pd.refused(UpdateGcSafePointRequest { safe_point, ..Default::default() })?;
-        expect_eq(what("a wish from the future"), &100, &raise(&mut pd, 100)?)?;
+        expect_eq(
+            what("the safe point has changed after a request from the future"),
+            &100,
+            &raise(&mut pd, 100)?,
+        )?;
     }
     pd.crash()?;
-    expect_eq(what("a wish below it, after a crash"), &100, &raise(&mut pd, 60)?)?;
-    expect_eq(what("a hold above it"), &150, &hold(&mut pd, 150, 60)?)?;
+    expect_eq(
+        what("wrong answer to a request below the safe point, after a crash"),
+        &100,
+        &raise(&mut pd, 60)?,
+    )?;
+    expect_eq(what("wrong answer to a hold above the safe point"), &150, &hold(&mut pd, 150, 60)?)?;
     pd.crash()?;
-    expect_eq(what("a wish above the hold"), &150, &raise(&mut pd, 200)?)?;
+    expect_eq(what("wrong answer to a request above the hold"), &150, &raise(&mut pd, 200)?)?;
     pd.now.wall += 61_000;
-    expect_eq(what("the same, when the hold is over"), &200, &raise(&mut pd, 200)?)?;
+    expect_eq(
+        what("wrong answer to the same request after the end of the hold"),
+        &200,
+        &raise(&mut pd, 200)?,
+    )?;
     let late = hold(&mut pd, 120, 60)?;
     if late > 120 {
         return Ok(());
     }
     Err(Failure::broke(
-        "a hold that comes too late is not told so",
-        "the safe point is 200, a hold at 120 is wished for",
+        "the answer to a late hold does not show that it is too late",
+        "the safe point is 200, and the request is for a hold at 120",
         format!(
-            "the answer's lowest point is {late}: the service thinks that its versions are safe"
+            "the answer's lowest point is {late}, so the service thinks that its versions are safe"
         ),
     ))
 }

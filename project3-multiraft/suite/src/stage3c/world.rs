@@ -1,8 +1,8 @@
-//! What a test of stage 3C holds in its hands: a scheduler, its disk and its clocks.
+//! The test environment of stage 3C: a scheduler, its disk and its clocks.
 //!
-//! [`Pd`] asks in `pdpb`'s words and keeps the orders that come out. It is the scheduler's disk, too: what was to be
-//! synced survives a crash, and of what was not any beginning does. An answer reaches the test only after what it
-//! waited for is on the disk.
+//! [`Pd`] sends `pdpb` requests and collects the resulting orders. It also acts as the scheduler's
+//! disk. After a crash, all synced writes are there, and a random number of the first writes after
+//! them. A test gets an answer only after the writes that the answer waits for are on disk.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use proto::metapb::{Peer, Store};
 use proto::pdpb::{
     self, BootstrapRequest, GetRegionByIdRequest, GetRegionRequest, GetRegionResponse,
     PutStoreRequest, RegionHeartbeatRequest, RegionHeartbeatResponse, RequestHeader,
-    ResponseHeader, StoreHeartbeatRequest, StoreStats,
+    ResponseHeader, StoreHeartbeatRequest, StoreReport, StoreStats,
 };
 use serde_bytes::ByteBuf;
 use sim::failure::{Failure, Outcome};
@@ -25,45 +25,45 @@ pub use super::shape::{Shape, peer_id};
 /// One run of a test.
 pub type World<'a> = Run<'a, Scheduler>;
 
-/// Where the tail region starts: the memcomparable encoding of eight `ff` bytes.
+/// The start key of the tail region: the memcomparable encoding of eight `ff` bytes.
 pub const TAIL_START: [u8; 18] = [
     0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, // one full group and its marker
     0, 0, 0, 0, 0, 0, 0, 0, 0xf7, // the empty last group
 ];
 
-/// The tail's region id in these tests.
+/// The region id of the tail in these tests.
 pub const TAIL: u64 = 2;
 
-/// The wall clock when a test begins.
+/// The wall clock at the start of a test, in milliseconds since 1970.
 const DAWN: u64 = 1_700_000_000_000;
 
 /// A scheduler under test.
 pub struct Pd<'w, 'a> {
     run: &'w mut World<'a>,
     link: Box<dyn Link<Scheduler>>,
-    /// Its settings; a restart reads them anew.
+    /// The settings. A restart uses them again.
     pub settings: Settings,
-    /// Its clocks.
+    /// The clocks.
     pub now: Now,
-    /// The id that it says its cluster has.
+    /// The cluster id that the scheduler has reported.
     pub cluster: u64,
-    /// Orders that nobody has looked at yet.
+    /// The orders that the test has not taken yet.
     pub orders: Vec<RegionHeartbeatResponse>,
-    /// How often it had something saved before an answer.
+    /// The number of synced saves.
     pub saves: u64,
     disk: BTreeMap<Vec<u8>, Vec<u8>>,
     unsynced: Vec<(Vec<u8>, Option<Vec<u8>>)>,
 }
 
-/// A call: which request is answered by what.
+/// A request, with its RPC and its response type.
 pub trait Call: Message + std::fmt::Debug {
-    /// The RPC's name.
+    /// The name of the RPC.
     const METHOD: &'static str;
-    /// Its response.
+    /// The response type.
     type Response: Message + Default + std::fmt::Debug;
-    /// Fills in the header.
+    /// Sets the request's header, if it has none.
     fn with_header(&mut self, header: RequestHeader);
-    /// The header of a response.
+    /// Returns the header of a response.
     fn header(response: &Self::Response) -> Option<&ResponseHeader>;
 }
 
@@ -91,6 +91,7 @@ calls! {
     "GetStore" GetStoreRequest -> GetStoreResponse,
     "GetAllStores" GetAllStoresRequest -> GetAllStoresResponse,
     "StoreHeartbeat" StoreHeartbeatRequest -> StoreHeartbeatResponse,
+    "SyncMaxTS" SyncMaxTsRequest -> SyncMaxTsResponse,
     "GetRegionByID" GetRegionByIdRequest -> GetRegionResponse,
     "ScanRegions" ScanRegionsRequest -> ScanRegionsResponse,
     "AskSplit" AskSplitRequest -> AskSplitResponse,
@@ -104,15 +105,16 @@ calls! {
 }
 
 impl<'w, 'a> Pd<'w, 'a> {
-    /// A scheduler on an empty disk.
+    /// Starts a scheduler on an empty disk.
     ///
     /// # Errors
-    /// When it fails to start; the same holds for everything below.
+    /// The scheduler does not start, or the link to it fails. This can also happen in all methods
+    /// below.
     pub fn start(run: &'w mut World<'a>, settings: Settings) -> Outcome<Self> {
         Self::start_on(run, settings, BTreeMap::new())
     }
 
-    /// A scheduler whose former life has saved these pairs.
+    /// Starts a scheduler with these saved pairs on its disk.
     ///
     /// # Errors
     /// As [`Pd::start`].
@@ -143,7 +145,7 @@ impl<'w, 'a> Pd<'w, 'a> {
         let saved =
             saved.map(|(k, v)| (ByteBuf::from(k.clone()), ByteBuf::from(v.clone()))).collect();
         self.say(Input::Open { settings: self.settings.clone(), saved, now: self.now })?;
-        // A question without a header is refused, but the answer tells the cluster's id.
+        // A request without a header is refused, but the answer contains the cluster's id.
         let mut asked = pdpb::IsBootstrappedRequest::default();
         asked.with_header(RequestHeader::default());
         let answer = self.call(asked)?;
@@ -151,13 +153,13 @@ impl<'w, 'a> Pd<'w, 'a> {
         Ok(())
     }
 
-    /// The generator of this run.
+    /// Returns the random number generator of this run.
     pub fn rng(&mut self) -> &mut Rng {
         &mut self.run.rng
     }
 
-    /// The scheduler is killed and started again. Uptime begins anew; of what was not synced, a random beginning is
-    /// there.
+    /// Kills the scheduler and starts it again. Uptime restarts at 0. Of the writes that were not
+    /// synced, a random number of the first ones is on disk.
     ///
     /// # Errors
     /// As [`Pd::start`].
@@ -169,6 +171,28 @@ impl<'w, 'a> Pd<'w, 'a> {
         self.link = self.run.start()?;
         self.now.uptime = 0;
         self.open()
+    }
+
+    /// Returns a copy of the disk, like one that a person makes while the scheduler is stopped.
+    pub fn copy(&self) -> BTreeMap<Vec<u8>, Vec<u8>> {
+        let mut copy = self.disk.clone();
+        for (key, value) in self.unsynced.iter().cloned() {
+            match value {
+                Some(value) => copy.insert(key, value),
+                None => copy.remove(&key),
+            };
+        }
+        copy
+    }
+
+    /// Kills the scheduler, replaces its disk by this copy, and starts it again.
+    ///
+    /// # Errors
+    /// As [`Pd::start`].
+    pub fn restore(&mut self, copy: BTreeMap<Vec<u8>, Vec<u8>>) -> Outcome {
+        self.unsynced.clear();
+        self.disk = copy;
+        self.crash()
     }
 
     fn write(&mut self, writes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>) {
@@ -202,18 +226,22 @@ impl<'w, 'a> Pd<'w, 'a> {
         Ok(others)
     }
 
-    /// Asks one thing.
+    /// Sends a request and returns its response.
     ///
     /// # Errors
-    /// As [`Pd::start`].
+    /// As [`Pd::start`], or the request was refused with a gRPC status.
     pub fn call<Q: Call>(&mut self, request: Q) -> Outcome<Q::Response> {
         self.try_call(request)?.map_err(|text| {
             let fact = format!("{} was refused with a gRPC status: {text}", Q::METHOD);
-            Failure::broke("a call was not answered", "it should have been answered", fact)
+            Failure::broke(
+                "a request got no response",
+                "a response with a header is expected",
+                fact,
+            )
         })
     }
 
-    /// Asks one thing whose refusal may be a status.
+    /// Sends a request that may be refused with a gRPC status.
     ///
     /// # Errors
     /// As [`Pd::start`].
@@ -227,35 +255,35 @@ impl<'w, 'a> Pd<'w, 'a> {
         }
     }
 
-    /// Asks one thing that must succeed.
+    /// Sends a request that must succeed.
     ///
     /// # Errors
-    /// As [`Pd::start`], and when the answer has an error.
+    /// As [`Pd::start`], or the response contains an error.
     pub fn done<Q: Call>(&mut self, request: Q) -> Outcome<Q::Response> {
         let text = format!("{} {request:?}", Q::METHOD);
         let response = self.call(request)?;
         match Q::header(&response).and_then(|header| header.error.clone()) {
             None => Ok(response),
             Some(error) => Err(Failure::broke(
-                "the scheduler refused what it must accept",
-                format!("asked: {text}"),
-                format!("answered: {} ({:?})", error.message, error.r#type()),
+                "the scheduler refused a valid request",
+                format!("request: {text}"),
+                format!("error: {} ({:?})", error.message, error.r#type()),
             )),
         }
     }
 
-    /// Asks one thing that must be refused, and returns the error.
+    /// Sends a request that must be refused, and returns the error.
     ///
     /// # Errors
-    /// As [`Pd::start`], and when the answer has no error.
+    /// As [`Pd::start`], or the response contains no error.
     pub fn refused<Q: Call>(&mut self, request: Q) -> Outcome<pdpb::Error> {
         let text = format!("{} {request:?}", Q::METHOD);
         let response = self.call(request)?;
         Q::header(&response).and_then(|header| header.error.clone()).ok_or_else(|| {
             Failure::broke(
-                "the scheduler accepted what it must refuse",
-                format!("asked: {text}"),
-                format!("answered: {response:?}"),
+                "the scheduler accepted a request that it must refuse",
+                format!("request: {text}"),
+                format!("response: {response:?}"),
             )
         })
     }
@@ -277,7 +305,7 @@ impl<'w, 'a> Pd<'w, 'a> {
         Ok(answers)
     }
 
-    /// Which region has this key?
+    /// Asks for the region with this key.
     ///
     /// # Errors
     /// As [`Pd::start`].
@@ -285,7 +313,7 @@ impl<'w, 'a> Pd<'w, 'a> {
         self.find("GetRegion", key)
     }
 
-    /// Which region lies before the one with this key?
+    /// Asks for the region to the left of the one with this key.
     ///
     /// # Errors
     /// As [`Pd::start`].
@@ -302,7 +330,7 @@ impl<'w, 'a> Pd<'w, 'a> {
         decode(&answer)
     }
 
-    /// The region with this id; none if there is none.
+    /// Asks for the region with this id. The response has no region if there is none.
     ///
     /// # Errors
     /// As [`Pd::start`].
@@ -310,7 +338,7 @@ impl<'w, 'a> Pd<'w, 'a> {
         self.call(GetRegionByIdRequest { region_id, ..Default::default() })
     }
 
-    /// Reports these regions, and returns each one's error.
+    /// Sends these region heartbeats, and returns each one's error or `None`.
     ///
     /// # Errors
     /// As [`Pd::start`].
@@ -331,53 +359,65 @@ impl<'w, 'a> Pd<'w, 'a> {
         answers.into_iter().map(header).collect()
     }
 
-    /// Reports a region, which must be accepted.
+    /// Sends a region heartbeat that must be accepted.
     ///
     /// # Errors
-    /// As [`Pd::start`], and when it is refused.
+    /// As [`Pd::start`], or the heartbeat was refused.
     pub fn beat(&mut self, region: &Shape) -> Outcome {
         match self.beats(vec![region.beat()])?.pop().flatten() {
             None => Ok(()),
             Some(error) => Err(Failure::broke(
-                "a report of a region was refused that is as new as what is known",
+                "a region's report was refused although it is not stale",
                 format!("reported: {region}"),
                 format!("answered: {}", error.message),
             )),
         }
     }
 
-    /// Reports a region, which must be refused.
+    /// Sends a stale region heartbeat, which must be refused.
     ///
     /// # Errors
-    /// As [`Pd::start`], and when it is accepted.
+    /// As [`Pd::start`], or the heartbeat was accepted.
     pub fn stale_beat(&mut self, region: &Shape, because: &str) -> Outcome {
         if self.beats(vec![region.beat()])?.pop().flatten().is_some() {
             return Ok(());
         }
         Err(Failure::broke(
-            "a report of a region was accepted that is older than what is known",
+            "an outdated report of a region was accepted",
             format!("known: {because}"),
             format!("accepted: {region}"),
         ))
     }
 
-    /// These stores report that they are alive.
+    /// Sends the heartbeats of these stores. Their lists of peers are empty, because the tests rely
+    /// on the leaders' reports.
     ///
     /// # Errors
-    /// As [`Pd::start`], and when one is refused.
+    /// As [`Pd::start`], or a heartbeat was refused.
     pub fn store_beats(&mut self, stores: &[u64]) -> Outcome {
+        let all: Vec<_> = stores.iter().map(|&store| (store, StoreReport::default())).collect();
+        self.store_reports(all)
+    }
+
+    /// Sends the heartbeats of these stores, with these reports of their peers.
+    ///
+    /// # Errors
+    /// As [`Pd::store_beats`].
+    pub fn store_reports(&mut self, stores: Vec<(u64, StoreReport)>) -> Outcome {
         let header = Some(RequestHeader { cluster_id: self.cluster, sender_id: 0 });
-        let calls = stores.iter().map(|&store_id| {
+        let calls = stores.into_iter().map(|(store_id, report)| {
             let stats = Some(StoreStats { store_id, ..Default::default() });
-            ("StoreHeartbeat", StoreHeartbeatRequest { header, stats }.encode_to_vec())
+            let store_report = Some(report);
+            let beat = StoreHeartbeatRequest { header, stats, store_report };
+            ("StoreHeartbeat", beat.encode_to_vec())
         });
         for answer in self.calls(calls.collect())? {
             let answer = answer.map_err(|text| nonsense(&text))?;
             let answer: pdpb::StoreHeartbeatResponse = decode(&answer)?;
             if let Some(error) = answer.header.and_then(|header| header.error) {
                 return Err(Failure::broke(
-                    "a store's report was refused",
-                    "the store is known and in service",
+                    "a store's heartbeat was refused",
+                    "the store is known and not a tombstone",
                     error.message,
                 ));
             }
@@ -385,7 +425,28 @@ impl<'w, 'a> Pd<'w, 'a> {
         Ok(())
     }
 
-    /// Time passes.
+    /// After a restart, sends the heartbeats of these stores every second until the scheduler
+    /// allocates ids. The scheduler may wait for reports for at most a minute.
+    ///
+    /// # Errors
+    /// As [`Pd::start`], or the scheduler still allocates no ids after a minute.
+    pub fn wait_for_ids(&mut self, stores: &[u64]) -> Outcome {
+        for _ in 0..60 {
+            self.store_beats(stores)?;
+            self.wait(1_000)?;
+            let answer = self.call(pdpb::AllocIdRequest::default())?;
+            if answer.header.is_some_and(|header| header.error.is_none()) {
+                return Ok(());
+            }
+        }
+        Err(Failure::broke(
+            "a restarted scheduler never allocates ids again",
+            format!("stores {stores:?} have sent a heartbeat every second for a minute"),
+            "AllocID was refused each time",
+        ))
+    }
+
+    /// Advances both clocks and lets the scheduler tick.
     ///
     /// # Errors
     /// As [`Pd::start`].
@@ -395,7 +456,7 @@ impl<'w, 'a> Pd<'w, 'a> {
         self.say(Input::Tick(self.now)).map(drop)
     }
 
-    /// A person makes a plan for a region.
+    /// Asks for changes to a region, as a person does. Returns the reason if they are refused.
     ///
     /// # Errors
     /// As [`Pd::start`].
@@ -406,10 +467,10 @@ impl<'w, 'a> Pd<'w, 'a> {
         }
     }
 
-    /// A person has a store emptied.
+    /// Asks to empty a store, as a person does.
     ///
     /// # Errors
-    /// As [`Pd::start`], and when it is refused.
+    /// As [`Pd::start`], or the request was refused.
     pub fn remove_store(&mut self, store: u64) -> Outcome {
         match self.say(Input::RemoveStore(store, self.now))?.pop() {
             Some(Effect::Planned(Ok(()))) => Ok(()),
@@ -417,7 +478,7 @@ impl<'w, 'a> Pd<'w, 'a> {
         }
     }
 
-    /// Something that is asked without a cluster.
+    /// Sends an input that needs no cluster, and returns its effect.
     ///
     /// # Errors
     /// As [`Pd::start`].
@@ -425,19 +486,19 @@ impl<'w, 'a> Pd<'w, 'a> {
         self.say(input)?.pop().ok_or_else(|| nonsense("nothing"))
     }
 
-    /// The orders that came since the last time.
+    /// Returns the orders since the last call.
     pub fn take_orders(&mut self) -> Vec<RegionHeartbeatResponse> {
         std::mem::take(&mut self.orders)
     }
 
-    /// Opens the cluster with store 1, and announces stores up to `stores`; region 1 has one peer, on store 1, and the
-    /// tail is region 2.
+    /// Bootstraps the cluster with store 1, and registers stores 2 to `stores`. Region 1 covers all
+    /// keys and has one peer, on store 1.
     ///
     /// # Errors
-    /// As [`Pd::start`], and when something is refused.
+    /// As [`Pd::start`], or a request was refused.
     pub fn open_cluster(&mut self, stores: u64) -> Outcome {
         let mut whole = Shape::new(1, "", "").on(&[1]);
-        // All other ids of these tests lie far above those that the scheduler gives out.
+        // All other ids of these tests are far above those that the scheduler allocates.
         whole.peers[0].id = 3;
         self.done(BootstrapRequest {
             store: Some(store(1)),
@@ -450,10 +511,11 @@ impl<'w, 'a> Pd<'w, 'a> {
         Ok(())
     }
 
-    /// As [`Pd::open_cluster`], with the tail split off: regions 1 (`["", TAIL_START)`) and [`TAIL`], at version 2.
+    /// Works like [`Pd::open_cluster`], and then splits off the tail. Region 1 has the range `["",
+    /// TAIL_START)`, and [`TAIL`] has the rest. Both are at version 2.
     ///
     /// # Errors
-    /// As there.
+    /// As [`Pd::open_cluster`].
     pub fn open_with_tail(&mut self, stores: u64) -> Outcome {
         self.open_cluster(stores)?;
         let mut left = Shape::new(1, "", "").on(&[1]).at(2, 1);
@@ -465,7 +527,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 }
 
-/// A store as it announces itself.
+/// Returns a store's announcement.
 pub fn store(id: u64) -> Store {
     Store { id, address: format!("127.0.0.1:{}", 20_000 + id), ..Default::default() }
 }
@@ -474,16 +536,16 @@ fn decode<R: Message + Default>(bytes: &[u8]) -> Outcome<R> {
     R::decode(bytes).map_err(|e| nonsense(&e.to_string()))
 }
 
-/// The subject said what no scheduler says.
+/// Returns the failure for an answer that breaks the protocol.
 pub fn nonsense(what: &str) -> Failure {
-    Failure::Ended { how: format!("the subject answered nonsense: {what}") }
+    Failure::Ended { how: format!("the scheduler sent an invalid answer: {what}") }
 }
 
-/// What an order is about, in a few words: `add learner 9 on s3`.
+/// Returns a short text for an order, such as `r8: add learner 9 on s3`.
 pub fn told(order: &RegionHeartbeatResponse) -> String {
     use proto::eraftpb::ConfChangeType;
     let on = |peer: Option<Peer>| {
-        peer.map_or("nobody".into(), |peer| format!("{} on s{}", peer.id, peer.store_id))
+        peer.map_or("no peer".into(), |peer| format!("{} on s{}", peer.id, peer.store_id))
     };
     let what = if let Some(change) = &order.change_peer {
         let kind = match change.change_type() {

@@ -1,4 +1,4 @@
-//! A change of either kind is applied.
+//! Applying a change of one member, in either type of entry.
 
 use proto::eraftpb::ConfChangeTransition;
 use raft_suite::members::{self, Change, add, add_learner, joint, remove};
@@ -17,10 +17,13 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A change of one member is safe in one step, and takes it: as in stage 3A, whichever of the two kinds of entries
-/// brings it.
+// graded: 3X after 3X.apply, chapter-3a.md#joint-consensus
+/// A change of one member takes effect in one step, in either type of entry.
 ///
-/// Hint: [`changed`] in `joint/conf.rs` knows the cases; what it answers is set in the core, on every node.
+/// This is as safe as in stage 3A, and needs no joint configuration.
+///
+/// Hint: [`changed`] in `joint/conf.rs` distinguishes the cases. Set its result in the core, on
+/// every node.
 fn one_change_needs_no_second_half(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [add(5), add(4), add(2), add_learner(3), add_learner(5), remove(3), remove(9)] {
@@ -29,39 +32,42 @@ fn one_change_needs_no_second_half(run: &mut World) -> Outcome {
             expect_applied(&lab, change)?;
         }
     }
-    // It counts.
+    // The leader must count majorities of the new members.
     let (mut node, _) = leader(&lab, &[2])?;
     node.impose(&joint(ConfChangeTransition::Auto, &[remove(2)]))?;
     node.offer(b"a write")?;
     let last = node.status()?.last_index;
-    expect::commit(&mut node, last, "n2 was removed from {n1 n2}, and n1 got a proposal")?;
+    expect::commit(&mut node, last, "n2 was removed from {n1 n2}; then n1 got a write")?;
     let conf = node.conf().clone();
     expect::that(
         conf.voters == [1],
-        "a change does not count",
+        "an applied change has no effect",
         "n2 was removed from {n1 n2}",
         members::show(&conf),
     )
 }
 
-/// Whoever was to take over and loses its vote will not: the leader takes proposals again, at once. If others change, it goes on
-/// handing over.
+// graded: 3X after 3X.apply, chapter-3a.md#joint-consensus
+/// A transfer ends at once if the transferee loses its vote; changes of other members do not end
+/// it.
+///
+/// The leader then accepts proposals again.
 ///
 /// Hint: as in stage 3A.
 fn a_transferee_that_loses_its_vote_is_none(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [remove(2), add_learner(2)] {
         let (mut node, _) = leader(&lab, &[2, 3])?;
-        node.offer(b"what n2 lacks")?;
+        node.offer(b"n2 does not have this")?;
         node.transfer(2)?;
         expect_closed(
             &mut node,
-            "n1 leads {n1 n2 n3}, and hands over to n2, which lacks an entry",
+            "n1 leads {n1 n2 n3} and is handing over to n2, which lacks an entry",
         )?;
         node.impose(&joint(ConfChangeTransition::Auto, &[add_learner(4)]))?;
-        expect_closed(&mut node, "n1 hands over to n2, and n4 was made a learner")?;
+        expect_closed(&mut node, "n1 is handing over to n2, and n4 was added as a learner")?;
         node.impose(&joint(ConfChangeTransition::Auto, &[change]))?;
-        expect_open(&mut node, "n1 was handing over to n2, which has no vote any more")?;
+        expect_open(&mut node, "n1 was handing over to n2, which no longer has a vote")?;
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! A joint configuration that ends by itself.
+//! Joint configurations that end automatically.
 
 use proto::eraftpb::ConfChangeTransition;
 use raft_suite::members::{Change, add, at_once, is_joint, joint, leave, remove};
@@ -19,10 +19,12 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// Whoever asked for the change need not come back for its end: the leader proposes it, once. If it was told to wait, it
-/// waits.
+// graded: 3X after 3X.auto_leave, chapter-3a.md#joint-consensus
+/// A leader leaves the joint configuration automatically, unless the change is of type `Explicit`.
 ///
-/// Hint: `auto_leave` of the members that this node has applied.
+/// It proposes the end once, so the client need not ask again.
+///
+/// Hint: `auto_leave` in the configuration that this node has applied.
 fn the_time_between_ends_by_itself(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let changes = [add(4), add(5), remove(2), remove(3)];
@@ -33,7 +35,7 @@ fn the_time_between_ends_by_itself(run: &mut World) -> Outcome {
         for _ in 0..3 {
             net.beats(1)?;
         }
-        let why = format!("n1 led {{n1 n2 n3}}, and was asked to go to {{n1 n4 n5}} ({kind:?})");
+        let why = format!("n1 led {{n1 n2 n3}} and was asked to change to {{n1 n4 n5}} ({kind:?})");
         net.expect_members(1, &[1, 4, 5], &[], &why)?;
         expect_changes(net.node(1)?, &[Change::Many(change), Change::Many(leave())], &why)?;
         expect_works(&mut net, 1, &why)?;
@@ -43,14 +45,17 @@ fn the_time_between_ends_by_itself(run: &mut World) -> Outcome {
     for _ in 0..3 {
         net.beats(1)?;
     }
-    let why = "n1 led {n1 n2 n3}, and was asked to go to {n1 n4 n5}, and not to leave the old half";
+    let why =
+        "n1 led {n1 n2 n3} and was asked to change to {n1 n4 n5}, without leaving the old half";
     expect_changes(net.node(1)?, &[Change::Many(the_move())], why)
 }
 
-/// The end is the next change: it comes when the beginning is applied, not before. Meanwhile this leader counts by the old
-/// half alone.
+// graded: 3X after 3X.auto_leave, chapter-3a.md#joint-consensus
+/// A leader proposes the end of a joint configuration only after it has applied the beginning.
 ///
-/// Hint: `propose_conf_change` refuses until then; ask again.
+/// Until then, this leader still counts majorities of the old half alone.
+///
+/// Hint: `propose_conf_change` refuses until then. Ask again later.
 fn the_end_waits_until_the_beginning_is_applied(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
@@ -59,18 +64,19 @@ fn the_end_waits_until_the_beginning_is_applied(run: &mut World) -> Outcome {
     net.late.insert(1);
     net.change(1, &change)?;
     net.beats(1)?;
-    let why = "n1 leads {n1 n2 n3}; the move to {n1 n2 n4} is committed, and n1 has not applied it";
+    let why =
+        "n1 leads {n1 n2 n3}; the change to {n1 n2 n4} is committed, but n1 has not applied it";
     expect_changes(net.node(1)?, &[Change::Many(change.clone())], why)?;
     net.apply(1)?;
     for _ in 0..3 {
         net.beats(1)?;
     }
-    let why = "n1 has applied the move to {n1 n2 n4}";
+    let why = "n1 has applied the change to {n1 n2 n4}";
     expect_changes(net.node(1)?, &[Change::Many(change), Change::Many(leave())], why)?;
     net.expect_members(1, &[1, 2, 4], &[], why)
 }
 
-/// Nodes that stand between two groups, `new` and `old`, and shall not stay there.
+/// Returns nodes in a joint configuration of `new` and `old` that must end automatically.
 fn on_the_way<'l>(lab: &'l Lab<'l>, new: &[u64], old: &[u64], ids: &[u64]) -> Outcome<Net<'l>> {
     let setup = |&id: &u64| {
         let mut setup = Setup::of(id, new).outgoing(old);
@@ -80,10 +86,12 @@ fn on_the_way<'l>(lab: &'l Lab<'l>, new: &[u64], old: &[u64], ids: &[u64]) -> Ou
     lab.net(ids.iter().map(setup).collect())
 }
 
-/// The leader that began it may be gone. Whoever leads next finds the members as they are, and ends it when an entry of its
-/// own term is applied.
+// graded: 3X after 3X.auto_leave, chapter-3a.md#joint-consensus
+/// A new leader ends the joint configuration that an earlier leader began.
 ///
-/// Hint: what is to be done follows from the configuration, and from nothing that a leader remembers.
+/// It proposes the end after it has applied an entry of its own term.
+///
+/// Hint: decide by the configuration alone, not by state that a leader remembers.
 fn the_next_leader_ends_what_the_last_one_began(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = on_the_way(&lab, &[1, 4, 5], &[1, 2, 3], &[1, 2, 3, 4, 5])?;
@@ -91,16 +99,19 @@ fn the_next_leader_ends_what_the_last_one_began(run: &mut World) -> Outcome {
     for _ in 0..3 {
         net.beats(4)?;
     }
-    let why = "all stood between {n1 n2 n3} and {n1 n4 n5}, and n4 was elected";
+    let why = "all nodes were between {n1 n2 n3} and {n1 n4 n5}, and n4 was elected";
     expect_changes(net.node(4)?, &[Change::Many(leave())], why)?;
     net.expect_members(4, &[1, 4, 5], &[], why)?;
     expect_works(&mut net, 4, why)
 }
 
-/// A voter of the old half may be elected in between. It must not end what takes its own vote: it hands over to one that
-/// stays, and that one ends it.
+// graded: 3X after 3X.auto_leave, chapter-3a.md#joint-consensus
+/// A leader that is only in the old half hands over before the joint configuration ends.
 ///
-/// Hint: the end is a change like any other, and `must_go_to` is asked of it.
+/// A voter of the old half can be elected in between. It must not propose an end that takes its own
+/// vote. So it hands over to a voter that stays, and that one proposes the end.
+///
+/// Hint: the end is a change like any other, so `must_go_to` applies to it.
 fn a_leader_of_the_old_half_hands_over_before_the_end(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = on_the_way(&lab, &[2, 3], &[1, 2], &[1, 2, 3])?;
@@ -108,7 +119,7 @@ fn a_leader_of_the_old_half_hands_over_before_the_end(run: &mut World) -> Outcom
     for _ in 0..12 {
         net.tick_all()?;
     }
-    let why = "all stood between {n1 n2} and {n2 n3}, and n1 was elected";
+    let why = "all nodes were between {n1 n2} and {n2 n3}, and n1 was elected";
     let leader = leader_of(&mut net, &[2, 3], why)?;
     for _ in 0..3 {
         net.beats(leader)?;
@@ -119,13 +130,13 @@ fn a_leader_of_the_old_half_hands_over_before_the_end(run: &mut World) -> Outcom
     let ends: Vec<u64> = log.iter().filter(|e| e.entry_type != 0).map(|entry| entry.term).collect();
     expect::that(
         ends.iter().all(|&ended| ended > 1) && term > 1,
-        "a leader that goes with the old half ends it itself",
+        "a leader that is not in the new half ended the joint configuration itself",
         why,
-        format!("the end is in the log of n{leader} with the terms {ends:?}; n1 led term 1"),
+        format!("in the log of n{leader}, the end has the terms {ends:?}; n1 led term 1"),
     )?;
     net.destroy(1);
-    expect_works(&mut net, leader, &format!("{why}; it is gone now"))?;
+    expect_works(&mut net, leader, &format!("{why}; now n1 is gone"))?;
     let conf = net.node(leader)?.conf().clone();
-    expect::that(!is_joint(&conf), "the old half is not left", why, format!("{conf:?}"))?;
+    expect::that(!is_joint(&conf), "the old half still counts", why, format!("{conf:?}"))?;
     net.expect_role(leader, Role::Leader, why)
 }

@@ -1,8 +1,8 @@
-//! The time between two groups begins.
+//! Entering a joint configuration.
 
 use proto::eraftpb::ConfChangeTransition;
-use raft_suite::mail::accepted;
 use raft_suite::members::{Change, add, add_learner, at_once, at_once_until_told, joint, remove};
+use raft_suite::messages::accepted;
 use raft_suite::protocol::RaftNode;
 use raft_suite::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
@@ -21,11 +21,15 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// What several changes make of voters, learners and the old half. The old half is the voters as they were; a voter
-/// of it that is to be a learner waits.
+// graded: 3X after 3X.enter, chapter-3a.md#joint-consensus
+/// After several changes, the configuration has exactly the specified voters, learners and old
+/// half.
 ///
-/// Hint: one change after the other, upon copies of the sets. A node is in one of `voters`, `learners`, `learners_next`,
-/// at most.
+/// The old half is the previous voters. A voter of the old half that is to become a learner waits
+/// in `learners_next`.
+///
+/// Hint: apply the changes one after the other to copies of the sets. A node is in at most one of
+/// `voters`, `learners` and `learners_next`.
 fn what_several_changes_make(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows = [
@@ -59,10 +63,12 @@ fn what_several_changes_make(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// From the moment when the change is applied, the new half is needed, and the old one still is. Of the new members nothing
-/// is known at first.
+// graded: 3X after 3X.enter, chapter-3a.md#joint-consensus
+/// From the moment when the change is applied, commits need a majority of both halves.
 ///
-/// Hint: `set_conf` with both halves; the quorum is made of them.
+/// A new member does not count for an entry that it has not acknowledged.
+///
+/// Hint: call `set_conf` with both halves. The quorum is built from them.
 fn the_old_half_still_counts(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (first, then) in [([4, 5], 2), ([2, 3], 5)] {
@@ -75,7 +81,7 @@ fn the_old_half_still_counts(run: &mut World) -> Outcome {
             node.tell(accepted(id, 1, 1, last))?;
         }
         let why = format!(
-            "n1 leads from {{n1 n2 n3}} to {{n1 n4 n5}}; its write is on n1, n{}, n{}",
+            "n1 leads the change from {{n1 n2 n3}} to {{n1 n4 n5}}; its write is on n1, n{}, n{}",
             first[0], first[1]
         );
         expect::commit(&mut node, before, &why)?;
@@ -85,7 +91,9 @@ fn the_old_half_still_counts(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A voter that is to be a learner votes in the old half until that is left.
+// graded: 3X after 3X.enter, chapter-3a.md#joint-consensus
+/// A voter that is to become a learner keeps its vote in the old half until the joint configuration
+/// ends.
 ///
 /// Hint: `learners_next`, not `learners`.
 fn a_demoted_voter_keeps_its_vote_in_the_old_half(run: &mut World) -> Outcome {
@@ -96,16 +104,19 @@ fn a_demoted_voter_keeps_its_vote_in_the_old_half(run: &mut World) -> Outcome {
     node.offer(b"a write")?;
     let last = node.status()?.last_index;
     node.tell(accepted(4, 1, 1, last))?;
-    let why = "n1 leads from {n1 n2 n3} to {n1 n3 n4, learner n2}; its write is on n1 and n4";
+    let why = "n1 leads the change to {n1 n3 n4, learner n2}; its write is on n1 and n4";
     expect::commit(&mut node, before, why)?;
     node.tell(accepted(2, 1, 1, last))?;
     expect::commit(&mut node, last, &format!("{why}, and then on n2"))
 }
 
-/// While two halves decide, only the end may follow. Another change, if it ever gets into the log, changes nothing, on any
-/// replica: three groups at a time have no common majorities.
+// graded: 3X after 3X.enter, chapter-3a.md#joint-consensus
+/// In a joint configuration, any change except the one that leaves it has no effect.
 ///
-/// Hint: look whether there is an old half before anything else.
+/// This holds on every replica, if such a change ever gets into the log. With three groups at once,
+/// two majorities might share no node.
+///
+/// Hint: check for an old half before anything else.
 fn nothing_else_changes_between_two_groups(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let changes = [
@@ -118,15 +129,18 @@ fn nothing_else_changes_between_two_groups(run: &mut World) -> Outcome {
     for change in changes {
         let mut node = lab.node(between(&[1, 4, 5], &[1, 2, 3]))?;
         node.settle()?;
-        // That its answer is no other group is looked at there.
+        // `apply_change` itself checks that the members stay the same.
         let _ = node.apply_change(change)?;
     }
     Ok(())
 }
 
-/// A new half without voters could never decide anything.
+// graded: 3X after 3X.enter, chapter-3a.md#joint-consensus
+/// A change that would leave the new half without voters has no effect.
 ///
-/// Hint: look at what would be left, before you set it.
+/// Such a half could never decide anything.
+///
+/// Hint: compute the new members and check them before you set them.
 fn a_new_half_without_voters_changes_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [at_once([remove(1)]), at_once([add_learner(1), add_learner(2)])] {
@@ -135,7 +149,7 @@ fn a_new_half_without_voters_changes_nothing(run: &mut World) -> Outcome {
         node.offer(b"a write")?;
         let last = node.status()?.last_index;
         let why = format!(
-            "n1 is the only voter, and applied: {}; then it got a proposal",
+            "n1 is the only voter and applied: {}; then it got a write",
             Change::Many(change).show()
         );
         expect::commit(&mut node, last, &why)?;

@@ -1,4 +1,4 @@
-//! A leader is about to lose its vote.
+//! Changes that take the leader's own vote.
 
 use raft_suite::members::{add, add_learner, at_once_until_told, leave, remove};
 use raft_suite::protocol::RaftNode;
@@ -16,11 +16,14 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// Who leads through the time between needs a vote before and after: a leader that applies the end and is no member
-/// any more is gone, while nobody else may know that the end is committed. So it hands over first, to a voter that
-/// stays; the next leader makes the change.
+// graded: 3X after 3X.go, chapter-3a.md#joint-consensus
+/// A leader that would lose its vote hands over first, to a voter that stays.
 ///
-/// Hint: `successor`: a voter of now and of then that can lead.
+/// Otherwise it might be destroyed as soon as it has applied the last entry of the change. The
+/// other nodes might not know yet that this entry is committed. The new leader makes the change.
+///
+/// Hint: `successor` returns a node that is a voter before and after the change, and that can lead
+/// now.
 fn a_leader_that_loses_its_vote_hands_over_first(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [
@@ -31,7 +34,7 @@ fn a_leader_that_loses_its_vote_hands_over_first(run: &mut World) -> Outcome {
         let mut net = before_the_move(&lab)?;
         net.propose(1, b"a write")?;
         let _ = net.try_change(1, &change)?;
-        let why = "n1 led {n1 n2 n3}, and was asked for a change that takes its vote";
+        let why = "n1 led {n1 n2 n3} and was asked for a change that takes its vote";
         expect_changes(net.node(1)?, &[], why)?;
         let stays = if change.changes.len() == 4 { &[3][..] } else { &[2, 3] };
         let leader = leader_of(&mut net, stays, why)?;
@@ -41,27 +44,29 @@ fn a_leader_that_loses_its_vote_hands_over_first(run: &mut World) -> Outcome {
         net.change(leader, &leave())?;
         net.beats(leader)?;
         net.destroy(1);
-        let why = format!("{why}; n{leader} took over, and made it; n1 is gone");
+        let why = format!("{why}; n{leader} took over and made the change; n1 is gone");
         expect_works(&mut net, leader, &why)?;
     }
     Ok(())
 }
 
-/// If no voter stays, nobody could lead from the first step to the last. Such a change is refused, and nothing has
-/// happened; whoever wants it takes two.
+// graded: 3X after 3X.go, chapter-3a.md#joint-consensus
+/// A change in which no voter stays is refused and has no effect.
 ///
-/// Hint: nobody is in both; say so.
+/// No node could lead the group during the whole change. Such a change needs two steps.
+///
+/// Hint: if no node is in both groups, return an error.
 fn somebody_must_stay(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 1)?;
     stranger(&mut net, 2)?;
     let _ = net.try_change(1, &at_once_until_told([remove(1), add(2)]))?;
     net.beats(1)?;
-    let why = "n1 is the only voter, and was asked to go from {n1} to {n2} in one change";
+    let why = "n1 is the only voter and was asked to change from {n1} to {n2} in one step";
     expect_changes(net.node(1)?, &[], why)?;
     net.expect_members(1, &[1], &[], why)?;
     expect_works(&mut net, 1, why)?;
     net.change(1, &add(2))?;
     net.beats(1)?;
-    net.expect_members(1, &[1, 2], &[], "then n2 was added, which is a change of one")
+    net.expect_members(1, &[1, 2], &[], "then n2 was added, as a change of one member")
 }

@@ -1,7 +1,7 @@
-//! The time between two groups ends.
+//! Leaving a joint configuration.
 
-use raft_suite::mail::accepted;
 use raft_suite::members::{add, add_learner, at_once, at_once_until_told, leave};
+use raft_suite::messages::accepted;
 use raft_suite::protocol::RaftNode;
 use raft_suite::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
@@ -18,9 +18,11 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// When the end is applied, the new half decides alone, also on what is there already.
+// graded: 3X after 3X.leave, chapter-3a.md#joint-consensus
+/// When the end of the joint configuration is applied, the new half alone decides, also about
+/// earlier entries.
 ///
-/// Hint: the core looks again at what is committed when its members are set.
+/// Hint: the core checks the commit index again when its members are set.
 fn the_old_half_counts_no_more(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = lead_between(&lab, &[1, 4, 5], &[1, 2, 3])?;
@@ -28,7 +30,7 @@ fn the_old_half_counts_no_more(run: &mut World) -> Outcome {
     node.offer(b"a write")?;
     let last = node.status()?.last_index;
     node.tell(accepted(4, 1, 1, last))?;
-    let why = "n1 leads from {n1 n2 n3} to {n1 n4 n5}; its write is on n1 and n4";
+    let why = "n1 leads the change from {n1 n2 n3} to {n1 n4 n5}; its write is on n1 and n4";
     expect::commit(&mut node, before, why)?;
     node.impose(&leave())?;
     expect::commit(&mut node, last, &format!("{why}; then the old half was left"))?;
@@ -36,22 +38,25 @@ fn the_old_half_counts_no_more(run: &mut World) -> Outcome {
     known.sort_unstable();
     expect::that(
         known == [1, 4, 5],
-        "a leader's members are not those of the group",
+        "a leader has progress for the wrong members",
         format!("{why}; then the old half was left"),
         format!("it has progress of {known:?}"),
     )
 }
 
-/// Who was to become a learner is one now: it stays a member, and has no vote.
+// graded: 3X after 3X.leave, chapter-3a.md#joint-consensus
+/// When the joint configuration ends, a voter that was to become a learner is a learner.
 ///
-/// Hint: `learners` and `learners_next` together.
+/// It stays a member, but has no vote.
+///
+/// Hint: take `learners` and `learners_next` together.
 fn who_waited_is_a_learner(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for enter in [at_once([add_learner(2), add(4)]), at_once_until_told([add_learner(2), add(4)])] {
         let mut node = lab.node(Setup::of(1, &[1, 2, 3]).learners(&[5]))?;
         node.settle()?;
         node.impose(&enter)?;
-        // What it makes of it is held against the table there.
+        // `impose` compares the resulting members with the world's own table.
         node.impose(&leave())?;
     }
     let (mut node, _) = leader(&lab, &[2, 3])?;
@@ -67,10 +72,12 @@ fn who_waited_is_a_learner(run: &mut World) -> Outcome {
     expect::commit(&mut node, last, &format!("{why}, and then on n3"))
 }
 
-/// Whoever asks for the end may ask twice, for the answer may be lost. Without an old half there is nothing to leave, and
-/// everything stays as it is; the same of an end that comes a second time.
+// graded: 3X after 3X.leave, chapter-3a.md#joint-consensus
+/// Leaving changes nothing if there is no joint configuration.
 ///
-/// Hint: look for an old half first.
+/// A client that lost the answer asks again. So the end may come twice.
+///
+/// Hint: check for an old half first.
 fn there_is_nothing_to_leave(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::of(1, &[1, 2, 3]).learners(&[4]))?;

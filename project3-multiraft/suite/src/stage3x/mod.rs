@@ -1,7 +1,9 @@
-//! Stage 3X, extra credit: several members change at once (paper, section 6).
+//! Stage 3X, extra credit: joint consensus, which changes several members at once
+//! (paper, section 6).
 //!
-//! The world is that of stage 3A, and so are most of its questions; two are new (`ProposeConfChangeV2`,
-//! `ApplyConfChangeV2`). The monitors know joint configurations: what counts as committed is on a majority of both halves.
+//! The world and most inputs are those of stage 3A. Two inputs are new: `ProposeConfChangeV2` and
+//! `ApplyConfChangeV2`. The monitors know joint configurations: a committed entry must be on a
+//! majority of both halves.
 
 mod apply;
 mod auto_leave;
@@ -17,7 +19,7 @@ mod storm;
 use raft_suite::protocol::RaftNode;
 use sim::harness::Test;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<RaftNode>> {
     [
         quorum::tests(),

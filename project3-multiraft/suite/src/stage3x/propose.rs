@@ -1,4 +1,4 @@
-//! Several members are to change.
+//! Proposing a change of several members.
 
 use proto::eraftpb::MessageType;
 use raft_suite::members::{Change, add, at_once, conf_state, leave, remove};
@@ -20,28 +20,31 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// However many members it changes, it is one entry, of a type of its own.
+// graded: 3X after 3X.propose, chapter-3a.md#joint-consensus
+/// A change of several members is one log entry of its own type.
 ///
 /// Hint: `raw.propose_entry` with `EntryType::EntryConfChangeV2`.
 fn several_changes_stand_in_one_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let taken = node.propose_change(&the_move())?;
-    let why = "n1 leads {n1 n2 n3}, has applied everything, and was asked to go to {n1 n4 n5}";
-    expect::that(taken.is_ok(), "a good change is refused", why, format!("{taken:?}"))?;
+    let why = "n1 leads {n1 n2 n3}, has applied its log, and was asked to change to {n1 n4 n5}";
+    expect::that(taken.is_ok(), "a valid change is refused", why, format!("{taken:?}"))?;
     expect_changes(&mut node, &[Change::Many(the_move())], why)
 }
 
-/// A group goes from {n1 n2 n3} to {n1 n4 n5} in one change, and works all the while: in between with two of each half,
-/// and with the new half alone when the old one is left.
+// graded: 3X after 3X.propose, chapter-3a.md#joint-consensus
+/// A group stays able to commit while it changes from {n1 n2 n3} to {n1 n4 n5}.
 ///
-/// Hint: this is the whole of it; the smaller tests say which part is wrong.
+/// In the joint configuration, two nodes of each half are enough. After it, the new half alone is.
+///
+/// Hint: this test covers everything at once. The smaller tests show which part is wrong.
 fn a_group_moves_in_one_change(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = before_the_move(&lab)?;
     net.change(1, &the_move())?;
     net.beats(1)?;
-    let why = "n1 leads from {n1 n2 n3} to {n1 n4 n5}";
+    let why = "n1 leads the change from {n1 n2 n3} to {n1 n4 n5}";
     let both = raft_suite::members::changed_at_once(&conf_state([1, 2, 3], []), &the_move());
     for id in 1..=5 {
         net.expect_conf(id, &both.clone().unwrap_or_default(), why)?;
@@ -52,7 +55,7 @@ fn a_group_moves_in_one_change(run: &mut World) -> Outcome {
     net.heal();
     net.change(1, &leave())?;
     net.beats(1)?;
-    let why = "n1 led from {n1 n2 n3} to {n1 n4 n5}, and was told to leave the old half";
+    let why = "n1 led the change from {n1 n2 n3} to {n1 n4 n5}, and has left the old half";
     for id in [1, 4, 5] {
         net.expect_members(id, &[1, 4, 5], &[], why)?;
     }
@@ -63,10 +66,13 @@ fn a_group_moves_in_one_change(run: &mut World) -> Outcome {
     expect_works(&mut net, 5, &format!("{why}; n2 and n3 are gone, n1 is cut off"))
 }
 
-/// One change at a time: until it is applied, and until the joint configuration is left, there is no other. Then there
-/// is.
+// graded: 3X after 3X.propose, chapter-3a.md#joint-consensus
+/// While a change is not applied, or its joint configuration has not ended, no other change enters
+/// the log.
 ///
-/// Hint: `pending_conf_index` as in stage 3A; `conf::changed` knows what may follow.
+/// Afterwards the next change is accepted.
+///
+/// Hint: use `pending_conf_index` as in stage 3A. `conf::changed` decides which change may follow.
 fn the_next_change_waits_for_the_end(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = before_the_move(&lab)?;
@@ -75,14 +81,14 @@ fn the_next_change_waits_for_the_end(run: &mut World) -> Outcome {
     let moving = Change::Many(the_move());
     net.ignore(MessageType::MsgAppend);
     net.change(1, &the_move())?;
-    let why = "n1 leads {n1 n2 n3}; the move to {n1 n4 n5} is in its log, and nobody else has it";
+    let why = "n1 leads {n1 n2 n3}; the change to {n1 n4 n5} is only in its own log";
     for other in others.iter().chain([&Change::Many(leave())]) {
         let _ = net.try_change(1, other.clone())?;
         expect_changes(net.node(1)?, std::slice::from_ref(&moving), why)?;
     }
     net.heal();
     net.beats(1)?;
-    let why = "n1 leads from {n1 n2 n3} to {n1 n4 n5}";
+    let why = "n1 leads the change from {n1 n2 n3} to {n1 n4 n5}";
     for other in &others {
         let _ = net.try_change(1, other.clone())?;
         expect_changes(net.node(1)?, std::slice::from_ref(&moving), why)?;
@@ -91,27 +97,29 @@ fn the_next_change_waits_for_the_end(run: &mut World) -> Outcome {
     net.beats(1)?;
     net.change(1, others[0].clone())?;
     net.beats(1)?;
-    let why = "n1 left the old half, and was asked to add n6";
+    let why = "n1 has left the old half and was asked to add n6";
     net.expect_members(1, &[1, 4, 5, 6], &[], why)
 }
 
-/// A leader of one group alone does not write into the log that the other half is left.
+// graded: 3X after 3X.propose, chapter-3a.md#joint-consensus
+/// A leader without a joint configuration never proposes to leave one.
 ///
-/// Hint: a change that `conf::changed` refuses is not proposed.
+/// Hint: do not propose a change that `conf::changed` refuses.
 fn nobody_proposes_to_leave_what_is_not_there(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     let _ = net.try_change(1, &leave())?;
     net.beats(1)?;
-    let why = "n1 leads {n1 n2 n3}, and was asked to leave a joint configuration";
+    let why = "n1 leads {n1 n2 n3} and was asked to leave a joint configuration";
     expect_changes(net.node(1)?, &[], why)?;
     net.expect_members(1, &[1, 2, 3], &[], why)?;
     expect_works(&mut net, 1, why)
 }
 
-/// Who the members are is durable, both halves of them: a node that was killed counts by both when it is back.
+// graded: 3X after 3X.propose, chapter-3a.md#joint-consensus
+/// A node that crashed in a joint configuration still needs majorities of both halves.
 ///
-/// Hint: `JointNode::new` starts from what the storage tells, and `Joint::of` understands it.
+/// Hint: `JointNode::new` reads the members from the storage, and `Joint::of` accepts both halves.
 fn both_halves_survive_a_crash(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = before_the_move(&lab)?;
@@ -123,7 +131,8 @@ fn both_halves_survive_a_crash(run: &mut World) -> Outcome {
     net.isolate(2);
     net.isolate(3);
     net.campaign(4)?;
-    let why = "all were killed on the way from {n1 n2 n3} to {n1 n4 n5}; n2 and n3 are cut off, and n4 campaigned";
+    let why =
+        "all nodes restarted between {n1 n2 n3} and {n1 n4 n5}; n4 campaigned without n2 and n3";
     let leads = net.status(4)?.role == raft_suite::protocol::Role::Leader;
     expect::that(!leads, "the new half alone elects a leader", why, "n4 leads")?;
     net.heal();
@@ -132,5 +141,5 @@ fn both_halves_survive_a_crash(run: &mut World) -> Outcome {
     expect_works(&mut net, 4, "n2 and n3 are back, and n4 campaigned again")?;
     net.change(4, &leave())?;
     net.beats(4)?;
-    net.expect_members(4, &[1, 4, 5], &[], "then the old half was left")
+    net.expect_members(4, &[1, 4, 5], &[], "then the group left the old half")
 }

@@ -1,9 +1,9 @@
-//! Two halves, and a majority of each.
+//! Majorities in a joint configuration: one of each half.
 
 use proto::eraftpb::MessageType;
-use raft_suite::mail::{accepted, of_kind, vote};
+use raft_suite::messages::{accepted, of_kind, vote};
 use raft_suite::protocol::{Input, RaftNode, Role};
-use raft_suite::world::{Lab, Puppets, World, expect};
+use raft_suite::world::{Lab, ScriptedPeers, World, expect};
 use sim::failure::Outcome;
 use sim::harness::Test;
 
@@ -20,12 +20,14 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// The two halves both ways round: which one is full first must not matter.
+/// The same halves in both orders. The result must not depend on which half reaches its majority
+/// first.
 const HALVES: [([u64; 3], [u64; 3]); 2] = [([1, 2, 3], [1, 4, 5]), ([1, 4, 5], [1, 2, 3])];
 
-/// Who has a vote in either half has a vote, and is asked for it once.
+// graded: 3X after 3X.quorum, chapter-3a.md#joint-consensus
+/// A candidate asks every voter of either half for its vote, once.
 ///
-/// Hint: `voters` is the union of both.
+/// Hint: `voters` is the union of both halves.
 fn voters_of_both_halves_are_asked(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (new, old) in [(&[1, 2, 3][..], &[1, 2, 4][..]), (&[1, 2], &[1, 3, 4])] {
@@ -45,10 +47,13 @@ fn voters_of_both_halves_are_asked(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A leader needs a majority of the new half and one of the old: else each half could have a leader of its own, in the same
-/// term. Who is in both counts in both.
+// graded: 3X after 3X.quorum, chapter-3a.md#joint-consensus
+/// A candidate needs a majority of the new half and a majority of the old half.
 ///
-/// Hint: `won`: both must be won.
+/// Otherwise each half could elect its own leader in the same term. The vote of a node in both
+/// halves counts in both.
+///
+/// Hint: `won` needs both halves to be won.
 fn a_candidate_needs_both_halves(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (new, old) in HALVES {
@@ -59,7 +64,8 @@ fn a_candidate_needs_both_halves(run: &mut World) -> Outcome {
             node.tell(vote(id, 1, 1, true))?;
         }
         let why = format!(
-            "the new half is {new:?}, the old one {old:?}; n1 campaigned, and has the votes of n2 and n3"
+            "the new half is {new:?}, the old one {old:?}; n1 campaigned and has the votes of n2 \
+             and n3"
         );
         expect::role(&mut node, Role::Candidate, 1, &why)?;
         node.tell(vote(4, 1, 1, true))?;
@@ -68,9 +74,10 @@ fn a_candidate_needs_both_halves(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// If one half refuses, there is nothing to wait for.
+// graded: 3X after 3X.quorum, chapter-3a.md#joint-consensus
+/// A candidate that cannot win one half loses the election at once.
 ///
-/// Hint: `won`: one that is lost is enough.
+/// Hint: for `won`, one lost half is enough.
 fn one_half_is_enough_to_lose(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (new, old) in HALVES {
@@ -89,10 +96,12 @@ fn one_half_is_enough_to_lose(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// An entry is committed when a majority of each half has it. One half alone, be it all of it, is not enough: the other may
-/// elect somebody who has never seen it.
+// graded: 3X after 3X.quorum, chapter-3a.md#joint-consensus
+/// An entry is committed only when a majority of each half has it.
 ///
-/// Hint: `committed` is as far as the slower half is.
+/// One complete half is not enough, because the other half may elect a leader without the entry.
+///
+/// Hint: `committed` is the smaller index of the two halves.
 fn an_entry_needs_both_halves(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (new, old) in HALVES {
@@ -111,60 +120,66 @@ fn an_entry_needs_both_halves(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Before a leader answers a read, both halves must have said that they know no other.
+// graded: 3X after 3X.quorum, chapter-3a.md#joint-consensus
+/// Before a leader answers a read, a majority of each half must have confirmed its leadership.
 ///
-/// Hint: the same `committed`, of the rounds that members have answered; nothing is to be done for it.
+/// Hint: this uses `committed` with the confirmed rounds, so it needs no code of its own.
 fn a_read_needs_both_halves(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (new, old) in HALVES {
-        let (mut node, mut puppets) = lead_between(&lab, &new, &old)?;
+        let (mut node, mut peers) = lead_between(&lab, &new, &old)?;
         let _ = node.order(Input::ReadIndex(b"r".to_vec().into()))?;
         let sent = node.settle()?;
         for id in [2, 3, 4] {
             let why = format!(
-                "the new half is {new:?}, the old one {old:?}; n1 was asked to read, and n{id} has not confirmed that it leads"
+                "the new half is {new:?}, the old one {old:?}; n1 got a read, and n{id} has not \
+                 confirmed its term"
             );
             expect::that(
                 node.reads.is_empty(),
-                "a read is released too early",
+                "a read is answered too early",
                 why,
-                format!("at {:?}", node.reads),
+                format!("answered reads: {:?}", node.reads),
             )?;
-            let asked = sent.iter().map(|mail| &mail.msg).filter(|m| m.to == id);
-            let answers: Vec<_> = asked.filter_map(|m| puppets.answer(m)).collect();
+            let asked = sent.iter().map(|packet| &packet.msg).filter(|m| m.to == id);
+            let answers: Vec<_> = asked.filter_map(|m| peers.answer(m)).collect();
             answers.into_iter().try_for_each(|answer| node.tell(answer).map(drop))?;
         }
         expect::that(
             !node.reads.is_empty(),
-            "a read is never released",
+            "a read is never answered",
             format!("the new half is {new:?}, the old one {old:?}; n2, n3 and n4 have confirmed"),
-            "it waits",
+            "it still waits",
         )?;
     }
     Ok(())
 }
 
-/// A leader that hears from one half only can commit nothing, and another may lead already: with `CheckQuorum` it steps
-/// down. (This needs stage 2X's `check_quorum`.)
+// graded: 3X after 3X.quorum, chapter-3a.md#joint-consensus
+/// With `CheckQuorum`, a leader steps down if one half does not answer.
 ///
-/// Hint: `active`: both.
+/// Such a leader can commit nothing, and another node may lead already. (This needs `check_quorum`
+/// of stage 2X.)
+///
+/// Hint: `active` needs both halves.
 fn a_leader_without_one_half_steps_down(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (new, old) in HALVES {
         for (answering, stays) in [([2, 3], false), ([2, 4], true)] {
             let setup = between(&new, &old).with(|config| config.check_quorum = true);
-            let mut puppets = Puppets::new(&others(&setup));
+            let mut peers = ScriptedPeers::new(&others(&setup));
             let mut node = lab.node(setup)?;
-            puppets.elect(&mut node)?;
-            puppets.beats(&mut node, 5)?;
+            peers.elect(&mut node)?;
+            peers.beats(&mut node, 5)?;
             let term = node.status()?.term;
-            puppets.only(&answering);
-            puppets.beats(&mut node, 30)?;
+            peers.only(&answering);
+            peers.beats(&mut node, 30)?;
             let why = format!(
-                "the new half is {new:?}, the old one {old:?}; n1 led, and for three election timeouts only {answering:?} answered"
+                "the new half is {new:?}, the old one {old:?}; n1 led; for 30 ticks only \
+                 {answering:?} answered"
             );
-            let what = if stays { "a leader still" } else { "without leadership" };
-            // One that stays was never anything else, and so in no other term.
+            let what = if stays { "a leader still" } else { "a follower or candidate" };
+            // A leader that stays must have led without a break, so its term is the same.
             expect::status(&mut node, what, &why, |s| {
                 (s.role == Role::Leader) == stays && (!stays || s.term == term)
             })?;

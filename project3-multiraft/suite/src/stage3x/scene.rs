@@ -1,4 +1,4 @@
-//! What the tests of this stage begin with, and what they look at.
+//! Common setups and checks for the tests of this stage.
 
 use std::collections::BTreeSet;
 
@@ -6,12 +6,12 @@ use prost::Message as _;
 use proto::eraftpb::{ConfChangeV2, Entry, EntryType};
 use raft_suite::members::{Change, add, at_once_until_told, remove};
 use raft_suite::protocol::Role;
-use raft_suite::world::{Lab, Net, Node, Puppets, Setup, expect};
+use raft_suite::world::{Lab, Net, Node, ScriptedPeers, Setup, expect};
 use sim::failure::{Failure, Outcome};
 
 use crate::stage3a::scene::{lead, led_group, stranger};
 
-/// An entry that is a change of several members.
+/// Returns an entry that changes several members.
 pub fn joint_entry(change: &ConfChangeV2) -> Entry {
     Entry {
         entry_type: EntryType::EntryConfChangeV2.into(),
@@ -20,35 +20,38 @@ pub fn joint_entry(change: &ConfChangeV2) -> Entry {
     }
 }
 
-/// Node 1 with these voters in the new half and these in the old; the joint configuration stays.
+/// Returns node 1 in a joint configuration, with these voters in the new half and in the old half.
+/// The configuration does not end automatically.
 pub fn between(new: &[u64], old: &[u64]) -> Setup {
     Setup::of(1, new).outgoing(old)
 }
 
-/// The others of both halves.
+/// Returns the voters of both halves except n1.
 pub fn others(setup: &Setup) -> Vec<u64> {
     let conf = &setup.image.conf;
     let all: BTreeSet<u64> = conf.voters.iter().chain(&conf.voters_outgoing).copied().collect();
     all.into_iter().filter(|&id| id != 1).collect()
 }
 
-/// n1, which leads the two halves in term 1, and the others, which have stored and heard everything.
+/// Returns n1 as leader of term 1 in a joint configuration. The other voters have stored the whole
+/// log and know its commit index.
 pub fn lead_between<'l>(
     lab: &'l Lab<'l>,
     new: &[u64],
     old: &[u64],
-) -> Outcome<(Node<'l>, Puppets)> {
+) -> Outcome<(Node<'l>, ScriptedPeers)> {
     let setup = between(new, old);
     let others = others(&setup);
     lead(lab, setup, &others)
 }
 
-/// From {n1 n2 n3} to {n1 n4 n5}.
+/// Returns the change from {n1 n2 n3} to {n1 n4 n5}. Its joint configuration stays until it is
+/// left.
 pub fn the_move() -> ConfChangeV2 {
     at_once_until_told([add(4), add(5), remove(2), remove(3)])
 }
 
-/// n1 leads {n1 n2 n3}; n4 and n5 were started, and know of no group.
+/// Returns a group {n1 n2 n3} that n1 leads. The nodes n4 and n5 run, but have no members yet.
 pub fn before_the_move<'l>(lab: &'l Lab<'l>) -> Outcome<Net<'l>> {
     let mut net = led_group(lab, 3)?;
     stranger(&mut net, 4)?;
@@ -56,21 +59,21 @@ pub fn before_the_move<'l>(lab: &'l Lab<'l>) -> Outcome<Net<'l>> {
     Ok(net)
 }
 
-/// A fresh node of {n1 n2 n3, learner n4} must take this change when it is applied; what it makes of the members is held
-/// against the table in `raft_suite::members`.
+/// Checks that a new node in {n1 n2 n3, learner n4} can apply this change. The world compares the
+/// resulting members with the table in `raft_suite::members`.
 pub fn expect_applied<'l>(lab: &'l Lab<'l>, change: Change) -> Outcome {
     let mut node = lab.node(Setup::of(1, &[1, 2, 3]).learners(&[4]))?;
     node.settle()?;
     let answer = node.apply_change(change.clone())?;
     expect::that(
         answer.is_ok(),
-        "a good change is refused",
-        format!("of the members {{n1 n2 n3, learner n4}}: {}", change.show()),
-        format!("it says: {}", answer.err().unwrap_or_default()),
+        "a valid change is refused",
+        format!("members {{n1 n2 n3, learner n4}}; change: {}", change.show()),
+        format!("the node answered: {}", answer.err().unwrap_or_default()),
     )
 }
 
-/// Exactly these changes must be in the node's log.
+/// Checks that the node's log has exactly these changes.
 pub fn expect_changes(node: &mut Node, wanted: &[Change], why: &str) -> Outcome {
     let base = node.disk.written().truncated.0;
     let last = node.status()?.last_index;
@@ -84,13 +87,13 @@ pub fn expect_changes(node: &mut Node, wanted: &[Change], why: &str) -> Outcome 
     };
     expect::that(
         found == wanted,
-        format!("these changes should be in the log of n{}: {}", node.id, list(wanted)),
+        format!("the log of n{} must have exactly these changes: {}", node.id, list(wanted)),
         why,
-        format!("there are: {}", list(&found)),
+        format!("it has: {}", list(&found)),
     )
 }
 
-/// Who leads, of these.
+/// Returns the leader among these nodes.
 pub fn leader_of(net: &mut Net, ids: &[u64], why: &str) -> Outcome<u64> {
     for &id in ids {
         if net.status(id)?.role == Role::Leader {

@@ -1,8 +1,8 @@
-//! Changes that a follower passes on to its leader.
+//! Changes that a follower forwards to its leader.
 
 use proto::eraftpb::{ConfChangeTransition, Entry, EntryType};
-use raft_suite::mail::entry;
 use raft_suite::members::{Change, add, at_once, joint, remove};
+use raft_suite::messages::entry;
 use raft_suite::notation;
 use raft_suite::protocol::RaftNode;
 use raft_suite::world::{Lab, World, expect};
@@ -20,28 +20,33 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A change of several members that a follower passes on is taken like any other, and blocks the next.
+// graded: 3X after 3X.sift, chapter-3a.md#joint-consensus
+/// A leader accepts a forwarded change of several members, and refuses another one while it is
+/// pending.
 ///
-/// Hint: `pending_conf_index` is where it stands in the log.
+/// Hint: `pending_conf_index` is the index of the change in the log.
 fn a_forwarded_move_is_taken(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let brought = vec![entry(0, 0, b"x"), joint_entry(&the_move()), entry(0, 0, b"y")];
     node.deliver(&forward(2, 1, brought).into())?;
-    let why = "n2 passed on: x, the move to {n1 n4 n5}, y; and nothing speaks against it";
+    let why = "n2 forwarded: x, the change to {n1 n4 n5}, y; the change is allowed";
     expect_changes(&mut node, &[Change::Many(the_move())], why)?;
     let _ = node.propose_change(&add(6))?;
-    let asked = format!("{why}; then, before anybody had it, n1 was asked for `add n6`");
+    let asked = format!("{why}; before it was committed, n1 was asked for `add n6`");
     expect_changes(&mut node, &[Change::Many(the_move())], &asked)?;
     node.deliver(&forward(3, 1, vec![change_entry(0, 0, &add(7))]).into())?;
-    let why = format!("{why}; then, before anybody had it, n3 passed on `add n7`");
+    let why = format!("{why}; before it was committed, n3 forwarded `add n7`");
     expect_changes(&mut node, &[Change::Many(the_move())], &why)
 }
 
-/// What may not be made is replaced by an entry that does nothing, so that what came with it keeps its place: a second
-/// change in the same message, of either kind, and one whose bytes mean nothing.
+// graded: 3X after 3X.sift, chapter-3a.md#joint-consensus
+/// Each forwarded change that is not allowed is replaced by an empty entry.
 ///
-/// Hint: `read` knows both kinds; the first good one stays.
+/// So the other proposals in the message keep their positions. A second change in the same message
+/// is replaced, too, whatever its type. So is a change that does not decode.
+///
+/// Hint: `read` decodes both types. Keep the first change that is allowed.
 fn a_forwarded_move_that_may_not_be_made_becomes_an_empty_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
@@ -54,7 +59,7 @@ fn a_forwarded_move_that_may_not_be_made_becomes_an_empty_entry(run: &mut World)
         entry(0, 0, b"y"),
     ];
     node.deliver(&forward(2, 1, brought).into())?;
-    let why = "n2 passed on: the move to {n1 n4 n5}, a second move, `add n7`, y";
+    let why = "n2 forwarded: the change to {n1 n4 n5}, a second change, `add n7`, y";
     expect_changes(&mut node, &[Change::Many(the_move())], why)?;
     let end = node.status()?.last_index;
     let seen = node.log(last + 1, end + 1)?.unwrap_or_default();
@@ -64,19 +69,20 @@ fn a_forwarded_move_that_may_not_be_made_becomes_an_empty_entry(run: &mut World)
         (i32::from(EntryType::EntryNormal), i32::from(EntryType::EntryConfChangeV2));
     expect::that(
         kinds == [(both, false), (normal, true), (normal, true), (normal, false)],
-        "a change that may not be made is not replaced by an empty entry",
+        "a change that is not allowed is not replaced by an empty entry",
         why,
-        format!("the log goes on with {}: {kinds:?}", notation::entries(&seen)),
+        format!("the log continues with {}: {kinds:?}", notation::entries(&seen)),
     )?;
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let nonsense = Entry { data: vec![0xff; 5].into(), ..joint_entry(&the_move()) };
     node.deliver(&forward(2, 1, vec![nonsense]).into())?;
-    expect_changes(&mut node, &[], "n2 passed on a change whose bytes mean nothing")
+    expect_changes(&mut node, &[], "n2 forwarded a change whose bytes do not decode")
 }
 
-/// Between two groups only the end may come, also from a follower.
+// graded: 3X after 3X.sift, chapter-3a.md#joint-consensus
+/// In a joint configuration, a leader accepts only the forwarded change that leaves it.
 ///
-/// Hint: what is asked of a proposer here is asked of one elsewhere.
+/// Hint: forwarded changes need the same checks as changes proposed here.
 fn between_two_groups_no_forwarded_change_is_taken(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for brought in [
@@ -86,12 +92,12 @@ fn between_two_groups_no_forwarded_change_is_taken(run: &mut World) -> Outcome {
     ] {
         let (mut node, _) = lead_between(&lab, &[1, 4, 5], &[1, 2, 3])?;
         node.deliver(&forward(2, 1, vec![brought]).into())?;
-        let why = "n1 leads from {n1 n2 n3} to {n1 n4 n5}, and n2 passed on another change";
+        let why = "n1 leads the change from {n1 n2 n3} to {n1 n4 n5}, and n2 forwarded another one";
         expect_changes(&mut node, &[], why)?;
     }
     let (mut node, _) = lead_between(&lab, &[1, 4, 5], &[1, 2, 3])?;
     let end = raft_suite::members::leave();
     node.deliver(&forward(2, 1, vec![joint_entry(&end)]).into())?;
-    let why = "n1 leads from {n1 n2 n3} to {n1 n4 n5}, and n2 passed on the end of it";
+    let why = "n1 leads the change from {n1 n2 n3} to {n1 n4 n5}, and n2 forwarded its end";
     expect_changes(&mut node, &[Change::Many(end)], why)
 }

@@ -1,4 +1,4 @@
-//! Several members change at once where everything goes wrong.
+//! Joint consensus with random faults.
 
 use raft_suite::protocol::RaftNode;
 use raft_suite::world::World;
@@ -14,24 +14,35 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// Messages are lost, doubled and late, and groups move, by one voter or two at once. Nobody crashes.
+// graded: 3X after 3X.auto_leave, seeds 12, chapter-3a.md#storms
+/// Groups can change several voters at once while the network loses, repeats and delays messages.
 ///
-/// Hint: look at the smaller tests first. Then: who counts by which half, from which moment on?
+/// No node crashes. Each change replaces one or two voters.
+///
+/// Hint: look at the smaller tests first. Then ask when a node begins to count the new half of the
+/// voters, and when it stops counting the old half.
 fn groups_move_over_a_network_that_loses_and_doubles(run: &mut World) -> Outcome {
     chaos::run(run, Plan { joint: true, changes: 12, ..Plan::lossy(3, 300) }).map(drop)
 }
 
-/// Groups move while nodes die and links go dead. No two leaders in a term, no commit without a majority of both halves, and
-/// in the end the members that are left are alive, with one log.
+// graded: 3X after 3X.auto_leave, seeds 12, chapter-3a.md#storms
+/// Groups can change several voters at once while nodes crash and connections fail.
 ///
-/// Hint: does a node that was killed on the way come back with both halves?
+/// There are never two leaders in a term. During a change, each commit has a majority of the old
+/// voters and a majority of the new ones. In the end, all remaining members are alive and have the
+/// same log.
+///
+/// Hint: does a node that crashed during the change come back with both halves of the voters?
 fn groups_move_in_a_storm(run: &mut World) -> Outcome {
     chaos::run(run, Plan { joint: true, changes: 15, ..Plan::stormy(3, 400) }).map(drop)
 }
 
-/// The same, while leaders hand over to members that are just leaving, and new members come by snapshot.
+// graded: 3X after 3X.auto_leave, seeds 12, chapter-3a.md#storms
+/// Groups can change several voters at once during leadership transfers and snapshots.
 ///
-/// Hint: a snapshot brings both halves.
+/// Leaders hand over to members that are being removed, and new members need a snapshot.
+///
+/// Hint: a snapshot contains both halves of the voters, the old and the new.
 fn groups_move_while_leaders_hand_over_and_logs_are_short(run: &mut World) -> Outcome {
     let plan = Plan {
         joint: true,

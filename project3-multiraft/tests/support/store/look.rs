@@ -1,4 +1,4 @@
-//! What a store says about its insides.
+//! The view of a store's internal state for the world's monitors.
 
 use std::collections::BTreeSet;
 
@@ -14,18 +14,19 @@ use sim::cluster::digest::{StateDigest, entry_digest};
 use sim::cluster::protocol::{EntryView, Inspected, Look, Member, RegionView, Role};
 use standalone::engine::{DATA_CFS, Direction, Engine};
 
-/// A node whose log can be looked at. Ours is one; in `grader/oracle` raft-rs is another.
+/// A node whose log the world can read. This crate's node implements it, and `grader/oracle` does
+/// the same for raft-rs.
 pub trait Shown: MembershipNode + Sized {
-    /// A node on this log.
+    /// Creates a node on this log.
     fn make(config: raftcore::Config, log: PeerStorage) -> raftcore::Result<Self>;
 
-    /// Its log from this index on, durable or not.
+    /// Returns the log's entries from this index on, durable or not.
     fn entries_from(&self, index: u64) -> Vec<Entry>;
 
-    /// The term of an entry; 0 if it is not there.
+    /// Returns the term of an entry, or 0 if the log does not have it.
     fn term_of(&self, index: u64) -> u64;
 
-    /// Whether a snapshot was restored, and no Ready has told so.
+    /// Returns true if a snapshot was restored that no Ready has returned yet.
     fn has_snapshot(&self) -> bool;
 }
 
@@ -64,7 +65,8 @@ pub fn inspect<N: Shown>(
 fn view<N: Shown>(region_id: u64, peer: &Peer<N>, kv: &Engine, look: &Look) -> Option<RegionView> {
     let (status, region, node) = (peer.status(), peer.region(), peer.node());
     if node.has_snapshot() || peer.is_installing() {
-        // Its log is a snapshot already, its data is not: neither is worth a word until both are.
+        // The peer's log already starts after the snapshot, but the data is not installed yet. Do
+        // not show the peer until both match.
         return None;
     }
     let initialised = !region.peers.is_empty();

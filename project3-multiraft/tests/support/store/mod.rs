@@ -1,5 +1,6 @@
-//! The subject of stage 3B: one life of a store of many regions, answering the world. Who serves its clients is handed in:
-//! project 4's tests put transactions on the same store.
+//! The subject of stage 3B: a store with many regions, from one start to the next. The service for
+//! its clients is a type parameter, so the tests of project 4 can run transactions on the same
+//! store.
 
 mod look;
 
@@ -10,7 +11,7 @@ use bytes::Bytes;
 use multiraft::membership::Node;
 use multiraft::raftstore::{Config, Effect as Wanted, Job as Work, MultiStore, ToScheduler};
 use multiraft_suite::stage3b::config::StoreConfig;
-use multiraft_suite::stage3b::talk::{FromScheduler, SCHEDULER, ToScheduler as Said};
+use multiraft_suite::stage3b::talk::{FromScheduler, SCHEDULER, ToScheduler as Report};
 use prost::Message as _;
 use proto::metapb::Region;
 use proto::pdpb;
@@ -29,33 +30,33 @@ use standalone::engine::{CF_DEFAULT, Engine, Options};
 pub use look::Shown;
 use look::inspect;
 
-/// Who serves a store's clients.
+/// The service for a store's clients.
 pub trait Service {
-    /// For one life.
+    /// Creates the service when the store starts.
     fn new(seed: u64) -> Self;
-    /// Who is told about leaders.
+    /// Returns an observer that is told about changes of leaders, if the service needs one.
     fn observer(&self) -> Option<Box<dyn PeerObserver>> {
         None
     }
-    /// The store's clock.
+    /// Sets the store's clock, in microseconds.
     fn set_now(&mut self, now: Micros);
-    /// Begins a call; it goes on in [`Service::run`].
+    /// Starts a call. [`Service::run`] continues it.
     fn begin(&mut self, id: u64, method: &str, bytes: &[u8], deadline: Micros);
-    /// A message that is neither Raft's nor the scheduler's.
+    /// Handles a message that is neither for Raft nor from the scheduler.
     fn message(&mut self, from: u64, bytes: &[u8]) {
         let _ = (from, bytes);
     }
-    /// Lets handlers go on until all of them wait.
+    /// Runs all handlers until each of them waits or has finished.
     fn run(&mut self);
-    /// What handlers have asked of the store, and until when.
+    /// Returns the handlers' requests to the store, each with its deadline.
     fn take_asked(&self) -> Vec<(Request, Micros)>;
-    /// Answers and messages that are ready.
+    /// Returns the answers and messages that are ready.
     fn take_effects(&mut self) -> Vec<Effect>;
-    /// Answers to those whose patience is over.
+    /// Returns the answers to calls whose deadline has passed.
     fn take_overdue(&mut self, now: Micros) -> Vec<Effect>;
 }
 
-/// Work that the world has not let happen yet.
+/// A job that the world has not run yet.
 enum Job {
     Log(LogWrite),
     Kv(KvWrite),
@@ -63,12 +64,12 @@ enum Job {
     Stream(Box<SnapStream>),
 }
 
-/// A life, from its `Open` on. `N` is the consensus that its peers drive.
+/// A store from its `Open` to its end. `N` is the consensus node of its peers.
 pub struct Life<S, N: Shown = Node> {
     running: Option<Running<S, N>>,
     recorder: Recorder,
     stopped: Option<String>,
-    /// Regions that the world was shown.
+    /// The regions that the world has seen.
     shown: BTreeSet<u64>,
 }
 
@@ -101,7 +102,7 @@ impl<S: Service, N: Shown> Subject<Cluster> for Life<S, N> {
             _ if self.stopped.is_some() => return Vec::new(),
             event => match &mut self.running {
                 Some(running) => running.handle(event, input.now),
-                None => panic!("the world asks a store that it did not open"),
+                None => panic!("the world must open the store first"),
             },
         };
         if let Err(error) = done {
@@ -155,7 +156,7 @@ fn config(open: &Open) -> Config {
     config
 }
 
-/// A file that says that the others are whole: a crash in the middle of the very first start leaves nothing.
+/// A file that marks the others as complete. A crash during the very first start leaves no data.
 const WHOLE: &str = "whole";
 
 fn forget_half_made(recorder: &Recorder) {
@@ -195,7 +196,7 @@ impl<S: Service, N: Shown> Running<S, N> {
         self.calls.set_now(now);
         self.store.set_now(now);
         match event {
-            // Nothing happens to a store that is looked at: what it would do belongs to its next event.
+            // An inspection must not change the store. Work that is due waits for the next event.
             Event::Open(_) | Event::Look => return Ok(()),
             Event::Unreachable { channel: Channel::Scheduler | Channel::Client, .. } => {}
             Event::Tick => self.store.tick(now)?,
@@ -218,7 +219,7 @@ impl<S: Service, N: Shown> Running<S, N> {
     }
 
     fn message(&mut self, from: u64, channel: Channel, bytes: &Bytes) -> Result<()> {
-        // The envelope must say what the connection says.
+        // The sender in the envelope must match the connection.
         let sent_by = |message: &RaftMessage| message.from_peer.is_some_and(|p| p.store_id == from);
         match channel {
             Channel::Snapshot => {
@@ -281,7 +282,7 @@ impl<S: Service, N: Shown> Running<S, N> {
         }
     }
 
-    /// Handlers, then the store, then its effects; until nothing more can be done now.
+    /// Runs the handlers, then the store, then the store's effects, until nothing is left to do.
     fn go_on(&mut self, now: Micros) -> Result<()> {
         loop {
             self.calls.run();
@@ -310,7 +311,7 @@ impl<S: Service, N: Shown> Running<S, N> {
             Wanted::WriteKv(write) => self.ask(Lane::Apply, Job::Kv(write)),
             Wanted::Answer(given) => {
                 answer(given, &self.kv)?;
-                // At once, so that the reply stands in the journal where it left.
+                // Reply at once, so that the journal shows the reply at its real position.
                 self.calls.run();
                 self.reply();
             }
@@ -318,9 +319,9 @@ impl<S: Service, N: Shown> Running<S, N> {
             Wanted::Stream(stream) => self.ask(Lane::Region, Job::Stream(stream)),
             Wanted::Scheduler(message) => {
                 let said = match *message {
-                    ToScheduler::Region(heartbeat) => Said::Region(heartbeat.encode_to_vec()),
-                    ToScheduler::AskSplit(ask) => Said::AskSplit(ask.encode_to_vec()),
-                    ToScheduler::ReportSplit(report) => Said::ReportSplit(report.encode_to_vec()),
+                    ToScheduler::Region(heartbeat) => Report::Region(heartbeat.encode_to_vec()),
+                    ToScheduler::AskSplit(ask) => Report::AskSplit(ask.encode_to_vec()),
+                    ToScheduler::ReportSplit(report) => Report::ReportSplit(report.encode_to_vec()),
                 };
                 let bytes = said.encode().into();
                 let channel = Channel::Scheduler;

@@ -1,7 +1,8 @@
-//! A bank: money moves between accounts, and a sum over all of them never changes.
+//! The bank workload: transfers between accounts, whose total balance never changes.
 //!
-//! That is the oldest test of a transaction there is. A sum is read in one snapshot, while transfers go on; if it is not what
-//! the bank began with, a transfer was seen half, or was lost, and the run ends with that.
+//! This is the classic test of transactions. A sum is read in one snapshot while transfers are
+//! running. If it differs from the initial total, a transfer was lost or only partly visible, and
+//! the run ends with an error.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -13,16 +14,16 @@ use super::super::txn::Failed;
 use super::records::uniform;
 use super::run::{Kind, Load, Trouble};
 
-/// What an account begins with.
+/// The initial balance of an account.
 const BALANCE: i64 = 100;
 
-/// The largest transfer.
+/// The maximum amount of a transfer.
 const MOST: i64 = 10;
 
-/// Of a hundred operations so many are sums.
+/// The percentage of sums among the operations.
 const SUMS: u32 = 10;
 
-/// All accounts are between these two.
+/// The range of keys that contains all accounts.
 const ACCOUNTS: (&[u8], &[u8]) = (b"bank/", b"bank0");
 
 fn account(n: u64) -> Vec<u8> {
@@ -45,7 +46,7 @@ impl Load {
         txn.commit().await.map(drop)
     }
 
-    /// An earlier bank may have been larger.
+    /// Deletes the additional accounts of an earlier, larger bank.
     async fn close_accounts(&self) -> Result<(), Failed> {
         loop {
             let mut txn = self.begin().await?;
@@ -83,7 +84,8 @@ impl Load {
         let (from, to) = (account(from), account(to));
         let found = txn.read(&[from.clone(), to.clone()]).await?;
         let (poorer, richer) = (balance(&found, &from)?, balance(&found, &to)?);
-        // Nobody may be in debt, so a transfer may be of nothing: still a transaction, since both accounts are written.
+        // Balances never become negative, so the amount may be 0. This is still a transaction,
+        // because it writes both accounts.
         let amount = amount.min(poorer);
         txn.put(from, (poorer - amount).to_string());
         txn.put(to, (richer + amount).to_string());
@@ -112,6 +114,6 @@ fn balance(found: &BTreeMap<Vec<u8>, Option<Vec<u8>>>, account: &[u8]) -> Result
     let value = found.get(account).and_then(|value| value.as_deref());
     value.and_then(number).ok_or_else(|| {
         let account = String::from_utf8_lossy(account);
-        Failed::Stuck(format!("`{account}` is no account: run without --skip-load"))
+        Failed::Stuck(format!("`{account}` is not an account: run without --skip-load"))
     })
 }

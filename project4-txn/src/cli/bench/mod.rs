@@ -1,27 +1,30 @@
-//! `tinykv bench`: how fast a cluster is, in the manner of YCSB (Cooper et al., 2010), and with a bank.
+//! `tinykv bench`: measures a cluster with the workloads of YCSB (Cooper et al., 2010) and with a
+//! bank.
 //!
-//! A workload has a *load* phase, which writes all records, and a *run* phase, in which a number of clients each do one
-//! operation after the other: as many clients, as many operations under way (a closed loop). So throughput and latency
-//! are two views of one thing, and a slow server is asked less.
+//! A workload has two phases. The *load* phase writes all records. In the *run* phase, each client
+//! executes one operation after the other (a closed loop). So the number of clients is also the
+//! number of concurrent operations. Throughput and latency are therefore two views of the same
+//! result, and a slower server gets fewer requests.
 //!
-//! | workload | operations | which records |
+//! | workload | operations | records |
 //! |---|---|---|
-//! | A | 50% read, 50% update | zipfian: a few are asked for all the time |
+//! | A | 50% read, 50% update | zipfian: a few are used very often |
 //! | B | 95% read, 5% update | zipfian |
 //! | C | read | zipfian |
-//! | D | 95% read, 5% insert | latest: the newer, the more often |
+//! | D | 95% read, 5% insert | latest: newer ones more often |
 //! | E | 95% scan of 1 to 100 records, 5% insert | zipfian |
 //! | F | 50% read, 50% read-modify-write | zipfian |
 //! | bank | transfers between two accounts, 10% sums over all of them | uniform |
 //!
-//! `raw-a` to `raw-f` use the raw calls, `txn-a` to `txn-f` a transaction for each operation. In F, raw, another client may
-//! write between the read and the write, as in YCSB; in a transaction that is a conflict, and the operation begins again.
-//! So it does in the bank. A conflict is counted, and is part of the operation's time.
+//! `raw-a` to `raw-f` use the raw calls. `txn-a` to `txn-f` use one transaction per operation. In
+//! `raw-f`, another client may write between the read and the write, as in YCSB. In a transaction,
+//! also in the bank workload, this is a conflict, and the operation starts again. Conflicts are
+//! counted, and the time of an operation includes all its attempts.
 //!
-//! - [`records`]: keys, values, and which one is next.
-//! - [`mod@run`]: the clients, and what they count.
-//! - [`bank`]: accounts, transfers, sums. A sum that is not what it was at the beginning ends the run: that is no figure.
-//! - [`report`]: the line while it runs, and the table.
+//! - [`records`]: keys, values, and the choice of the next record.
+//! - [`mod@run`]: the clients and their statistics.
+//! - [`bank`]: accounts, transfers and sums. A wrong sum ends the run without a result.
+//! - [`report`]: the progress line and the final table.
 
 mod bank;
 mod operations;
@@ -32,54 +35,60 @@ mod run;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use standalone::server::SecurityFlags;
+
 use super::client::Client;
 use super::show::say;
 use crate::AnyError;
 
 pub use run::{Load, run};
 
-/// How many accounts a bank has.
+/// The default number of accounts.
 const ACCOUNTS: u64 = 1_000;
 
-/// The flags.
+/// The options of `tinykv bench`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {
-    /// raw-a to raw-f, txn-a to txn-f, or bank
+    /// The workload: raw-a to raw-f, txn-a to txn-f, or bank
     workload: Workload,
 
-    /// Where PD is, of any cluster that speaks TiKV's protocol
+    /// The address of PD, of any cluster that supports TiKV's protocol
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2379")]
     pd: String,
 
-    /// How many clients work at the same time
+    /// The certificates of encrypted connections.
+    #[command(flatten)]
+    security: SecurityFlags,
+
+    /// The number of concurrent clients
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=4096))]
     clients: u32,
 
-    /// Stop after so long
+    /// Stop after this many seconds
     #[arg(long, value_name = "S", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     seconds: u64,
 
-    /// Stop after so many operations, if that comes first
+    /// Stop after this many operations, if that comes first
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
 
-    /// How many records, or accounts, there are at the beginning [default: 10000, in the bank 1000]
+    /// The initial number of records or accounts [default: 10000, for the bank 1000]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(2..=1_000_000_000))]
     keys: Option<u64>,
 
-    /// Bytes of a value
+    /// The size of a value, in bytes
     #[arg(long, value_name = "BYTES", default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=1_048_576))]
     value_size: u32,
 
-    /// The records are there already, from an earlier run with as many of them
+    /// Use the records of an earlier run with the same number of records
     #[arg(long)]
     skip_load: bool,
 
-    /// Let a store commit at once what it holds alone (TiKV's 1PC)
+    /// Let a store commit at once if it has all keys of a transaction (TiKV's 1PC)
     #[arg(long)]
     one_pc: bool,
 
-    /// What chance begins with: the same seed asks for the same records
+    /// The seed for random choices; the same seed selects the same records
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
 
@@ -88,18 +97,18 @@ pub struct Args {
     json: bool,
 }
 
-/// What to do.
+/// The workload to run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Workload {
-    /// One of YCSB's, over the raw calls.
+    /// A YCSB workload with raw calls.
     Raw(Mix),
-    /// One of YCSB's, each operation a transaction.
+    /// A YCSB workload with one transaction per operation.
     Txn(Mix),
-    /// Accounts.
+    /// Transfers between accounts.
     Bank,
 }
 
-/// YCSB's letters.
+/// The workloads of YCSB.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mix {
     A,
@@ -134,18 +143,18 @@ impl FromStr for Workload {
 }
 
 impl Args {
-    /// How many records there are at the beginning.
+    /// Returns the initial number of records.
     fn records(&self) -> u64 {
         self.keys.unwrap_or(if self.workload == Workload::Bank { ACCOUNTS } else { 10_000 })
     }
 }
 
-/// Loads, runs, and prints what came out.
+/// Loads the records, runs the workload, and prints the result.
 ///
 /// # Errors
-/// The cluster cannot be reached, nothing at all was done, or the bank has lost or made money.
+/// The cluster cannot be reached, no operation succeeded, or the bank's total has changed.
 pub async fn command(args: Args) -> Result<(), AnyError> {
-    let client = Arc::new(Client::connect(&args.pd).await?);
+    let client = Arc::new(Client::connect(&args.pd, &args.security.read()?).await?);
     let load = Arc::new(Load::new(client.clone(), &args));
     if !args.skip_load {
         let rows = args.records();

@@ -1,4 +1,4 @@
-//! One operation.
+//! Loading records, and single operations.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,20 +15,21 @@ use super::run::{Kind, Load, Progress, Seconds, Trouble};
 use super::{Mix, Workload};
 use crate::AnyError;
 
-/// The longest scan.
+/// The maximum number of records in a scan.
 const SCAN: u32 = 100;
 
-/// Records that go into one request, or transaction, while loading; and the bytes that they may have.
+/// The maximum number of records in one request or transaction while loading, and their maximum
+/// size in bytes.
 const BATCH: (u64, u64) = (64, 64 << 10);
 
-/// How many load at the same time.
+/// The number of concurrent loaders.
 const LOADERS: u64 = 16;
 
 impl Load {
-    /// Writes all records, and tells each second how it goes.
+    /// Writes all records, and reports the progress every second.
     ///
     /// # Errors
-    /// What the first that failed says.
+    /// The error of the first write that failed.
     pub async fn fill(self: &Arc<Self>, tell: impl Fn(Progress)) -> Result<(), AnyError> {
         let batch = (BATCH.1 / (u64::from(self.value_size) + 64)).clamp(1, BATCH.0);
         let written = Arc::new(AtomicU64::new(0));
@@ -36,7 +37,7 @@ impl Load {
         for loader in 0..LOADERS {
             let (load, written) = (self.clone(), written.clone());
             loaders.spawn(async move {
-                // Behind the clients' streams of chance.
+                // Random streams that no client uses.
                 let mut rng = load.rng(u32::MAX - u32::try_from(loader).unwrap_or(0));
                 let mut first = loader * batch;
                 while first < load.records {
@@ -79,7 +80,8 @@ impl Load {
         }
     }
 
-    /// A split that comes in the middle makes a part go to no region: then all go again, one by one.
+    /// Writes pairs region by region. If a region splits meanwhile, its request fails, and its
+    /// pairs are written one by one.
     async fn raw_fill(&self, mut pairs: Vec<(Vec<u8>, Vec<u8>)>) -> Result<(), String> {
         pairs.sort();
         let sized = pairs.into_iter().map(|(key, value)| {
@@ -105,7 +107,7 @@ impl Load {
         Txn::begin(self.client.clone(), self.one_pc).await
     }
 
-    /// Does one operation, and says which.
+    /// Executes one operation and returns its kind.
     pub(super) async fn operation(&self, rng: &mut ChaCha8Rng) -> Result<Kind, Trouble> {
         let mix = match self.workload {
             Workload::Raw(mix) | Workload::Txn(mix) => mix,
@@ -146,7 +148,7 @@ impl Load {
         }
     }
 
-    /// Region by region.
+    /// Scans region by region.
     async fn raw_scan(&self, start: Vec<u8>, limit: u32) -> Result<(), String> {
         let (mut from, mut left) = (start, limit);
         loop {
@@ -165,7 +167,7 @@ impl Load {
         }
     }
 
-    /// Until it is done; whoever comes second in a conflict begins again.
+    /// Executes one operation as a transaction, and repeats it after a conflict.
     async fn transaction(
         &self,
         kind: Kind,

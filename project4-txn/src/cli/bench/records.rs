@@ -1,33 +1,34 @@
-//! Records: their keys and values, and which one is asked for next.
+//! The keys and values of records, and the choice of the next record.
 
 use rand::{Rng as _, RngExt as _};
 use rand_chacha::ChaCha8Rng;
 use rand_distr::{Distribution as _, Zipf};
 
-/// YCSB's constant: the larger, the fewer records get most of the questions.
+/// YCSB's constant for the zipfian distribution. A larger value concentrates the requests on fewer
+/// records.
 const SKEW: f64 = 0.99;
 
-/// The key of the `n`th record. Numbers that are close, and so the popular ones, are far apart as keys: they meet in no
-/// region by accident.
+/// Returns the key of the `n`th record. Popular records have adjacent numbers, but their keys are
+/// far apart, so they do not all belong to one region.
 pub(super) fn key(n: u64) -> Vec<u8> {
     format!("user{:016x}", scramble(n)).into_bytes()
 }
 
-/// FNV-1a, as in YCSB.
+/// Hashes a number with FNV-1a, as YCSB does.
 fn scramble(n: u64) -> u64 {
     n.to_le_bytes().iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
     })
 }
 
-/// A value that does not compress.
+/// Returns a random value, which cannot be compressed.
 pub(super) fn value(rng: &mut ChaCha8Rng, bytes: u32) -> Vec<u8> {
     let mut value = vec![0; bytes as usize];
     rng.fill_bytes(&mut value);
     value
 }
 
-/// A number below `n`: 0 is asked for most often, 1 half as often, and so on.
+/// Returns a number below `n`. 0 is the most frequent, 1 is half as frequent, and so on.
 pub(super) fn zipfian(rng: &mut ChaCha8Rng, n: u64) -> u64 {
     #[expect(clippy::cast_precision_loss, clippy::cast_possible_truncation, clippy::cast_sign_loss)]
     // A rank is between 1 and n, and n is far below 2^52.
@@ -37,12 +38,12 @@ pub(super) fn zipfian(rng: &mut ChaCha8Rng, n: u64) -> u64 {
     }
 }
 
-/// A number below `n`: the last one most often.
+/// Returns a number below `n`. The last one is the most frequent.
 pub(super) fn latest(rng: &mut ChaCha8Rng, n: u64) -> u64 {
     n - 1 - zipfian(rng, n)
 }
 
-/// A number below `n`: each as often as the others.
+/// Returns a number below `n`. All are equally frequent.
 pub(super) fn uniform(rng: &mut ChaCha8Rng, n: u64) -> u64 {
     rng.random_range(0..n)
 }
@@ -53,7 +54,7 @@ mod tests {
 
     use super::*;
 
-    /// How often each of ten records is asked for, of 100,000 questions.
+    /// Returns how often each of ten records is chosen in 100,000 draws.
     fn counts(draw: fn(&mut ChaCha8Rng, u64) -> u64) -> [u32; 10] {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let mut counts = [0; 10];
@@ -67,7 +68,7 @@ mod tests {
     fn the_first_is_popular_and_the_second_half_as_much() {
         let counts = counts(zipfian);
         assert!(counts.is_sorted_by(|a, b| a > b), "{counts:?}");
-        // The sum of 1/k^0.99 for k to 10 is 2.95: a third of all.
+        // The sum of 1/k^0.99 for k from 1 to 10 is 2.95, so record 0 gets a third of all draws.
         assert!((32_000..36_000).contains(&counts[0]), "{counts:?}");
         assert!((16_000..18_500).contains(&counts[1]), "{counts:?}");
     }

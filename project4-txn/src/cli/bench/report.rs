@@ -1,4 +1,4 @@
-//! The line while it runs, and the table.
+//! The progress line and the final table.
 
 use std::fmt::Write as _;
 use std::io::{self, IsTerminal as _, Write as _};
@@ -9,12 +9,13 @@ use serde_json::{Value, json};
 use super::run::{Outcome, Progress};
 use super::{Args, Workload};
 
-/// Says something about the run, where it is in nobody's way.
+/// Prints a message to standard error, so that it does not mix with the result.
 pub(super) fn tell(text: &str) {
     eprintln!("{text}");
 }
 
-/// One line that is written over, or, where there is no terminal, a line each ten seconds.
+/// Prints the progress. In a terminal, it overwrites the line; otherwise, it prints one every ten
+/// seconds.
 pub(super) fn line(progress: Progress) {
     let Progress { elapsed, done, per_second, failed } = progress;
     let seconds = elapsed.as_secs();
@@ -27,14 +28,14 @@ pub(super) fn line(progress: Progress) {
     }
 }
 
-/// After the last [`line()`]: what comes next begins on one of its own.
+/// Ends the progress line of [`line()`].
 pub(super) fn end_of_line() {
     if io::stderr().is_terminal() {
         eprintln!();
     }
 }
 
-/// For people.
+/// Returns the result as a table.
 pub(super) fn table(args: &Args, outcome: &Outcome) -> String {
     let mut text = String::new();
     end_of_line();
@@ -84,7 +85,7 @@ fn row(text: &mut String, name: &str, times: &Histogram<u64>, seconds: f64) {
     let _ = writeln!(text, "{:>9.2}", ms(times.max()));
 }
 
-/// For programs.
+/// Returns the result as JSON.
 #[expect(clippy::cast_precision_loss)] // as above
 pub(super) fn json(args: &Args, outcome: &Outcome) -> Value {
     let seconds = outcome.elapsed.as_secs_f64();
@@ -121,7 +122,7 @@ pub(super) fn json(args: &Args, outcome: &Outcome) -> Value {
 fn all(outcome: &Outcome) -> Histogram<u64> {
     let mut all = Histogram::new(3).expect("3 is between 0 and 5");
     for (_, times) in &outcome.times {
-        // It grows with what is put in.
+        // The histogram resizes itself, so this cannot fail.
         let _ = all.add(times);
     }
     all

@@ -1,4 +1,4 @@
-//! The clients, and what they count.
+//! The clients and their statistics.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -14,7 +14,7 @@ use super::super::client::Client;
 use super::{ACCOUNTS, Args, Workload};
 use crate::AnyError;
 
-/// What clients can do. The order is that of the table.
+/// The kinds of operations, in the order of the final table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     Read,
@@ -27,7 +27,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// All of them.
+    /// All kinds.
     pub const ALL: [Kind; 7] = [
         Kind::Read,
         Kind::Update,
@@ -38,7 +38,7 @@ impl Kind {
         Kind::Sum,
     ];
 
-    /// As it stands in the table.
+    /// Returns the name of the kind for the table.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Read => "read",
@@ -52,15 +52,15 @@ impl Kind {
     }
 }
 
-/// Why an operation failed.
+/// The reason why an operation failed.
 pub enum Trouble {
-    /// It counts, and the next one begins.
+    /// The failure is counted, and the client continues.
     Error(String),
-    /// The database is wrong: nothing that comes after this is worth anything.
+    /// The database has returned wrong data, so the run must end.
     Wrong(String),
 }
 
-/// What to do, with what all clients share.
+/// The configuration of a run, and the state that all clients share.
 pub struct Load {
     pub(super) client: Arc<Client>,
     pub(super) workload: Workload,
@@ -70,9 +70,9 @@ pub struct Load {
     pub(super) value_size: u32,
     pub(super) one_pc: bool,
     pub(super) seed: u64,
-    /// At the beginning.
+    /// The initial number of records.
     pub(super) records: u64,
-    /// Records now: those that are being inserted count.
+    /// The current number of records, including inserts that are still running.
     pub(super) rows: AtomicU64,
     pub(super) conflicts: AtomicU64,
     done: AtomicU64,
@@ -80,35 +80,35 @@ pub struct Load {
     stop: AtomicBool,
 }
 
-/// What has happened so far.
+/// The progress of a run.
 #[derive(Debug, Clone, Copy)]
 pub struct Progress {
-    /// Since the beginning.
+    /// The time since the start.
     pub elapsed: Duration,
-    /// Operations that are done.
+    /// The number of successful operations.
     pub done: u64,
-    /// Operations a second, since the last look.
+    /// The number of operations per second since the last report.
     pub per_second: f64,
-    /// Operations that failed.
+    /// The number of failed operations.
     pub failed: u64,
 }
 
-/// What came out.
+/// The result of a run.
 pub struct Outcome {
-    /// How long the clients worked.
+    /// The duration of the run.
     pub elapsed: Duration,
-    /// Times of what was done, in microseconds, for those kinds that were.
+    /// The durations of successful operations in microseconds, for each kind that occurred.
     pub times: Vec<(Kind, Histogram<u64>)>,
-    /// Operations that failed.
+    /// The number of failed operations.
     pub failed: u64,
-    /// What the first of them said.
+    /// The text of the first error.
     pub first_error: Option<String>,
-    /// Transactions that began again because another was faster.
+    /// The number of transactions that were repeated after a conflict.
     pub conflicts: u64,
 }
 
 impl Load {
-    /// What the flags say.
+    /// Creates a run from the options.
     pub fn new(client: Arc<Client>, args: &Args) -> Load {
         Load {
             client,
@@ -128,7 +128,7 @@ impl Load {
         }
     }
 
-    /// A bank that runs until [`end`](Self::end).
+    /// Creates a bank that runs until [`end`](Self::end).
     pub fn bank(client: Arc<Client>, clients: u32) -> Load {
         Load {
             client,
@@ -148,7 +148,7 @@ impl Load {
         }
     }
 
-    /// The clients do what they are at, and no more.
+    /// Stops the clients after their current operations.
     pub fn end(&self) {
         self.stop.store(true, Ordering::Relaxed);
     }
@@ -158,7 +158,7 @@ impl Load {
         enough || self.stop.load(Ordering::Relaxed)
     }
 
-    /// The source of chance of one client.
+    /// Returns the random generator of one client.
     pub(super) fn rng(&self, client: u32) -> ChaCha8Rng {
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
         rng.set_stream(client.into());
@@ -166,11 +166,11 @@ impl Load {
     }
 }
 
-/// A look each second.
+/// A timer that reports the progress every second.
 pub(super) struct Seconds {
     ticks: Interval,
     began: Instant,
-    /// When the last look was, and what had been done then.
+    /// The time of the last report, and the number of successful operations at that time.
     last: (Instant, u64),
 }
 
@@ -182,32 +182,33 @@ impl Seconds {
         Seconds { ticks, began, last: (began, 0) }
     }
 
-    /// When it is time for the next look.
+    /// Waits for the next report.
     pub(super) async fn next(&mut self) {
         self.ticks.tick().await;
     }
 
-    /// What has happened, if so many operations are done now, and so many failed.
+    /// Creates a report from the current numbers of successful and failed operations.
     pub(super) fn look(&mut self, done: u64, failed: u64) -> Progress {
         let now = Instant::now();
-        #[expect(clippy::cast_precision_loss)] // nobody does 2^52 operations in a second
+        #[expect(clippy::cast_precision_loss)] // far below 2^52 operations per second
         let per_second = (done - self.last.1) as f64 / (now - self.last.0).as_secs_f64();
         self.last = (now, done);
         Progress { elapsed: now - self.began, done, per_second, failed }
     }
 }
 
-/// What one client has counted.
+/// The statistics of one client.
 struct Tally {
     times: Vec<Option<Histogram<u64>>>,
     first_error: Option<String>,
     wrong: Option<String>,
 }
 
-/// Runs the clients until the time or the count is over, and tells each second how it goes.
+/// Runs the clients until the time or the number of operations is reached, and reports the progress
+/// every second.
 ///
 /// # Errors
-/// The database is wrong, or nothing at all was done.
+/// The database has returned wrong data, or no operation succeeded.
 pub async fn run(load: &Arc<Load>, tell: impl Fn(Progress)) -> Result<Outcome, AnyError> {
     let began = Instant::now();
     let mut clients = JoinSet::new();
@@ -259,7 +260,7 @@ fn gather(load: &Load, tallies: Vec<Tally>, elapsed: Duration) -> Result<Outcome
         times.extend(all.map(|all| (kind, all)));
     }
     if times.is_empty() {
-        let why = first_error.unwrap_or_else(|| "there was no time".into());
+        let why = first_error.unwrap_or_else(|| "the time was too short".into());
         return Err(format!("not one operation was done: {why}").into());
     }
     let failed = load.failed.load(Ordering::Relaxed);
@@ -267,7 +268,7 @@ fn gather(load: &Load, tallies: Vec<Tally>, elapsed: Duration) -> Result<Outcome
     Ok(Outcome { elapsed, times, failed, first_error, conflicts })
 }
 
-/// One client: one operation after the other.
+/// Runs one client, which executes one operation after the other.
 async fn work(load: Arc<Load>, n: u32) -> Tally {
     let mut rng = load.rng(n);
     let mut tally = Tally { times: vec![None; Kind::ALL.len()], first_error: None, wrong: None };
@@ -276,7 +277,8 @@ async fn work(load: Arc<Load>, n: u32) -> Tally {
         match load.operation(&mut rng).await {
             Ok(kind) => {
                 let micros = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
-                // Three digits, from a microsecond up. It grows with what is put in, so that nothing can fail.
+                // Three significant digits, from one microsecond up. The histogram resizes itself,
+                // so this cannot fail.
                 let times = tally.times[kind as usize].get_or_insert_with(three_digits);
                 let _ = times.record(micros.max(1));
                 load.done.fetch_add(1, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! Regions, stores, and what is done about them.
+//! The commands that show and change regions and stores.
 
 use std::collections::BTreeMap;
 use std::num::IntErrorKind;
@@ -25,7 +25,7 @@ impl Session {
             Ok(id) if !raw => self.client.pd().region_by_id(id).await?,
             Err(why) if !raw && *why.kind() == IntErrorKind::PosOverflow => {
                 return Err(
-                    format!("no region has the id {wanted}: {} is the largest", u64::MAX).into()
+                    format!("no region has the id {wanted}: ids end at {}", u64::MAX).into()
                 );
             }
             _ if raw => self.client.pd().region_at(&bytes(wanted)?).await?,
@@ -38,7 +38,7 @@ impl Session {
         Ok(())
     }
 
-    /// All of them, in order.
+    /// Returns all regions, in order.
     async fn regions(&self) -> Result<Vec<GetRegionResponse>, AnyError> {
         let mut regions = Vec::new();
         let mut from = Vec::new();
@@ -49,9 +49,11 @@ impl Session {
             };
             let next = region.end_key.to_vec();
             if !next.is_empty() && next <= from {
-                return Err(
-                    format!("PD says that region {} ends before it begins", region.id).into()
-                );
+                return Err(format!(
+                    "PD returned region {} with an end before its start",
+                    region.id
+                )
+                .into());
             }
             from = next;
             regions.push(found);
@@ -100,12 +102,13 @@ impl Session {
         let path = format!("/regions/{region}/{what}/{store}");
         let asked = http::ask("POST", &self.status, &path, None).await;
         let said =
-            asked.map_err(|why| format!("{what} {region} {store} was not taken up: {why}"))?;
+            asked.map_err(|why| format!("{what} {region} {store} was not accepted: {why}"))?;
         say(said)?;
         Ok(())
     }
 
-    /// What only a playground does. Its page has the token that it takes.
+    /// Sends a command that only a playground supports. It needs the token from the playground's
+    /// page.
     pub(super) async fn play(&self, path: &str) -> Result<(), AnyError> {
         let page = http::ask("GET", &self.status, "/", None).await?;
         let token = page
@@ -115,7 +118,7 @@ impl Session {
             .filter(|token| !token.is_empty())
             .ok_or_else(|| {
                 format!(
-                    "the status pages at {} are no playground's: elsewhere, a store is ended where it was started",
+                    "{} is not a playground: stop the store in the terminal in which it was started",
                     self.status
                 )
             })?;
@@ -129,7 +132,7 @@ impl Session {
     pub(super) async fn tso(&self) -> Result<(), AnyError> {
         let ts = self.client.timestamp().await?;
         say(format_args!(
-            "{ts} ({} ms since 1970, and {})",
+            "{ts} ({} ms since 1970, counter {})",
             ts.physical(),
             ts.get() & ((1 << 18) - 1)
         ))?;
@@ -159,7 +162,7 @@ fn describe(found: &GetRegionResponse) -> String {
     )
 }
 
-/// A region's bound as the key that it encodes.
+/// Returns the key that a region's bound encodes, or `none` if there is no bound.
 fn bound(position: &[u8], none: &str) -> String {
     match position {
         [] => none.to_owned(),

@@ -1,4 +1,4 @@
-//! Keys and values: raw, and in transactions.
+//! The commands for keys and values, raw and in transactions.
 
 use proto::kvrpcpb::{RawDeleteRequest, RawGetRequest, RawPutRequest, RawScanRequest};
 
@@ -26,7 +26,7 @@ impl Session {
         said(&self.client.ask(&key, ask).await?.error)
     }
 
-    /// Region by region.
+    /// Scans region by region.
     pub(super) async fn scan(&self, range: Range) -> Result<(), AnyError> {
         let (mut from, end, mut left) = (range.start.0, range.end.0, range.limit);
         while left > 0 {
@@ -57,7 +57,7 @@ impl Session {
                     .into())
             }
             TxnCommand::Begin if self.txn.is_some() => {
-                Err("a transaction is open: `txn commit` or `txn rollback` first".into())
+                Err("a transaction is open: use `txn commit` or `txn rollback` first".into())
             }
             TxnCommand::Begin => {
                 let txn = Txn::begin(self.client.clone(), false).await?;
@@ -100,7 +100,7 @@ impl Session {
         }
     }
 
-    /// Into the open transaction, or into one of its own.
+    /// Writes in the open transaction, or in a new one that is committed at once.
     async fn write(&mut self, write: impl FnOnce(&mut Txn)) -> Result<(), AnyError> {
         if let Some(txn) = &mut self.txn {
             write(txn);
@@ -115,7 +115,7 @@ impl Session {
 async fn commit(txn: Txn) -> Result<(), AnyError> {
     match txn.commit().await? {
         Some(done) => say(format_args!("started at {}, committed at {}", done.start, done.commit))?,
-        None => say("nothing was written, so that there is nothing to commit")?,
+        None => say("nothing was written, so there is nothing to commit")?,
     }
     Ok(())
 }

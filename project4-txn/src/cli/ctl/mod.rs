@@ -1,9 +1,12 @@
-//! `tinykv ctl`: asks a running cluster, and changes it.
+//! `tinykv ctl`: inspects and changes a running cluster.
 //!
-//! One command, as in `tinykv ctl get greeting`; without one a prompt with a history and completion ([`repl`]); or, when
-//! something is piped in, a script of commands, one a line, that ends at the first that fails.
+//! With a command, as in `tinykv ctl get greeting`, the program runs just this command. Without
+//! one, it opens a prompt with history and completion ([`repl`]). If standard input is not a
+//! terminal, the program reads a script from it, with one command per line, and stops at the first
+//! error.
 //!
-//! Keys and values are text. `\xff` stands for a byte, as it is shown.
+//! Keys and values are text. Escapes such as `\xff` stand for bytes, in the input and in the
+//! output.
 
 mod cluster;
 mod data;
@@ -14,29 +17,34 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use clap::Subcommand;
+use standalone::server::SecurityFlags;
 
 use super::client::Client;
 use super::show;
 use super::txn::Txn;
 use crate::AnyError;
 
-/// The flags.
+/// The options of `tinykv ctl`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// Where PD is
+    /// The address of PD
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2379")]
     pd: String,
 
-    /// Where the scheduler's status pages are (for what clients of PD cannot ask)
+    /// The address of the scheduler's status pages, for commands that PD does not support
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2381")]
     status: String,
 
-    /// What to do; nothing: a prompt, or a script from standard input
+    /// The certificates of encrypted connections.
+    #[command(flatten)]
+    security: SecurityFlags,
+
+    /// The command to run [default: a prompt, or a script from standard input]
     #[command(subcommand)]
     command: Option<Command>,
 }
 
-/// A key or a value. `\xff` and its like stand for bytes.
+/// A key or a value. Escapes such as `\xff` stand for bytes.
 #[derive(Debug, Clone, Default)]
 struct Bytes(Vec<u8>);
 
@@ -54,91 +62,93 @@ enum Command {
     Get { key: Bytes },
     /// Write a raw key
     Put { key: Bytes, value: Bytes },
-    /// Remove a raw key
+    /// Delete a raw key
     Delete { key: Bytes },
-    /// Show raw keys and values, from START up to, and without, END
+    /// Show raw keys and values from START (included) to END (excluded)
     Scan(Range),
     /// Work with transactional keys
     #[command(subcommand)]
     Txn(TxnCommand),
-    /// Show every version of a transactional key, and its lock
+    /// Show all versions of a transactional key, and its lock
     Mvcc { key: Bytes },
-    /// Show the region with this id, or that of this transactional key; without either, all
+    /// Show the region with this id or of this transactional key, or all regions
     Region {
         #[arg(value_name = "ID|KEY")]
         key_or_id: Option<String>,
-        /// It is a raw key
+        /// Treat KEY as a raw key
         #[arg(long, requires = "key_or_id")]
         raw: bool,
     },
-    /// Show the stores, and what each has
+    /// Show all stores, with the number of their regions and leaders
     Store,
-    /// Cut the region of a transactional key there
+    /// Split a region at this transactional key
     Split { key: Bytes },
-    /// Let another store's peer lead a region
+    /// Make the peer on another store the leader of a region
     TransferLeader { region: u64, store: u64 },
-    /// Add a peer to a region
+    /// Add a peer on this store to a region
     AddPeer { region: u64, store: u64 },
-    /// Remove a peer from a region
+    /// Remove the peer on this store from a region
     RemovePeer { region: u64, store: u64 },
-    /// Take a timestamp
+    /// Get a timestamp
     Tso,
-    /// In a playground: end a store in order
+    /// In a playground: shut down a store
     StopStore { store: u64 },
-    /// In a playground: end a store at once
+    /// In a playground: kill a store
     KillStore { store: u64 },
-    /// In a playground: start a store again
+    /// In a playground: start a stopped store
     StartStore { store: u64 },
     /// In a playground: add an empty store
     AddStore,
-    /// In a playground: two stores no longer hear each other
+    /// In a playground: cut the link between two stores
     CutLink { store: u64, other: u64 },
-    /// In a playground: they do again
+    /// In a playground: restore the link between two stores
     MendLink { store: u64, other: u64 },
 }
 
-/// From where to where, and how much.
+/// A range of keys, and the maximum number of pairs.
 #[derive(Debug, clap::Args)]
 struct Range {
     #[arg(default_value = "")]
     start: Bytes,
     #[arg(default_value = "")]
     end: Bytes,
-    /// Show so many at most
+    /// The maximum number of pairs to show
     #[arg(long, value_name = "N", default_value_t = 100)]
     limit: u32,
 }
 
 #[derive(Debug, Subcommand)]
 enum TxnCommand {
-    /// Begin a transaction that lasts until commit or rollback (at the prompt, or in a script)
+    /// Begin a transaction, which stays open until commit or rollback (only at the prompt or in a
+    /// script)
     Begin,
-    /// Read a key: in the open transaction, or as of now
+    /// Read a key, in the open transaction or in a new one
     Get { key: Bytes },
-    /// Write a key: in the open transaction, or in one of its own
+    /// Write a key, in the open transaction or in a new one
     Put { key: Bytes, value: Bytes },
-    /// Remove a key: in the open transaction, or in one of its own
+    /// Delete a key, in the open transaction or in a new one
     Delete { key: Bytes },
-    /// Show keys and values, from START up to, and without, END: in the open transaction, or as of now
+    /// Show keys and values from START (included) to END (excluded), in the open transaction or in
+    /// a new one
     Scan(Range),
     /// Commit the open transaction
     Commit,
-    /// Forget the open transaction: nothing of it was written
+    /// Discard the open transaction; its writes were never sent
     Rollback,
 }
 
-/// What commands share.
+/// The state that the commands share.
 struct Session {
     client: Arc<Client>,
     status: String,
     txn: Option<Txn>,
-    /// There will be other commands.
+    /// True if more commands may follow, so that a transaction can stay open.
     lasts: bool,
 }
 
-/// Does what was asked for, and prints the answer.
+/// Runs the command, the prompt or the script, and prints the results.
 pub async fn run(args: Args) -> Result<(), AnyError> {
-    let client = Arc::new(Client::connect(&args.pd).await?);
+    let client = Arc::new(Client::connect(&args.pd, &args.security.read()?).await?);
     let lasts = args.command.is_none();
     let mut session = Session { client, status: args.status, txn: None, lasts };
     let done = match args.command {

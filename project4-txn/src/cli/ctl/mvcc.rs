@@ -1,4 +1,4 @@
-//! `mvcc KEY`: every version of a key, newest first, and its lock.
+//! `mvcc KEY`: shows all versions of a key, from the newest to the oldest, and its lock.
 
 use std::fmt::Write as _;
 
@@ -34,7 +34,7 @@ fn versions(info: &MvccInfo, now: TimeStamp) -> String {
             lock.r#type().as_str_name(),
             ago(began, now),
             show(&lock.primary),
-            if over { ": that is over, whoever meets it finishes it" } else { "" },
+            if over { ": expired, the next reader or writer resolves it" } else { "" },
             if lock.use_async_commit { ", async commit" } else { "" },
         );
     }
@@ -52,7 +52,7 @@ fn versions(info: &MvccInfo, now: TimeStamp) -> String {
     if text.is_empty() { "nothing is stored for this key\n".into() } else { text }
 }
 
-/// How long ago, for people.
+/// Returns the time between two timestamps, in readable units.
 fn ago(then: TimeStamp, now: TimeStamp) -> String {
     let ms = now.physical().saturating_sub(then.physical());
     match ms {
@@ -99,7 +99,7 @@ mod tests {
         let text = versions(&info, TimeStamp::new(at(13_500)));
         assert_eq!(
             text,
-            "locked    by 2359296000 (Put, 4.5 s ago), primary bob, for 3000 ms: that is over, whoever meets it finishes it\n\
+            "locked    by 2359296000 (Put, 4.5 s ago), primary bob, for 3000 ms: expired, the next reader or writer resolves it\n\
              Del       at 1310720000 (8.5 s ago), begun at 1048576000\n\
              Put       at 393216000 (12.0 s ago), begun at 262144000 = \\xff\n"
         );

@@ -1,4 +1,4 @@
-//! The prompt, and scripts.
+//! The prompt and scripts.
 
 use std::io::{self, BufRead as _, IsTerminal as _, Read as _};
 use std::path::PathBuf;
@@ -18,10 +18,11 @@ use super::super::show::say;
 use super::{Command, Session};
 use crate::AnyError;
 
-/// The longest line of a script, in bytes. More than any value may have, also when each byte is written as `\xff`.
+/// The maximum length of a line in a script, in bytes. It is enough for every value, even if each
+/// byte is written as `\xff`.
 const LONGEST: u64 = 16 << 20;
 
-/// A line.
+/// One line of input.
 #[derive(Parser)]
 #[command(name = "", no_binary_name = true, disable_version_flag = true)]
 #[command(override_usage = "COMMAND, or: help COMMAND, exit")]
@@ -30,10 +31,10 @@ struct Line {
     command: Command,
 }
 
-/// Reads commands until there are no more.
+/// Runs commands from standard input until its end.
 ///
 /// # Errors
-/// In a script: that of the first command that failed.
+/// In a script, the error of the first command that fails.
 pub(super) async fn run(session: &mut Session) -> Result<(), AnyError> {
     if io::stdin().is_terminal() { prompt(session).await } else { script(session).await }
 }
@@ -48,7 +49,7 @@ async fn script(session: &mut Session) -> Result<(), AnyError> {
             break;
         }
         if line.len() as u64 == LONGEST {
-            return Err(format!("line {number} has over {LONGEST} bytes").into());
+            return Err(format!("line {number} is longer than {LONGEST} bytes").into());
         }
         let line = String::from_utf8(line).map_err(|_| {
             format!("line {number} is no text: write \\xff for a byte that is none")
@@ -69,12 +70,12 @@ async fn script(session: &mut Session) -> Result<(), AnyError> {
 }
 
 async fn prompt(session: &mut Session) -> Result<(), AnyError> {
-    say("`help` names the commands, the tab key completes them, ctrl-d ends.")?;
+    say("`help` lists the commands, the tab key completes them, ctrl-d exits.")?;
     let mut editor = Editor::<Completion, DefaultHistory>::new()?;
     editor.set_helper(Some(Completion(Line::command())));
     let history = history();
     if let Some(file) = &history {
-        // The first time there is none.
+        // The file is missing on the first start.
         let _ = editor.load_history(file);
     }
     loop {
@@ -93,7 +94,7 @@ async fn prompt(session: &mut Session) -> Result<(), AnyError> {
         }
         let _ = editor.add_history_entry(&line);
         if let Some(file) = &history {
-            // A history that cannot be kept is no reason to stop.
+            // Continue without a history if the file cannot be written.
             let _ = editor.append_history(file);
         }
         match parse(&line) {
@@ -116,7 +117,7 @@ async fn prompt(session: &mut Session) -> Result<(), AnyError> {
     Ok(())
 }
 
-/// A command; none for an empty line or a comment.
+/// Parses a line. Returns `None` for an empty line or a comment.
 fn parse(line: &str) -> Result<Option<Command>, String> {
     let line = line.trim();
     if line.is_empty() || line.starts_with('#') {
@@ -127,7 +128,8 @@ fn parse(line: &str) -> Result<Option<Command>, String> {
     parsed.map_err(|error| error.to_string().trim_end().to_owned())
 }
 
-/// As a shell would, but for the `\`: it belongs to `\xff`. Quotes hold what has blanks.
+/// Splits a line into words like a shell. Quotes keep blanks together. A `\` has no meaning here,
+/// because it belongs to escapes such as `\xff`.
 fn words(line: &str) -> Result<Vec<String>, String> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
@@ -150,12 +152,12 @@ fn words(line: &str) -> Result<Vec<String>, String> {
     }
 }
 
-/// Where commands are remembered.
+/// Returns the path of the file with the history.
 fn history() -> Option<PathBuf> {
     std::env::home_dir().map(|home| home.join(".tinykv_history"))
 }
 
-/// Completes what stands in the help.
+/// Completes the names of commands and options.
 struct Completion(clap::Command);
 
 impl Helper for Completion {}
@@ -181,7 +183,7 @@ impl Completer for Completion {
     }
 }
 
-/// What may come behind these words and begins like this.
+/// Returns the words that can follow `before` and start with `begun`.
 fn candidates(root: &clap::Command, before: &str, begun: &str) -> Vec<String> {
     let mut command = root;
     for word in before.split_whitespace().filter(|word| *word != "help") {

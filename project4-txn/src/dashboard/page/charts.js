@@ -1,4 +1,4 @@
-// Lines over the last three minutes.
+// Line charts of the last three minutes.
 import { el, number, text } from './dom.js';
 
 const LENGTH = 180_000;
@@ -6,7 +6,7 @@ const CHARTS = [
   { title: 'throughput', unit: '/s', digits: 0, lines: [['reads', 'reads'], ['writes', 'writes']] },
   { title: 'latency, reads', unit: ' ms', digits: 1, lines: [['p50', 'reads50'], ['p99', 'reads99']] },
   { title: 'latency, writes', unit: ' ms', digits: 1, lines: [['p50', 'writes50'], ['p99', 'writes99']] },
-  { title: 'timestamps', unit: '/s', digits: 0, lines: [['handed out', 'tso']] },
+  { title: 'timestamps', unit: '/s', digits: 0, lines: [['issued', 'tso']] },
   { title: 'log lag of followers', unit: '', digits: 0, lines: [['entries, all regions', 'lag']] },
   { title: 'locks older than their TTL', unit: '', digits: 0, lines: [['locks', 'locks']] },
 ];
@@ -43,10 +43,10 @@ function draw(figure, chart) {
     lines[n].setAttribute('points', points.map(at).join(' '));
     text(names[n], last[field] === null || last[field] === undefined ? '-' : `${number(last[field], chart.digits)}${chart.unit}`);
   });
-  text(figure.querySelector('.top'), `the upper line is ${number(top)}${chart.unit}`);
+  text(figure.querySelector('.top'), `upper line: ${number(top)}${chart.unit}`);
 }
 
-// 1, 2 or 5 times a power of ten.
+// Returns the next value that is 1, 2 or 5 times a power of ten.
 function nice(value) {
   const power = 10 ** Math.floor(Math.log10(value));
   return [1, 2, 5, 10].map((n) => n * power).find((top) => top >= value);

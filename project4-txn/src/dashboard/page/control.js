@@ -1,4 +1,4 @@
-// Buttons that change something. They exist in the playground only, and send the token that this page was served with.
+// Buttons that change the cluster. They exist only in the playground, and send the token from this page.
 import { el, text } from './dom.js';
 
 export function controls(token, bar, command, result) {
@@ -9,7 +9,7 @@ export function controls(token, bar, command, result) {
   const act = async (path, words) => {
     show(words);
     result.className = '';
-    text(result, 'asked');
+    text(result, 'sent');
     try {
       const answer = await fetch(`/control/${path}`, { method: 'POST', headers: { 'x-tinykv-token': token } });
       const said = (await answer.text()).trim();
@@ -21,7 +21,7 @@ export function controls(token, bar, command, result) {
     }
   };
   const now = (value) => (typeof value === 'function' ? value() : value);
-  // `words` is what one would type behind `tinykv ctl`; or, with a `!`, behind `tinykv`.
+  // `words` are the arguments of `tinykv ctl`; after a `!`, they are the arguments of `tinykv`.
   const button = (label, path, words, style = '') => {
     const typed = () => (now(words).startsWith('!') ? now(words).slice(1) : `ctl ${now(words)}`);
     const preview = () => show(typed());
@@ -36,9 +36,9 @@ export function actions(box, view, control) {
     const words = () => `!bench bank --clients ${clients.value}`;
     box.append(
       el('fieldset', {}, el('legend', {}, 'stores'), control.button('add an empty store', 'stores/add', 'add-store')),
-      el('fieldset', {}, el('legend', {}, 'bank: transfers between 1,000 accounts, and sums that must not change'), clients, ' clients ',
+      el('fieldset', {}, el('legend', {}, 'bank: transfers between 1,000 accounts, whose total must not change'), clients, ' clients ',
         control.button('run', () => `bank/run?clients=${clients.value}`, words), control.button('end', 'bank/end', words), el('b', { id: 'bank', 'aria-live': 'polite' })),
     );
   }
-  text(box.querySelector('#bank'), view.bank || 'no bank yet');
+  text(box.querySelector('#bank'), view.bank || 'not started');
 }

@@ -1,4 +1,4 @@
-// The little that is needed to draw without a library: elements keep their place, and so the focus, from one view to the next.
+// A minimal drawing library. Elements stay in place from one view to the next, so they keep the focus.
 
 export function el(tag, attributes = {}, ...children) {
   const made = document.createElement(tag);
@@ -10,7 +10,7 @@ export function el(tag, attributes = {}, ...children) {
   return made;
 }
 
-// Children of `parent` are made to be one for each item, in order; who has the same key stays the same element.
+// Gives `parent` one child per item, in order. An item with the same key keeps its element.
 export function keyed(parent, items, keyOf, make, fill) {
   const old = new Map([...parent.children].map((child) => [child.dataset.key, child]));
   let place = parent.firstElementChild;
@@ -29,7 +29,7 @@ export function keyed(parent, items, keyOf, make, fill) {
   for (const gone of old.values()) gone.remove();
 }
 
-// Writes only what has changed: a selection by a reader's mouse survives, and a screen reader is not told twice.
+// Changes only different text, so that selections stay and screen readers do not repeat it.
 export function text(node, value) {
   if (node.textContent !== value) node.textContent = value;
 }
@@ -40,7 +40,7 @@ const COLOURS = [
 ];
 const seen = [];
 
-// A store's colour is its for as long as the page is open.
+// A store keeps its colour while the page is open.
 export function paint(node, store) {
   if (store && !seen.includes(store)) seen.push(store);
   const colour = store ? COLOURS[seen.indexOf(store) % COLOURS.length] : null;

@@ -1,4 +1,4 @@
-// What has happened between two views, in words.
+// Describes the changes between two views.
 import { condition } from './stores.js';
 
 export function compare(before, after) {
@@ -11,16 +11,16 @@ export function compare(before, after) {
     if (!was) born(region, before, after, say);
     else changed(was, region, say);
   }
-  // A store's own page: a region can leave it.
-  for (const gone of old.values()) say(`region ${gone.id} is not here any more`);
+  // On a store's own page, regions can disappear.
+  for (const gone of old.values()) say(`region ${gone.id} is no longer on this store`);
   const known = new Map(before.stores.map((store) => [store.id, store]));
   for (const store of after.stores) {
     const was = known.get(store.id);
     if (!was) say(`store ${store.id} has joined`);
     else if (condition(was) !== condition(store)) say(`store ${store.id}: ${condition(was)}, now ${condition(store)}`, condition(store) !== 'alive');
   }
-  for (const [a, b] of after.links) if (!has(before.links, a, b)) say(`stores ${a} and ${b} no longer hear each other`, true);
-  for (const [a, b] of before.links) if (!has(after.links, a, b)) say(`stores ${a} and ${b} hear each other again`);
+  for (const [a, b] of after.links) if (!has(before.links, a, b)) say(`the link between stores ${a} and ${b} is cut`, true);
+  for (const [a, b] of before.links) if (!has(after.links, a, b)) say(`the link between stores ${a} and ${b} is restored`);
   return said;
 }
 
@@ -29,16 +29,16 @@ function has(links, a, b) {
 }
 
 function born(region, before, after, say) {
-  // The left part is the new region: the one to its right was whole before.
+  // The left part of a split is the new region. Its right neighbour existed before.
   const right = after.regions.find((other) => other.start === region.end && region.end !== '');
   const was = right && before.regions.find((other) => other.id === right.id);
-  if (was && was.start !== right.start) say(`region ${right.id} was split at ${right.start}: what is left of it is region ${region.id}`);
+  if (was && was.start !== right.start) say(`region ${right.id} was split at ${right.start}: the left part is region ${region.id}`);
   else say(`region ${region.id} is new, from ${region.start || 'the beginning'}`);
 }
 
 function changed(was, region, say) {
   if (was.leader !== region.leader) {
-    if (region.leader === 0) say(`region ${region.id}: nobody is known to lead it`, true);
+    if (region.leader === 0) say(`region ${region.id}: no known leader`, true);
     else if (was.leader === 0) say(`region ${region.id}: store ${region.leader} leads`);
     else say(`region ${region.id}: store ${was.leader} led, now store ${region.leader}`);
   }
@@ -46,9 +46,9 @@ function changed(was, region, say) {
   for (const peer of region.peers) {
     const before = old.get(peer.id);
     old.delete(peer.id);
-    if (!before) say(`region ${region.id}: store ${peer.store} gets a copy, as a ${peer.role}`);
-    else if (before.role !== peer.role) say(`region ${region.id}: the copy on store ${peer.store} is a ${peer.role} now`);
-    else if (before.state !== 'down' && peer.state === 'down') say(`region ${region.id}: its leader does not hear store ${peer.store}`, true);
+    if (!before) say(`region ${region.id}: new copy on store ${peer.store}, as a ${peer.role}`);
+    else if (before.role !== peer.role) say(`region ${region.id}: the copy on store ${peer.store} is now a ${peer.role}`);
+    else if (before.state !== 'down' && peer.state === 'down') say(`region ${region.id}: the leader cannot reach store ${peer.store}`, true);
   }
-  for (const gone of old.values()) say(`region ${region.id}: the copy on store ${gone.store} is removed`);
+  for (const gone of old.values()) say(`region ${region.id}: the copy on store ${gone.store} was removed`);
 }

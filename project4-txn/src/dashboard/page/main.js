@@ -1,4 +1,4 @@
-// Takes views from the server, and draws them.
+// Receives views from the server and draws them.
 import { actions, controls } from './control.js';
 import { charts, sample } from './charts.js';
 import { compare } from './events.js';
@@ -8,7 +8,7 @@ import { rates, together } from './rates.js';
 import { condition, stores } from './stores.js';
 import { details, strip } from './strip.js';
 
-const EVENTS = 200; // older ones are forgotten
+const EVENTS = 200; // the maximum number of events on the page
 const by = (id) => document.getElementById(id);
 const token = document.querySelector('meta[name="token"]').content;
 const control = token ? controls(token, by('bar'), by('command'), by('result')) : null;
@@ -34,7 +34,7 @@ function draw(view, pace) {
 
 function take(view) {
   meet(view.stores);
-  // Taken first: a view that cannot be drawn must not hold up the next.
+  // Set this first, so that a view that cannot be drawn does not affect the next one.
   const earlier = before;
   before = view;
   const pace = rates(earlier, view);
@@ -49,7 +49,7 @@ function take(view) {
     tso, lag: sum('lag'), locks: sum('old_locks') });
   draw(view, pace);
   charts(by('charts'));
-  where(view.from === 'playground' ? `a playground, cluster ${view.cluster}` : `as the ${view.from} sees it${view.cluster ? `, cluster ${view.cluster}` : ''}`, false);
+  where(view.from === 'playground' ? `a playground, cluster ${view.cluster}` : `reported by ${view.from}${view.cluster ? `, cluster ${view.cluster}` : ''}`, false);
   const alive = view.stores.filter((store) => condition(store) === 'alive').length;
   totals({ regions: number(view.regions.length), 'stores alive': `${alive} of ${view.stores.length}`, 'reads/s': number(reads.rate), 'writes/s': number(writes.rate) });
 }
@@ -58,7 +58,7 @@ function note(view, said) {
   const time = new Date(view.at_ms).toTimeString().slice(0, 8);
   for (const one of said) happened.unshift({ ...one, time, n: (happened[0]?.n ?? 0) + 1 });
   happened.length = Math.min(happened.length, EVENTS);
-  const items = happened.length ? happened : [{ n: 0, words: 'nothing, since this page was opened', none: true }];
+  const items = happened.length ? happened : [{ n: 0, words: 'nothing since this page was opened', none: true }];
   keyed(by('events'), items, (item) => item.n, (item) => el('li', { class: item.none ? 'none' : item.bad ? 'bad' : '' }, item.time ? el('time', {}, item.time) : '', item.words));
 }
 
@@ -73,4 +73,4 @@ function where(words, lost) {
 
 const source = new EventSource('/dashboard/events');
 source.onmessage = (message) => take(JSON.parse(message.data));
-source.onerror = () => where('the server does not answer: what you see is old', true);
+source.onerror = () => where('no connection to the server: this data is out of date', true);

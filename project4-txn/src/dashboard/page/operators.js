@@ -1,4 +1,4 @@
-// What the scheduler wants done.
+// The changes that the scheduler makes.
 import { el, keyed } from './dom.js';
 
 export function operators(running, ended, view) {

@@ -1,8 +1,8 @@
-// Counters become rates: what has been added since the last view.
+// Computes rates from counters: the increase since the last view.
 
 const NOTHING = { rate: 0, mean: null, p50: null, p99: null };
 
-// For each store: reads, writes and log commits. `null` before there are two views, and when a store has begun anew.
+// Returns the reads, writes and log commits of each store. Values are `null` until a store has two views, and after it restarts.
 export function rates(before, after) {
   const found = new Map();
   if (!before) return found;
@@ -20,12 +20,12 @@ export function rates(before, after) {
 function between(was, is, seconds) {
   const count = is.count - was.count;
   if (count <= 0 || seconds <= 0) return NOTHING;
-  // What was never measured before had no buckets at all.
+  // A metric without earlier measurements had no buckets.
   const buckets = is.buckets.map(([top, n], i) => [top, n - (was.buckets[i]?.[1] ?? 0)]);
   return { rate: count / seconds, mean: ((is.sum - was.sum) / count) * 1000, p50: quantile(buckets, count, 0.5), p99: quantile(buckets, count, 0.99), count, buckets };
 }
 
-// All stores together.
+// Returns the totals of all stores.
 export function together(found, kind) {
   const all = [...found.values()].map((rate) => rate[kind]).filter((times) => times.buckets);
   if (all.length === 0) return NOTHING;
@@ -35,7 +35,7 @@ export function together(found, kind) {
   return { rate, p50: quantile(buckets, count, 0.5), p99: quantile(buckets, count, 0.99) };
 }
 
-// In milliseconds. Within a bucket all times are taken for spread evenly, as Prometheus does.
+// In milliseconds. Assumes evenly spread times within a bucket, as Prometheus does.
 function quantile(buckets, count, q) {
   const rank = q * count;
   let [bottom, below] = [0, 0];

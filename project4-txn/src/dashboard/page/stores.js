@@ -1,9 +1,9 @@
-// The stores.
+// The cards of the stores.
 import { el, keyed, number, paint, size, text } from './dom.js';
 
 const ROWS = ['regions', 'leads', 'data', 'disk', 'heard', 'reads', 'writes', 'log', 'lag', 'locks'];
 const NAMES = {
-  regions: 'regions', leads: 'of these it leads', data: 'data', disk: 'files, free disk', heard: 'last heartbeat', reads: 'reads, p99',
+  regions: 'regions', leads: 'regions it leads', data: 'data', disk: 'files, free disk', heard: 'last heartbeat', reads: 'reads, p99',
   writes: 'writes, p99', log: 'log fsync, mean', lag: 'log lag of its followers', locks: 'locks older than their TTL',
 };
 
@@ -18,7 +18,7 @@ export function stores(box, view, rates, control) {
     const values = {
       regions: number(store.regions), leads: number(store.leaders), data: size(store.size_mib),
       disk: store.free_mib === null ? '?' : `${size(store.used_mib)}, ${size(store.free_mib)}`,
-      heard: store.silent_ms === null ? 'it is this one' : `${(store.silent_ms / 1000).toFixed(1)} s ago`,
+      heard: store.silent_ms === null ? 'this store' : `${(store.silent_ms / 1000).toFixed(1)} s ago`,
       reads: rate ? pace(rate.reads) : '-', writes: rate ? pace(rate.writes) : '-',
       log: rate && rate.append.mean !== null ? `${number(rate.append.mean, 2)} ms` : '-',
       lag: store.numbers ? `${number(store.numbers.lag)} entries` : '-',
@@ -60,7 +60,7 @@ function make(store, control) {
   return card;
 }
 
-// One button a pair, on the card of the store with the smaller id.
+// One button per pair of stores, on the card of the store with the lower id.
 function links(card, store, view, control) {
   const others = view.stores.filter((other) => other.id > store.id);
   const isCut = (other) => view.links.some(([a, b]) => a === store.id && b === other.id);

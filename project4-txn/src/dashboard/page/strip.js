@@ -1,7 +1,7 @@
-// The key space, and the region that is selected.
+// The key space and the selected region.
 import { el, keyed, number, paint, size, text } from './dom.js';
 
-const MANY = 28; // more regions than that have no room for words
+const MANY = 28; // with more regions, there is no room for labels
 
 export function strip(box, view, selected, choose) {
   box.classList.toggle('dense', view.regions.length > MANY);
@@ -13,7 +13,7 @@ export function strip(box, view, selected, choose) {
     paint(child, region.leader);
     child.style.flexGrow = 2 + Math.sqrt(region.size_mib || 0);
     child.setAttribute('aria-pressed', region.id === selected);
-    const who = led ? `led by store ${region.leader}` : 'nobody is known to lead it';
+    const who = led ? `led by store ${region.leader}` : 'no known leader';
     child.setAttribute('aria-label', `region ${region.id}, from ${key(region.start)} to ${key(region.end, 'the end')}, ${who}, ${size(region.size_mib)}, peers on stores ${region.peers.map((peer) => peer.store).join(', ')}`);
     child.title = `region ${region.id} [${key(region.start)}, ${key(region.end, 'end')}) ${who}`;
     text(child.querySelector('b'), region.tail ? `${region.id} (tail)` : `region ${region.id}`);
@@ -33,7 +33,7 @@ function make(region, choose) {
 
 function flash(child) {
   child.classList.remove('fresh');
-  void child.offsetWidth; // begin the animation anew
+  void child.offsetWidth; // restart the animation
   child.classList.add('fresh');
 }
 
@@ -46,7 +46,7 @@ function drawPeer(dot, peer, region) {
 
 function about(peer, region) {
   const words = [peer.store === region.leader ? 'leads' : peer.role];
-  if (peer.state !== 'ok') words.push(peer.state === 'down' ? 'silent' : 'waits for a snapshot');
+  if (peer.state !== 'ok') words.push(peer.state === 'down' ? 'not reachable' : 'waiting for a snapshot');
   if (peer.lag) words.push(`${number(peer.lag)} entries behind`);
   return words.join(', ');
 }
@@ -55,15 +55,15 @@ function key(bound, none = 'the beginning') {
   return bound === '' ? none : bound;
 }
 
-// What is known of one region; in the playground, with buttons.
+// The details of one region, with buttons in the playground.
 export function details(box, region, view, control) {
   if (!region) {
-    text(box, 'Choose a region to see its peers.');
+    text(box, 'Select a region to see its peers.');
     box.dataset.shown = '';
     return;
   }
   const facts = `region ${region.id}  [${key(region.start)}, ${key(region.end, 'the end')})  epoch ${region.epoch}  ${size(region.size_mib)}`;
-  // Buttons must not be made anew under the reader's finger.
+  // Create the buttons only after a change, so that a click never misses.
   const shown = JSON.stringify([region.id, region.leader, region.peers.map((peer) => [peer.id, peer.role])]);
   if (box.dataset.shown !== shown) {
     box.dataset.shown = shown;
@@ -81,7 +81,7 @@ function regionButtons(region, control) {
   const buttons = el('span', { class: 'buttons' });
   for (const peer of region.peers) {
     if (peer.store !== region.leader && peer.role === 'voter') {
-      buttons.append(control.button(`store ${peer.store} shall lead`, `regions/${region.id}/transfer-leader/${peer.store}`, `transfer-leader ${region.id} ${peer.store}`));
+      buttons.append(control.button(`make store ${peer.store} the leader`, `regions/${region.id}/transfer-leader/${peer.store}`, `transfer-leader ${region.id} ${peer.store}`));
     }
   }
   if (!region.tail) {

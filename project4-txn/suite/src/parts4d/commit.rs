@@ -1,11 +1,11 @@
-//! Phase two.
+//! Tests of phase two: commits.
 
 use proto::errorpb::{Error, StaleCommand};
 use proto::kvrpcpb::{CommitRequest, CommitResponse, CommitTsExpired, KeyError, PrewriteResponse};
 use sim::failure::Outcome as Verdict;
 use sim::harness::Test;
 
-use super::desk::{Asked, Desk, SETTINGS, Sent, World, show, wrong};
+use super::client::{ClientUnderTest, SETTINGS, Sent, StoreRequest, World, show, wrong};
 use super::protocol::{Coordinator, Outcome, What};
 use crate::rows::text;
 
@@ -23,65 +23,72 @@ pub(super) fn tests() -> Vec<Test<Coordinator>> {
 
 fn as_commit(sent: &Sent) -> Verdict<&CommitRequest> {
     match &sent.asked {
-        Asked::Commit(commit) => Ok(commit),
+        StoreRequest::Commit(commit) => Ok(commit),
         _ => Err(wrong("all keys are locked", "KvCommit of the primary", sent.show())),
     }
 }
 
-/// All keys are locked: the primary's commit, and its primary.
-fn all_locked(desk: &mut Desk, keys: &[&[u8]]) -> Verdict<(u64, Sent)> {
-    let (start, sent) = desk.committing(keys)?;
+/// Prewrites these keys successfully. Returns the start timestamp and the commit of the primary.
+fn all_locked(client: &mut ClientUnderTest, keys: &[&[u8]]) -> Verdict<(u64, Sent)> {
+    let (start, sent) = client.committing(keys)?;
     for part in &sent {
-        desk.answer(part, &PrewriteResponse::default())?;
+        client.answer(part, &PrewriteResponse::default())?;
     }
-    Ok((start, desk.one("all keys are locked")?))
+    Ok((start, client.one("all keys are locked")?))
 }
 
-/// The primary's commit was carried out, as it was asked.
+/// The response to a successful commit.
 fn yes(commit: &CommitRequest) -> CommitResponse {
     CommitResponse { commit_version: commit.commit_version, ..Default::default() }
 }
 
-/// When all keys are locked, the primary is committed, at a timestamp that the oracle has given since; and nothing else, until that is
-/// answered. A secondary that is committed while the primary is rolled back by others is half a transaction.
+// graded: 4D after 4D.commit, chapter-4d.md#phase-two
+/// The client commits the primary first, and sends no other commit until the primary's is answered.
+///
+/// The client sends this commit when all keys are locked, at a timestamp that it got after the last
+/// lock. Until the primary is committed, another client may roll it back. If a secondary key were
+/// already committed then, only a part of the transaction would be visible.
 fn the_primary_is_committed_first_and_alone(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let (start, sent) = desk.committing(&[b"n", b"a", b"o"])?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (start, sent) = client.committing(&[b"n", b"a", b"o"])?;
     let mut primary = Vec::new();
     for part in &sent {
-        if let Asked::Prewrite(prewrite) = &part.asked {
+        if let StoreRequest::Prewrite(prewrite) = &part.asked {
             primary = prewrite.primary_lock.to_vec();
         }
-        desk.answer(part, &PrewriteResponse::default())?;
+        client.answer(part, &PrewriteResponse::default())?;
     }
-    let sent = desk.one("all keys are locked")?;
+    let sent = client.one("all keys are locked")?;
     let commit = as_commit(&sent)?;
     let alone = sent.keys() == [primary.clone()];
-    if !alone || commit.start_version != start || commit.commit_version != desk.last_ts() {
+    if !alone || commit.start_version != start || commit.commit_version != client.last_ts() {
         return Err(wrong(
-            "the primary is committed first, and alone",
-            format!("KvCommit [{}] of {start} at {}", text(&primary), desk.last_ts()),
+            "the primary must be committed first, in a request of its own",
+            format!("KvCommit [{}] of {start} at {}", text(&primary), client.last_ts()),
             format!("{} of {} at {}", sent.show(), commit.start_version, commit.commit_version),
         ));
     }
-    desk.expect_open("the primary's commit is on its way")
+    client.expect_open("the primary's commit is on its way")
 }
 
-/// The primary's yes is the moment in which the transaction has happened: the user is told at once. The other keys are committed
-/// in the background, at the same timestamp.
+// graded: 4D after 4D.commit, chapter-4d.md#phase-two
+/// The call returns when the primary is committed, and the client then commits the other keys.
+///
+/// At this moment, the transaction has happened. The other keys are committed in the background, at
+/// the same timestamp.
 fn the_rest_is_committed_when_the_user_knows(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let (start, sent) = all_locked(&mut desk, &[b"a", b"n", b"b", b"z"])?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (start, sent) = all_locked(&mut client, &[b"a", b"n", b"b", b"z"])?;
     let commit = as_commit(&sent)?.clone();
-    desk.answer(&sent, &yes(&commit))?;
-    desk.expect("the primary is committed", &Outcome::Committed(commit.commit_version))?;
-    let rest = desk.sent();
+    client.answer(&sent, &yes(&commit))?;
+    client.expect("the primary is committed", &Outcome::Committed(commit.commit_version))?;
+    let rest = client.sent();
     let mut keys: Vec<Vec<u8>> = sent.keys();
     for part in &rest {
         let other = as_commit(part)?;
         if other.start_version != start || other.commit_version != commit.commit_version {
             return Err(wrong(
-                "the rest is committed as the primary was",
+                "the other keys are committed like the primary",
                 format!("of {start} at {}", commit.commit_version),
                 format!("of {} at {}", other.start_version, other.commit_version),
             ));
@@ -90,26 +97,29 @@ fn the_rest_is_committed_when_the_user_knows(run: &mut World) -> Verdict {
     }
     keys.sort();
     if keys != [b"a".to_vec(), b"b".to_vec(), b"n".to_vec(), b"z".to_vec()] {
-        return Err(wrong("all keys are committed, once", "a, b, n, z", show(&rest)));
+        return Err(wrong("every key is committed once", "a, b, n, z", show(&rest)));
     }
     Ok(())
 }
 
-/// The commit of a secondary meets a region error, after the user was told. It goes on in the background all the same, and
-/// the next transaction may begin meanwhile.
+// graded: 4D after 4D.commit, chapter-4d.md#phase-two
+/// The client commits the secondary keys even if it meets region errors after the call has
+/// returned.
+///
+/// The commits continue in the background. The next transaction may begin in the meantime.
 fn a_secondary_is_committed_where_its_region_went(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let (start, sent) = all_locked(&mut desk, &[b"a", b"n"])?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (start, sent) = all_locked(&mut client, &[b"a", b"n"])?;
     let commit = as_commit(&sent)?.clone();
-    desk.answer(&sent, &yes(&commit))?;
-    let secondary = desk.one("the primary is committed")?;
-    desk.done();
-    desk.begin()?;
-    desk.lead(2, 1);
+    client.answer(&sent, &yes(&commit))?;
+    let secondary = client.one("the primary is committed")?;
+    client.done();
+    client.begin()?;
+    client.lead(2, 1);
     let error = Error { stale_command: Some(StaleCommand {}), ..Default::default() };
-    desk.refuse(&secondary, error)?;
-    desk.wait("the secondary's region has another leader")?;
-    let again = desk.one("the secondary's region has another leader")?;
+    client.refuse(&secondary, error)?;
+    client.wait("the secondary's region has another leader")?;
+    let again = client.one("the secondary's region has another leader")?;
     let other = as_commit(&again)?;
     if again.store != 1 || other.start_version != start || again.keys() != secondary.keys() {
         return Err(wrong(
@@ -121,11 +131,13 @@ fn a_secondary_is_committed_where_its_region_went(run: &mut World) -> Verdict {
     Ok(())
 }
 
-/// A reader was promised that the primary is not committed so early (`commit_ts_expired`): the client takes a new timestamp, and
-/// commits at that.
+// graded: 4D after 4D.commit, chapter-4d.md#phase-two
+/// After a `commit_ts_expired` error, the client commits the primary at a new, higher timestamp.
+///
+/// The store has promised a reader that the transaction commits only after the read.
 fn a_commit_that_is_too_early_gets_a_new_timestamp(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let (_, sent) = all_locked(&mut desk, &[b"a", b"b"])?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (_, sent) = all_locked(&mut client, &[b"a", b"b"])?;
     let first = as_commit(&sent)?.clone();
     let expired = CommitTsExpired {
         start_ts: first.start_version,
@@ -134,69 +146,79 @@ fn a_commit_that_is_too_early_gets_a_new_timestamp(run: &mut World) -> Verdict {
         min_commit_ts: first.commit_version + 1,
     };
     let error = Some(KeyError { commit_ts_expired: Some(expired), ..Default::default() });
-    desk.answer(&sent, &CommitResponse { error, ..Default::default() })?;
-    desk.expect_open("the timestamp was too early")?;
-    let again = desk.one("the timestamp was too early")?;
+    client.answer(&sent, &CommitResponse { error, ..Default::default() })?;
+    client.expect_open("the timestamp was too early")?;
+    let again = client.one("the timestamp was too early")?;
     let second = as_commit(&again)?.clone();
     if second.commit_version <= first.commit_version || again.keys() != sent.keys() {
         return Err(wrong(
-            "a commit that is too early gets a new timestamp",
+            "the commit timestamp was too low",
             format!("KvCommit of the primary above {}", first.commit_version),
             format!("{} at {}", again.show(), second.commit_version),
         ));
     }
-    desk.answer(&again, &yes(&second))?;
-    desk.expect("the second one is carried out", &Outcome::Committed(second.commit_version))
+    client.answer(&again, &yes(&second))?;
+    client.expect("the second commit succeeded", &Outcome::Committed(second.commit_version))
 }
 
-/// The answer to the primary's commit is lost. It is asked again; the store that has carried it out says yes, and tells *when*: the
-/// transaction has happened at that time.
+// graded: 4D after 4D.commit, chapter-4d.md#phase-two
+/// If the commit of the primary gets no answer, the client sends it again.
+///
+/// A store that has already committed the key confirms this, and returns the commit timestamp. The
+/// client must report this timestamp.
 fn a_commit_without_an_answer_is_sent_again(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let (_, sent) = all_locked(&mut desk, &[b"a", b"n"])?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (_, sent) = all_locked(&mut client, &[b"a", b"n"])?;
     let first = as_commit(&sent)?.clone();
-    desk.lose(&sent)?;
-    desk.expect_open("the answer to the primary's commit is lost")?;
-    desk.wait("the answer to the primary's commit is lost")?;
-    let again = desk.one("the answer to the primary's commit is lost")?;
+    client.lose(&sent)?;
+    client.expect_open("the answer to the primary's commit is lost")?;
+    client.wait("the answer to the primary's commit is lost")?;
+    let again = client.one("the answer to the primary's commit is lost")?;
     if as_commit(&again)?.keys != first.keys {
         return Err(wrong("the commit is sent again", sent.show(), again.show()));
     }
-    // It says what has happened, whatever was asked.
-    desk.answer(&again, &yes(&first))?;
-    desk.expect("the first attempt was carried out", &Outcome::Committed(first.commit_version))
+    // The response has the timestamp of the first commit, not that of the repeated request.
+    client.answer(&again, &yes(&first))?;
+    client.expect("the first commit had succeeded", &Outcome::Committed(first.commit_version))
 }
 
-/// No answer to any of the tries. The transaction may have happened, or may happen yet: a message can be on its way for long. The
-/// user hears that nobody knows. To say "aborted" would be a lie, if it has happened; and to roll back would make a
-/// lie of a commit that somebody has seen.
+// graded: 4D after 4D.commit, chapter-4d.md#phase-two
+/// If no commit of the primary is ever answered, the outcome of the transaction is unknown.
+///
+/// The transaction may have committed, or may still do so, because a message can be delayed for a
+/// long time. So the client must not report it as aborted. It must not roll it back either, because
+/// another client may already have seen the commit.
 fn a_commit_that_is_never_answered_is_unknown(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let (_, mut sent) = all_locked(&mut desk, &[b"a", b"n"])?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (_, mut sent) = all_locked(&mut client, &[b"a", b"n"])?;
     for _ in 0..SETTINGS.tries {
         as_commit(&sent)?;
-        desk.lose(&sent)?;
-        if let Some(outcome) = desk.done() {
+        client.lose(&sent)?;
+        if let Some(outcome) = client.done() {
             if !matches!(outcome, Outcome::Unknown(_)) {
                 return Err(wrong("no commit was answered", "Unknown", format!("{outcome:?}")));
             }
-            return desk.silent("nobody knows whether the transaction has happened");
+            return client.silent("the outcome is unknown");
         }
-        desk.wait("the answer to the primary's commit is lost")?;
-        sent = desk.one("the answer to the primary's commit is lost")?;
+        client.wait("the answer to the primary's commit is lost")?;
+        sent = client.one("the answer to the primary's commit is lost")?;
     }
-    Err(wrong("no commit was answered", "five tries, then Unknown", "it goes on"))
+    Err(wrong("no commit was answered", "five tries, then Unknown", "the client continues"))
 }
 
-/// A transaction that only read has promised one moment, and had it. There is nothing to commit.
+// graded: 4D after 4D.commit, chapter-4d.md#phase-two
+/// A commit of a transaction without writes succeeds at once, and sends nothing.
+///
+/// The transaction has read from one snapshot, and there is nothing to commit. The result has the
+/// start timestamp.
 fn a_transaction_without_writes_sends_nothing(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let start = desk.begin()?;
-    desk.get(&[b"a"])?;
-    let sent = desk.one("a key is read")?;
-    desk.answer(&sent, &super::read::pairs(&[]))?;
-    desk.expect("it is absent", &super::read::read(&[(b"a", None)]))?;
-    desk.say(What::Commit)?;
-    desk.silent("a transaction without writes")?;
-    desk.expect("a transaction without writes", &Outcome::Committed(start))
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let start = client.begin()?;
+    client.get(&[b"a"])?;
+    let sent = client.one("a key is read")?;
+    client.answer(&sent, &super::read::pairs(&[]))?;
+    client.expect("the key is absent", &super::read::read(&[(b"a", None)]))?;
+    client.say(What::Commit)?;
+    client.silent("a transaction without writes")?;
+    client.expect("a transaction without writes", &Outcome::Committed(start))
 }

@@ -1,9 +1,9 @@
-//! Keys, by region.
+//! Tests of requests that are split by region.
 
 use sim::failure::Outcome as Verdict;
 use sim::harness::Test;
 
-use super::desk::{Desk, SETTINGS, World, show, wrong};
+use super::client::{ClientUnderTest, SETTINGS, World, show, wrong};
 use super::protocol::Coordinator;
 use crate::rows::text;
 
@@ -15,16 +15,20 @@ pub(super) fn tests() -> Vec<Test<Coordinator>> {
     )
 }
 
-/// A read of keys in three regions is three requests, each to the store that leads the region, with all keys of that region
-/// and no other. A key that is a region's first belongs to that region, and not to the one before. A key that is longer than
-/// eight bytes has its place by its encoding. No key is left out, none is asked for twice.
+// graded: 4D after 4D.group, chapter-4d.md#regions
+/// The client asks the leader of each region for exactly the keys of that region.
+///
+/// A read of keys in three regions needs three requests. The first key of a region belongs to this
+/// region, not to the one before. The region of a key follows from the key's encoding, which
+/// matters for keys of more than eight bytes. No key may be missing, and none may be sent twice.
 fn each_region_is_asked_for_its_own_keys(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    desk.begin()?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
     let keys: [&[u8]; 8] = [b"z", b"a", b"m", b"lzzzzzzzzzzz", b"", b"t", b"szzzzzzzz", b"m\0"];
-    desk.get(&keys)?;
-    // Regions are learned one by one; nobody has answered yet, so all parts are there.
-    let sent = desk.sent();
+    client.get(&keys)?;
+    // The client may look up the regions one by one. No store has answered yet, so all parts are
+    // here.
+    let sent = client.sent();
     let expected: [(u64, Vec<&[u8]>); 3] = [
         (1, vec![b"", b"a", b"lzzzzzzzzzzz"]),
         (2, vec![b"m", b"m\0", b"szzzzzzzz"]),
@@ -34,13 +38,13 @@ fn each_region_is_asked_for_its_own_keys(run: &mut World) -> Verdict {
         let mut there: Vec<Vec<u8>> = sent
             .iter()
             .filter(|sent| sent.store == store)
-            .flat_map(super::desk::Sent::keys)
+            .flat_map(super::client::Sent::keys)
             .collect();
         there.sort();
         if there != wanted {
             let names: Vec<String> = wanted.iter().map(|key| text(key)).collect();
             return Err(wrong(
-                format!("store {store} is not asked for the keys that it leads, once each"),
+                format!("store {store} must be asked once for each key that it leads"),
                 format!("[{}] to store {store}", names.join(" ")),
                 show(&sent),
             ));
@@ -49,14 +53,17 @@ fn each_region_is_asked_for_its_own_keys(run: &mut World) -> Verdict {
     Ok(())
 }
 
-/// A request says which region it is for, in which epoch, and to which peer it speaks. A store that has cut the region since
-/// can refuse it then, where it would otherwise answer for keys that are no longer its own.
+// graded: 4D after 4D.group, chapter-4d.md#regions
+/// Every request names its region, the region's epoch and the peer that it is for.
+///
+/// If the region was split in the meantime, the store can refuse the request. Without the epoch, it
+/// would answer for keys that no longer belong to the region.
 fn a_request_says_which_region_it_means(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    desk.begin()?;
-    desk.get(&[b"n"])?;
-    let sent = desk.one("one key is read")?;
-    let (region, leader) = desk.region(2);
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
+    client.get(&[b"n"])?;
+    let sent = client.one("one key is read")?;
+    let (region, leader) = client.region(2);
     let context = sent.context();
     if context.region_id != 2
         || context.region_epoch != region.region_epoch
@@ -71,18 +78,19 @@ fn a_request_says_which_region_it_means(run: &mut World) -> Verdict {
     Ok(())
 }
 
-/// What the scheduler has said is remembered: a second read of keys in the same regions asks it nothing.
+// graded: 4D after 4D.group, chapter-4d.md#regions
+/// The client does not ask the scheduler again for a region that it knows.
 fn a_region_that_is_known_is_not_asked_for_again(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
     for round in 0..3 {
-        desk.begin()?;
-        desk.get(&[b"a", b"n", b"b", b"o"])?;
-        let sent = desk.sent();
-        if desk.region_asks > 2 || sent.len() != 2 {
+        client.begin()?;
+        client.get(&[b"a", b"n", b"b", b"o"])?;
+        let sent = client.sent();
+        if client.region_asks > 2 || sent.len() != 2 {
             return Err(wrong(
-                format!("read number {} of keys in two regions", round + 1),
-                "two requests, and two questions to the scheduler in all",
-                format!("{}; {} questions", show(&sent), desk.region_asks),
+                format!("read {} of keys in the same two regions", round + 1),
+                "two reads, and two requests to the scheduler in total",
+                format!("{}; {} requests to the scheduler", show(&sent), client.region_asks),
             ));
         }
     }

@@ -1,11 +1,13 @@
-//! Stage 4D in parts: the client's half of Percolator, with the judge in the place of all stores.
+//! Stage 4D in parts: tests of the transaction client, one hole at a time. The judge plays all
+//! stores.
 //!
-//! - [`protocol`]: the vocabulary.
-//! - `desk`: what a test holds in its hands: a client, the requests that it has sent, and three regions.
-//! - the others: the tests, a module per hole. Each one's doc comment is the long form of its failure text.
+//! - [`protocol`]: the messages between judge and client.
+//! - `client`: the client under test, the requests that it has sent, and a map of three regions.
+//! - the other modules: the tests, one module per hole. A test's doc comment is the long form of
+//!   its failure message.
 
+pub(crate) mod client;
 mod commit;
-pub(crate) mod desk;
 mod group;
 mod prewrite;
 pub mod protocol;
@@ -18,7 +20,7 @@ use sim::harness::Test;
 
 use protocol::Coordinator;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Coordinator>> {
     [
         group::tests(),

@@ -1,4 +1,4 @@
-//! Phase one.
+//! Tests of phase one: prewrites.
 
 use proto::kvrpcpb::{
     CheckTxnStatusResponse, Op, PrewriteRequest, PrewriteResponse, ResolveLockResponse,
@@ -6,7 +6,7 @@ use proto::kvrpcpb::{
 use sim::failure::Outcome as Verdict;
 use sim::harness::Test;
 
-use super::desk::{Asked, Desk, SETTINGS, Sent, World, locked, show, wrong};
+use super::client::{ClientUnderTest, SETTINGS, Sent, StoreRequest, World, locked, show, wrong};
 use super::protocol::{Coordinator, Outcome, Settings, What};
 use crate::rows::text;
 
@@ -25,37 +25,41 @@ pub(super) fn tests() -> Vec<Test<Coordinator>> {
 fn prewrites(sent: &[Sent]) -> Vec<&PrewriteRequest> {
     sent.iter()
         .filter_map(|sent| match &sent.asked {
-            Asked::Prewrite(prewrite) => Some(prewrite),
+            StoreRequest::Prewrite(prewrite) => Some(prewrite),
             _ => None,
         })
         .collect()
 }
 
-/// Writes are kept by the client until the commit.
+// graded: 4D after 4D.prewrite, chapter-4d.md#phase-one
+/// The client sends no write to a store before the commit.
 fn nothing_is_sent_before_the_commit(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    desk.begin()?;
-    desk.put(&[b"a", b"n"])?;
-    desk.say(What::Delete(b"z".to_vec()))?;
-    desk.silent("the user has written, and not committed")?;
-    desk.say(What::Commit)?;
-    let sent = desk.sent();
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
+    client.put(&[b"a", b"n"])?;
+    client.say(What::Delete(b"z".to_vec()))?;
+    client.silent("the transaction has writes, but commit was not called")?;
+    client.say(What::Commit)?;
+    let sent = client.sent();
     if prewrites(&sent).len() == 3 {
         return Ok(());
     }
-    Err(wrong("the user commits writes in three regions", "three prewrites", show(&sent)))
+    Err(wrong("a commit of writes in three regions", "three prewrites", show(&sent)))
 }
 
-/// The prewrites go to all regions at once, hold every write once, as it was written last, and all of them name the same primary,
-/// which is one of the keys. Whoever meets one of the locks will ask there.
+// graded: 4D after 4D.prewrite, chapter-4d.md#phase-one
+/// The prewrites contain the last write of each key, and all name the same primary key.
+///
+/// The client sends them to all regions at once. The primary must be one of the written keys. A
+/// client that meets one of the locks checks the status of the transaction there.
 fn all_keys_are_locked_and_name_one_primary(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let start = desk.begin()?;
-    desk.say(What::Put(b"n".to_vec(), b"first".to_vec()))?;
-    desk.put(&[b"n", b"a", b"z", b"b"])?;
-    desk.say(What::Delete(b"b".to_vec()))?;
-    desk.say(What::Commit)?;
-    let sent = desk.sent();
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let start = client.begin()?;
+    client.say(What::Put(b"n".to_vec(), b"first".to_vec()))?;
+    client.put(&[b"n", b"a", b"z", b"b"])?;
+    client.say(What::Delete(b"b".to_vec()))?;
+    client.say(What::Commit)?;
+    let sent = client.sent();
     let all = prewrites(&sent);
     let mut writes: Vec<(Vec<u8>, bool, Vec<u8>)> = all
         .iter()
@@ -67,7 +71,7 @@ fn all_keys_are_locked_and_name_one_primary(run: &mut World) -> Verdict {
     let right = [put(b"a"), (b"b".to_vec(), true, Vec::new()), put(b"n"), put(b"z")];
     if writes != right || all.len() != 3 {
         return Err(wrong(
-            "three regions are prewritten at once",
+            "prewrites in three regions",
             "one prewrite each; in all: put a, delete b, put n, put z",
             format!("{}: {writes:?}", show(&sent)),
         ));
@@ -78,26 +82,30 @@ fn all_keys_are_locked_and_name_one_primary(run: &mut World) -> Verdict {
         let names: Vec<String> = all.iter().map(|prewrite| text(&prewrite.primary_lock)).collect();
         return Err(wrong(
             "all locks name one primary",
-            "the same key, one of the four",
+            "the same one of the four keys",
             names.join(", "),
         ));
     }
     match all.iter().find(|prewrite| prewrite.start_version != start) {
         None => Ok(()),
-        Some(other) => Err(wrong("a lock's owner is its start", start, other.start_version)),
+        Some(other) => Err(wrong("the start_version of a prewrite", start, other.start_version)),
     }
 }
 
-/// Others take an owner for dead when a lock's time to live is over, *counted from the owner's start*. A transaction that has
-/// thought for five seconds before it commits must not be born dead: its locks' lives begin with its age.
+// graded: 4D after 4D.prewrite, chapter-4d.md#phase-one
+/// The time to live of a lock includes the age of its transaction.
+///
+/// Other clients count the time to live *from the start timestamp*. So a transaction that prewrites
+/// after five seconds must add these five seconds. Otherwise, its locks may have expired before
+/// they are written.
 fn a_locks_life_is_counted_from_the_start_of_its_transaction(run: &mut World) -> Verdict {
     for age in [0, 5_000] {
-        let mut desk = Desk::new(run, SETTINGS)?;
-        desk.begin()?;
-        desk.pass(age)?;
-        desk.put(&[b"a"])?;
-        desk.say(What::Commit)?;
-        let sent = desk.sent();
+        let mut client = ClientUnderTest::new(run, SETTINGS)?;
+        client.begin()?;
+        client.pass(age)?;
+        client.put(&[b"a"])?;
+        client.say(What::Commit)?;
+        let sent = client.sent();
         let ttl = prewrites(&sent).first().map_or(0, |prewrite| prewrite.lock_ttl);
         let (low, high) = (SETTINGS.lock_ttl + age, 2 * SETTINGS.lock_ttl + age);
         if !(low..=high).contains(&ttl) {
@@ -111,57 +119,66 @@ fn a_locks_life_is_counted_from_the_start_of_its_transaction(run: &mut World) ->
     Ok(())
 }
 
-/// A prewrite meets the lock of a transaction that has committed and died. It is cleared as a reader's would be, and then that
-/// part is prewritten again. Nobody gives up because of a lock.
+// graded: 4D after 4D.prewrite, chapter-4d.md#phase-one
+/// If a lock blocks a prewrite, the client resolves it and sends the prewrite again.
+///
+/// The owner has committed and died. The client resolves its lock in the same way as a reader does.
+/// A lock is no reason to abort the transaction.
 fn a_lock_in_the_way_of_a_prewrite_is_cleared(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let (_, sent) = desk.committing(&[b"a", b"b"])?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (_, sent) = client.committing(&[b"a", b"b"])?;
     let [first] = &sent[..] else {
         return Err(wrong("two keys of one region", "one prewrite", show(&sent)));
     };
     let errors = vec![locked(b"b", b"z", 77)];
-    desk.answer(first, &PrewriteResponse { errors, ..Default::default() })?;
-    let question = desk.one("a lock is in the way")?;
-    if !matches!(question.asked, Asked::CheckTxnStatus(_)) {
-        return Err(wrong("a lock is in the way", "KvCheckTxnStatus [z]", question.show()));
+    client.answer(first, &PrewriteResponse { errors, ..Default::default() })?;
+    let question = client.one("a lock is in the way")?;
+    if !matches!(question.asked, StoreRequest::CheckTxnStatus(_)) {
+        return Err(wrong("a lock blocks the prewrite", "KvCheckTxnStatus [z]", question.show()));
     }
     let response = CheckTxnStatusResponse { commit_version: 99, ..Default::default() };
-    desk.answer(&question, &response)?;
-    let order = desk.one("its owner has committed")?;
-    desk.answer(&order, &ResolveLockResponse::default())?;
-    let again = desk.one("the lock is gone")?;
+    client.answer(&question, &response)?;
+    let order = client.one("its owner has committed")?;
+    client.answer(&order, &ResolveLockResponse::default())?;
+    let again = client.one("the lock is gone")?;
     if prewrites(std::slice::from_ref(&again)).is_empty() || again.keys() != first.keys() {
         return Err(wrong("the lock is gone", first.show(), again.show()));
     }
-    desk.expect_open("the prewrite is on its way")
+    client.expect_open("the prewrite is on its way")
 }
 
-/// The commit timestamp is asked for when *all* locks are there. Asked for earlier, it could be below the start of a reader that
-/// found a key without a lock, read the old value, and would have to see the new one.
+// graded: 4D after 4D.prewrite, chapter-4d.md#phase-one
+/// The client asks for the commit timestamp only after *all* keys are locked.
+///
+/// An earlier timestamp could be below the start timestamp of a reader. This reader may have found
+/// a key without a lock and read the old value, although its snapshot contains the new one.
 fn the_commit_timestamp_comes_after_all_locks(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let (_, sent) = desk.committing(&[b"a", b"n", b"z"])?;
-    desk.keeps_timestamps = true;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (_, sent) = client.committing(&[b"a", b"n", b"z"])?;
+    client.keeps_timestamps = true;
     for (done, part) in sent.iter().enumerate() {
-        if !desk.kept.is_empty() {
+        if !client.kept.is_empty() {
             return Err(wrong(
-                format!("{done} of 3 regions are locked"),
-                "no question for a commit timestamp",
+                format!("the keys of {done} of 3 regions are locked"),
+                "no request for a commit timestamp",
                 "the oracle was asked",
             ));
         }
-        desk.answer(part, &PrewriteResponse::default())?;
+        client.answer(part, &PrewriteResponse::default())?;
     }
-    if desk.kept.is_empty() {
-        return Err(wrong("all keys are locked", "the oracle is asked", "it is not"));
+    if client.kept.is_empty() {
+        return Err(wrong("all keys are locked", "a request for a timestamp", "none"));
     }
-    desk.silent("the commit timestamp is on its way")
+    client.silent("the commit timestamp is on its way")
 }
 
 const ONE_PC: Settings = Settings { one_pc: true, ..SETTINGS };
 
-/// A commit in one phase is a promise that this one request is the whole transaction: the store writes versions where there would
-/// be locks. It is asked for where all keys lie in one region, and never for a part.
+// graded: 4D after 4D.prewrite, chapter-4d.md#phase-one
+/// The client asks for a one-phase commit only if all keys of the transaction are in one request.
+///
+/// With `try_one_pc`, the store writes commit records instead of locks. So the request must never
+/// contain only a part of the transaction. The client does this only if its settings allow it.
 fn one_phase_is_for_all_or_nothing(run: &mut World) -> Verdict {
     let cases: [(Settings, &[&[u8]], bool); 3] = [
         (ONE_PC, &[b"a", b"b"], true),
@@ -169,8 +186,8 @@ fn one_phase_is_for_all_or_nothing(run: &mut World) -> Verdict {
         (SETTINGS, &[b"a", b"b"], false),
     ];
     for (settings, keys, expected) in cases {
-        let mut desk = Desk::new(run, settings)?;
-        let (_, sent) = desk.committing(keys)?;
+        let mut client = ClientUnderTest::new(run, settings)?;
+        let (_, sent) = client.committing(keys)?;
         let tried: Vec<bool> =
             prewrites(&sent).iter().map(|prewrite| prewrite.try_one_pc).collect();
         if tried.is_empty() || tried.iter().any(|tried| *tried != expected) {
@@ -184,14 +201,17 @@ fn one_phase_is_for_all_or_nothing(run: &mut World) -> Verdict {
     Ok(())
 }
 
-/// The store has committed everything at the timestamp that it tells: the transaction is over, and there is nothing to commit.
+// graded: 4D after 4D.prewrite, chapter-4d.md#phase-one
+/// A one-phase commit ends the transaction: the client sends no commit request.
+///
+/// The response contains the commit timestamp. The store has already committed all keys.
 fn a_transaction_in_one_phase_is_over_with_its_prewrite(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, ONE_PC)?;
-    let (_, sent) = desk.committing(&[b"a", b"b"])?;
+    let mut client = ClientUnderTest::new(run, ONE_PC)?;
+    let (_, sent) = client.committing(&[b"a", b"b"])?;
     let [whole] = &sent[..] else {
         return Err(wrong("two keys of one region", "one prewrite", show(&sent)));
     };
-    desk.answer(whole, &PrewriteResponse { one_pc_commit_ts: 4_242, ..Default::default() })?;
-    desk.expect("the store has committed at 4242", &Outcome::Committed(4_242))?;
-    desk.silent("there is nothing to commit")
+    client.answer(whole, &PrewriteResponse { one_pc_commit_ts: 4_242, ..Default::default() })?;
+    client.expect("the store has committed at 4242", &Outcome::Committed(4_242))?;
+    client.silent("there is nothing to commit")
 }

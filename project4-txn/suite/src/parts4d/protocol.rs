@@ -1,4 +1,4 @@
-//! What the judge says to a client, and what the client says back.
+//! The messages between the judge and the transaction client.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use sim::seam::Protocol;
 
-/// The vocabulary.
+/// The protocol of stage 4D's parts.
 pub struct Coordinator;
 
 impl Protocol for Coordinator {
@@ -14,86 +14,89 @@ impl Protocol for Coordinator {
     type Effect = Effect;
 }
 
-/// A key.
+/// A user key.
 pub type Key = Vec<u8>;
 
-/// How a client behaves. Times in milliseconds.
+/// The settings of a client. Times are in milliseconds.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Settings {
-    /// How long a lock lives.
+    /// The time to live of a lock.
     pub lock_ttl: u64,
-    /// Whether one phase is tried.
+    /// True if the client tries to commit in one phase.
     pub one_pc: bool,
-    /// How often a piece of work is sent.
+    /// The number of times that a request is sent.
     pub tries: u32,
-    /// The first pause, and the longest.
+    /// The first pause between two tries, and the longest one.
     pub pauses: (u64, u64),
 }
 
-/// What the judge says, and when.
+/// An input to the client, with its time.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Input {
     /// The client's clock, in milliseconds.
     pub now: u64,
-    /// What.
+    /// The input.
     pub what: What,
 }
 
-/// What the judge says.
+/// The kinds of inputs.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum What {
-    /// A new client.
+    /// Creates a new client.
     Open(Settings),
-    /// `begin`
+    /// Calls `begin`.
     Begin,
-    /// `get`
+    /// Calls `get` with these keys.
     Get(Vec<Key>),
-    /// `put`
+    /// Calls `put`.
     Put(Key, Vec<u8>),
-    /// `delete`
+    /// Calls `delete`.
     Delete(Key),
-    /// `commit`
+    /// Calls `commit`.
     Commit,
-    /// The answer to a question for a timestamp.
+    /// The answer to [`Effect::AskTimestamp`]: its number, and the timestamp.
     Timestamp(u64, u64),
-    /// The answer to a question for a region: `metapb.Region`, and its leader, `metapb.Peer`.
+    /// The answer to [`Effect::AskRegion`]: its number, the encoded `metapb.Region` and its leader,
+    /// a `metapb.Peer`.
     Region(u64, ByteBuf, ByteBuf),
-    /// A store's response to the RPC of this name.
+    /// A store's answer to [`Effect::Send`]: its number, the name of the RPC and the encoded
+    /// response.
     Response(u64, String, ByteBuf),
-    /// No answer will come.
+    /// The request with this number will get no answer.
     Nothing(u64),
-    /// `tick`
+    /// Calls `tick`, because time has passed.
     Tick,
 }
 
-/// What a call came to.
+/// The result of a call.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// At this timestamp.
+    /// The transaction has begun. Has its start timestamp.
     Began(u64),
-    /// What the keys hold.
+    /// The value of each key, or `None` if it is absent.
     Read(BTreeMap<Key, Option<Vec<u8>>>),
-    /// At this timestamp.
+    /// The transaction has committed. Has its commit timestamp.
     Committed(u64),
-    /// Why.
+    /// The transaction has not committed, and never will. Has the reason.
     Aborted(String),
-    /// Why.
+    /// It is unknown whether the transaction has committed. Has the reason.
     Unknown(String),
-    /// Why.
+    /// The call has failed. Has the reason.
     Failed(String),
 }
 
-/// What the client says.
+/// An effect that the client reports.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Effect {
-    /// It wants a timestamp.
+    /// The client asks for a timestamp. Has the number of the request.
     AskTimestamp(u64),
-    /// It wants the region that has a position.
+    /// The client asks for the region that contains a position. Has the number of the request.
     AskRegion(u64, Vec<u8>),
-    /// It sends a request: number, store, name of the RPC, encoded request.
+    /// The client sends a request: its number, the store, the name of the RPC and the encoded
+    /// request.
     Send(u64, u64, String, ByteBuf),
-    /// The call is over.
+    /// The current call has finished.
     Done(Outcome),
-    /// When it wants a tick. Comes last, after every input.
+    /// The time at which the client needs a tick. This is the last effect of every input.
     WakesAt(Option<u64>),
 }

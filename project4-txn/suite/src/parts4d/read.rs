@@ -1,12 +1,12 @@
-//! Reads without locks.
+//! Tests of reads that meet no locks.
 
 use std::collections::BTreeMap;
 
-use proto::kvrpcpb::{BatchGetResponse, KvPair};
+use proto::kvrpcpb::{BatchGetResponse, KeyError, KvPair};
 use sim::failure::Outcome as Verdict;
 use sim::harness::Test;
 
-use super::desk::{Asked, Desk, SETTINGS, World, wrong};
+use super::client::{ClientUnderTest, SETTINGS, StoreRequest, World, wrong};
 use super::protocol::{Coordinator, Outcome, What};
 
 pub(super) fn tests() -> Vec<Test<Coordinator>> {
@@ -14,6 +14,7 @@ pub(super) fn tests() -> Vec<Test<Coordinator>> {
         a_read_is_put_together_from_its_parts,
         a_read_sees_the_moment_of_its_start,
         own_writes_are_seen,
+        a_refused_read_fails,
     )
 }
 
@@ -27,63 +28,88 @@ pub fn pairs(pairs: &[(&[u8], &[u8])]) -> BatchGetResponse {
     BatchGetResponse { pairs: pairs.iter().map(pair).collect(), ..Default::default() }
 }
 
-/// What a read came to.
+/// The result of a read.
 pub fn read(pairs: &[(&[u8], Option<&[u8]>)]) -> Outcome {
     let pair = |(key, value): &(&[u8], Option<&[u8]>)| (key.to_vec(), value.map(<[u8]>::to_vec));
     Outcome::Read(pairs.iter().map(pair).collect::<BTreeMap<_, _>>())
 }
 
-/// A read of keys in two regions ends when both parts are there, in whatever order they come. A key that no response has is
-/// absent; an empty value is not absent.
+// graded: 4D after 4D.read, chapter-4d.md#reads
+/// A read returns the values of all its keys, in whatever order the regions answer.
+///
+/// The read ends when all parts have arrived. A key that no response contains is absent. A key with
+/// an empty value is not absent.
 fn a_read_is_put_together_from_its_parts(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    desk.begin()?;
-    desk.get(&[b"a", b"b", b"n", b"o"])?;
-    let sent = desk.sent();
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
+    client.get(&[b"a", b"b", b"n", b"o"])?;
+    let sent = client.sent();
     let [left, right] = &sent[..] else {
-        return Err(wrong("keys of two regions", "two requests", super::desk::show(&sent)));
+        return Err(wrong("a read in two regions", "two requests", super::client::show(&sent)));
     };
-    desk.answer(right, &pairs(&[(b"o", b"4")]))?;
-    desk.expect_open("one of two parts is there")?;
-    desk.answer(left, &pairs(&[(b"a", b""), (b"b", b"2")]))?;
+    client.answer(right, &pairs(&[(b"o", b"4")]))?;
+    client.expect_open("one of two parts has arrived")?;
+    client.answer(left, &pairs(&[(b"a", b""), (b"b", b"2")]))?;
     let all: [(&[u8], Option<&[u8]>); 4] =
         [(b"a", Some(b"")), (b"b", Some(b"2")), (b"n", None), (b"o", Some(b"4"))];
-    desk.expect("both parts are there", &read(&all))
+    client.expect("both parts have arrived", &read(&all))
 }
 
-/// All reads of a transaction ask for its start timestamp, however late they come.
+// graded: 4D after 4D.read, chapter-4d.md#reads
+/// Every read of a transaction uses its start timestamp, however late it is.
 fn a_read_sees_the_moment_of_its_start(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let start = desk.begin()?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let start = client.begin()?;
     for key in [b"a", b"z"] {
-        desk.pass(1_000)?;
-        desk.get(&[key])?;
-        let sent = desk.one("a key is read")?;
+        client.pass(1_000)?;
+        client.get(&[key])?;
+        let sent = client.one("a key is read")?;
         match &sent.asked {
-            Asked::BatchGet(get) if get.version == start => {}
-            other => return Err(wrong("a read sees its start", start, format!("{other:?}"))),
+            StoreRequest::BatchGet(get) if get.version == start => {}
+            other => return Err(wrong("a read's timestamp", start, format!("{other:?}"))),
         }
-        desk.answer(&sent, &pairs(&[]))?;
-        desk.expect("it is absent", &read(&[(key, None)]))?;
+        client.answer(&sent, &pairs(&[]))?;
+        client.expect("the key is absent", &read(&[(key, None)]))?;
     }
     Ok(())
 }
 
-/// What the transaction has put or deleted itself, it reads, though no store knows of it yet.
+// graded: 4D after 4D.read, chapter-4d.md#reads
+/// A read fails if a store refuses it.
+///
+/// A store refuses to read below the GC safe point, because versions may be missing there. It would
+/// be wrong to report the keys as absent.
+fn a_refused_read_fails(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
+    client.get(&[b"a", b"z"])?;
+    let error = KeyError { abort: "below the GC safe point".into(), ..Default::default() };
+    let refused = BatchGetResponse { error: Some(error), ..Default::default() };
+    for sent in client.sent() {
+        client.answer(&sent, &refused)?;
+    }
+    match client.done() {
+        Some(Outcome::Failed(_)) => Ok(()),
+        other => Err(wrong("the stores refuse to read", "Failed", format!("{other:?}"))),
+    }
+}
+
+// graded: 4D after 4D.read, chapter-4d.md#reads
+/// A transaction reads its own writes and deletions before they are committed.
 fn own_writes_are_seen(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    desk.begin()?;
-    desk.put(&[b"a"])?;
-    desk.say(What::Delete(b"b".to_vec()))?;
-    desk.get(&[b"a", b"b", b"c"])?;
-    for sent in desk.sent() {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
+    client.put(&[b"a"])?;
+    client.say(What::Delete(b"b".to_vec()))?;
+    client.get(&[b"a", b"b", b"c"])?;
+    for sent in client.sent() {
         let all: Vec<(&[u8], &[u8])> = vec![(b"a", b"old"), (b"b", b"old"), (b"c", b"old")];
         let asked = sent.keys();
         let there: Vec<_> =
             all.into_iter().filter(|(key, _)| asked.iter().any(|k| k == key)).collect();
-        desk.answer(&sent, &pairs(&there))?;
+        client.answer(&sent, &pairs(&there))?;
     }
     let all: [(&[u8], Option<&[u8]>); 3] =
         [(b"a", Some(b"new a")), (b"b", None), (b"c", Some(b"old"))];
-    desk.expect("own writes are seen", &read(&all))
+    client.expect("the transaction has written a and deleted b", &read(&all))
 }

@@ -1,10 +1,10 @@
-//! Region errors: the client's beliefs are out of date.
+//! Tests of region errors: the client's knowledge of the regions is out of date.
 
 use proto::errorpb::{EpochNotMatch, Error, NotLeader, RegionNotFound, StaleCommand};
 use sim::failure::Outcome as Verdict;
 use sim::harness::Test;
 
-use super::desk::{Desk, SETTINGS, World, show, wrong};
+use super::client::{ClientUnderTest, SETTINGS, World, show, wrong};
 use super::protocol::{Coordinator, Outcome};
 
 pub(super) fn tests() -> Vec<Test<Coordinator>> {
@@ -16,41 +16,46 @@ pub(super) fn tests() -> Vec<Test<Coordinator>> {
     )
 }
 
-fn not_leader(desk: &Desk, region: u64, store: Option<u64>) -> Error {
-    let peers = desk.region(region).0.peers;
+fn not_leader(client: &ClientUnderTest, region: u64, store: Option<u64>) -> Error {
+    let peers = client.region(region).0.peers;
     let leader = store.and_then(|store| peers.into_iter().find(|peer| peer.store_id == store));
     let not_leader = Some(NotLeader { region_id: region, leader });
     Error { message: "not the leader".into(), not_leader, ..Default::default() }
 }
 
-/// A store that refuses with `NotLeader` and names the leader is sure of it: the same request goes there at once, without a
-/// pause and without a question to the scheduler.
+// graded: 4D after 4D.refused, chapter-4d.md#regions
+/// If a `NotLeader` error names another leader, the client sends the request there at once.
+///
+/// It does not pause, and does not ask the scheduler.
 fn a_hint_is_followed_at_once(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    desk.begin()?;
-    desk.get(&[b"a"])?;
-    let first = desk.one("one key is read")?;
-    let asks = desk.region_asks;
-    let hint = not_leader(&desk, 1, Some(2));
-    desk.refuse(&first, hint)?;
-    let second = desk.one("the store names another as the leader")?;
-    if second.store != 2 || second.keys() != first.keys() || desk.region_asks != asks {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
+    client.get(&[b"a"])?;
+    let first = client.one("one key is read")?;
+    let asks = client.region_asks;
+    let hint = not_leader(&client, 1, Some(2));
+    client.refuse(&first, hint)?;
+    let second = client.one("the store names another as the leader")?;
+    if second.store != 2 || second.keys() != first.keys() || client.region_asks != asks {
         return Err(wrong(
-            "a hint is followed at once",
+            "the error names store 2 as the leader",
             "the same read, to store 2, and no question to the scheduler",
-            format!("{}; {} questions", second.show(), desk.region_asks - asks),
+            format!("{}; {} requests to the scheduler", second.show(), client.region_asks - asks),
         ));
     }
     Ok(())
 }
 
-/// A region error without a hint, or with one that names whom the client has asked already, says that what is known about the region is out of date. Whoever asks again at once finds the same:
-/// an election takes a moment, and so does the scheduler's learning of it. So: a pause, then the scheduler, then the
-/// store that it names.
+// graded: 4D after 4D.refused, chapter-4d.md#regions
+/// After a region error without a new leader, the client pauses and then asks the scheduler.
+///
+/// The error may name no leader, or the store that has just refused. An election takes a moment,
+/// and so does the report to the scheduler. An immediate retry would find the same state. After the
+/// pause, the client sends the request to the store that the scheduler names.
 fn without_a_hint_the_scheduler_is_asked_after_a_pause(run: &mut World) -> Verdict {
     let plain = |message: &str| Error { message: message.into(), ..Default::default() };
     let nobody = Some(NotLeader { region_id: 1, leader: None });
-    let itself = not_leader(&Desk::new(run, SETTINGS)?, 1, Some(1));
+    let itself = not_leader(&ClientUnderTest::new(run, SETTINGS)?, 1, Some(1));
     let errors = [
         Error { message: "not the leader, store 1 is, said by store 1".into(), ..itself },
         Error { not_leader: nobody, ..plain("not the leader") },
@@ -58,26 +63,26 @@ fn without_a_hint_the_scheduler_is_asked_after_a_pause(run: &mut World) -> Verdi
         Error { stale_command: Some(StaleCommand {}), ..plain("another term") },
     ];
     for (round, error) in (0..).zip(errors) {
-        let mut desk = Desk::new(run, SETTINGS)?;
-        desk.begin()?;
-        desk.get(&[b"a"])?;
-        let first = desk.one("one key is read")?;
-        let (asks, before) = (desk.region_asks, desk.now());
+        let mut client = ClientUnderTest::new(run, SETTINGS)?;
+        client.begin()?;
+        client.get(&[b"a"])?;
+        let first = client.one("one key is read")?;
+        let (asks, before) = (client.region_asks, client.now());
         let store = 1 + (round + 1) % 3;
-        desk.lead(1, store);
-        desk.refuse(&first, error.clone())?;
-        desk.silent("a store has refused, and named no leader")?;
-        desk.wait("a store has refused, and named no leader")?;
-        let again = desk.one("the pause is over")?;
-        if again.store != store || desk.region_asks != asks + 1 || desk.now() == before {
+        client.lead(1, store);
+        client.refuse(&first, error.clone())?;
+        client.silent("a store has refused, and named no leader")?;
+        client.wait("a store has refused, and named no leader")?;
+        let again = client.one("the pause is over")?;
+        if again.store != store || client.region_asks != asks + 1 || client.now() == before {
             return Err(wrong(
-                format!("after {:?}, the scheduler is asked", error.message),
-                format!("a pause, one question to the scheduler, and the read to store {store}"),
+                format!("the scheduler is asked after the error {:?}", error.message),
+                format!("a pause, one request to the scheduler, and the read to store {store}"),
                 format!(
-                    "{} after {} ms and {} questions",
+                    "{} after {} ms and {} requests to the scheduler",
                     again.show(),
-                    desk.now() - before,
-                    desk.region_asks - asks
+                    client.now() - before,
+                    client.region_asks - asks
                 ),
             ));
         }
@@ -85,25 +90,27 @@ fn without_a_hint_the_scheduler_is_asked_after_a_pause(run: &mut World) -> Verdi
     Ok(())
 }
 
-/// A region was cut while the request was on its way. Its keys are now in two regions, on two stores: they are grouped anew,
-/// and none is lost.
+// graded: 4D after 4D.refused, chapter-4d.md#regions
+/// If a region was split, the client groups the keys of the refused request again.
+///
+/// The keys are now in two regions, on two stores. No key may be lost.
 fn a_region_that_was_cut_is_cut_here_too(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    desk.begin()?;
-    desk.get(&[b"a", b"b", b"k"])?;
-    let first = desk.one("three keys of one region are read")?;
-    desk.split_first_region(b"b");
-    let regions = vec![desk.region(4).0, desk.region(1).0];
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
+    client.get(&[b"a", b"b", b"k"])?;
+    let first = client.one("three keys of one region are read")?;
+    client.split_first_region(b"b");
+    let regions = vec![client.region(4).0, client.region(1).0];
     let error = Error {
         message: "another epoch".into(),
         epoch_not_match: Some(EpochNotMatch { current_regions: regions }),
         ..Default::default()
     };
-    desk.refuse(&first, error)?;
-    let mut sent = desk.sent();
+    client.refuse(&first, error)?;
+    let mut sent = client.sent();
     if sent.is_empty() {
-        desk.wait("the region has another epoch")?;
-        sent = desk.sent();
+        client.wait("the region has another epoch")?;
+        sent = client.sent();
     }
     let keys: Vec<(u64, Vec<Vec<u8>>)> =
         sent.iter().map(|sent| (sent.store, sent.keys())).collect();
@@ -118,30 +125,33 @@ fn a_region_that_was_cut_is_cut_here_too(run: &mut World) -> Verdict {
     Ok(())
 }
 
-/// A cluster without a leader is asked again and again, with pauses that become longer; and after the configured number of tries
-/// the user is told, instead of waiting for ever.
+// graded: 4D after 4D.refused, chapter-4d.md#regions
+/// The pauses between tries double, and the number of tries is limited.
+///
+/// Here the region has no leader. After the configured number of tries, the read fails. It must not
+/// wait forever.
 fn pauses_double_and_tries_end(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    desk.begin()?;
-    desk.get(&[b"a"])?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
+    client.get(&[b"a"])?;
     let mut pauses = Vec::new();
     for _ in 0..SETTINGS.tries {
-        let sent = desk.one("a region without a leader")?;
-        let error = not_leader(&desk, 1, None);
-        desk.refuse(&sent, error)?;
-        if let Some(outcome) = desk.done() {
+        let sent = client.one("a region without a leader")?;
+        let error = not_leader(&client, 1, None);
+        client.refuse(&sent, error)?;
+        if let Some(outcome) = client.done() {
             if matches!(outcome, Outcome::Failed(_)) && pauses == [2, 4, 8, 16] {
                 return Ok(());
             }
             return Err(wrong(
-                "five tries, and the user is told",
+                "five tries without a leader",
                 "pauses of 2, 4, 8 and 16 ms, and Failed",
                 format!("pauses of {pauses:?} ms, and {outcome:?}"),
             ));
         }
-        let before = desk.now();
-        desk.wait("a region without a leader")?;
-        pauses.push(desk.now() - before);
+        let before = client.now();
+        client.wait("a region without a leader")?;
+        pauses.push(client.now() - before);
     }
-    Err(wrong("five tries, and the user is told", "Failed", format!("pauses of {pauses:?} ms")))
+    Err(wrong("five tries without a leader", "Failed", format!("pauses of {pauses:?} ms")))
 }

@@ -1,4 +1,4 @@
-//! Giving up.
+//! Tests of transactions that fail.
 
 use proto::errorpb::{Error, StaleCommand};
 use proto::kvrpcpb::{
@@ -7,7 +7,7 @@ use proto::kvrpcpb::{
 use sim::failure::Outcome as Verdict;
 use sim::harness::Test;
 
-use super::desk::{Asked, Desk, SETTINGS, Sent, World, show, wrong};
+use super::client::{ClientUnderTest, SETTINGS, Sent, StoreRequest, World, show, wrong};
 use super::protocol::{Coordinator, Outcome};
 
 pub(super) fn tests() -> Vec<Test<Coordinator>> {
@@ -31,19 +31,20 @@ fn conflict(key: &[u8]) -> PrewriteResponse {
     PrewriteResponse { errors: vec![error], ..Default::default() }
 }
 
-fn is_aborted(desk: &mut Desk, why: &str) -> Verdict {
-    match desk.done() {
+fn is_aborted(client: &mut ClientUnderTest, why: &str) -> Verdict {
+    match client.done() {
         Some(Outcome::Aborted(_)) => Ok(()),
         other => Err(wrong(why, "Aborted", format!("{other:?}"))),
     }
 }
 
-/// All keys are rolled back, for this start, and nothing else is sent.
+/// Passes if `sent` rolls back exactly these keys of the transaction, once each, and contains
+/// nothing else.
 fn all_rolled_back(sent: &[Sent], start: u64, wanted: &[&[u8]]) -> Verdict {
     let mut keys = Vec::new();
     for part in sent {
         match &part.asked {
-            Asked::BatchRollback(rollback) if rollback.start_version == start => {
+            StoreRequest::BatchRollback(rollback) if rollback.start_version == start => {
                 keys.extend(part.keys());
             }
             _ => return Err(wrong("the transaction has failed", "rollbacks only", show(sent))),
@@ -54,100 +55,117 @@ fn all_rolled_back(sent: &[Sent], start: u64, wanted: &[&[u8]]) -> Verdict {
         return Ok(());
     }
     Err(wrong(
-        "the transaction has failed: whatever it may have locked is rolled back",
+        "the transaction has failed, so all keys that it may have locked are rolled back",
         format!("KvBatchRollback of {} keys, once each", wanted.len()),
         show(sent),
     ))
 }
 
-/// Another transaction has committed one of the keys since this one began. It is over: the user hears so, and what it has locked
-/// elsewhere is rolled back in the background, so that nobody has to wait for the end of the locks' lives.
+// graded: 4D after 4D.rollback, chapter-4d.md#giving-up
+/// A write conflict aborts the transaction, and the client rolls back all its keys.
+///
+/// Another transaction has committed one of the keys since this one began. The call returns at
+/// once. The rollbacks run in the background, so that other clients need not wait until the locks
+/// expire.
 fn a_conflict_ends_the_transaction(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let (start, sent) = desk.committing(&[b"a", b"n"])?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (start, sent) = client.committing(&[b"a", b"n"])?;
     let [left, right] = &sent[..] else {
-        return Err(wrong("keys of two regions", "two prewrites", show(&sent)));
+        return Err(wrong("a commit in two regions", "two prewrites", show(&sent)));
     };
-    desk.answer(left, &PrewriteResponse::default())?;
-    desk.answer(right, &conflict(b"n"))?;
-    is_aborted(&mut desk, "n was written by another transaction")?;
-    all_rolled_back(&desk.sent(), start, &[b"a", b"n"])
+    client.answer(left, &PrewriteResponse::default())?;
+    client.answer(right, &conflict(b"n"))?;
+    is_aborted(&mut client, "n was written by another transaction")?;
+    all_rolled_back(&client.sent(), start, &[b"a", b"n"])
 }
 
-/// One region has refused; the prewrite of another is still on its way. Its lock would be left if only what was answered were
-/// rolled back: a rollback that comes first leaves a record, and the late prewrite meets it. When its yes comes in the end,
-/// nobody commits anything.
+// graded: 4D after 4D.rollback, chapter-4d.md#giving-up
+/// The client also rolls back keys whose prewrite has not been answered.
+///
+/// One region has refused, and the prewrite in another region is still on its way. If the rollback
+/// arrives first, it leaves a record, and the late prewrite fails. Without this rollback, the lock
+/// would stay. The client ignores prewrite answers that arrive after the end of the transaction.
 fn what_was_never_answered_is_rolled_back_too(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let (start, sent) = desk.committing(&[b"a", b"b", b"n", b"z"])?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (start, sent) = client.committing(&[b"a", b"b", b"n", b"z"])?;
     let [one, two, three] = &sent[..] else {
-        return Err(wrong("keys of three regions", "three prewrites", show(&sent)));
+        return Err(wrong("a commit in three regions", "three prewrites", show(&sent)));
     };
-    desk.answer(one, &conflict(b"a"))?;
-    is_aborted(&mut desk, "a was written by another transaction")?;
-    all_rolled_back(&desk.sent(), start, &[b"a", b"b", b"n", b"z"])?;
-    desk.answer(two, &PrewriteResponse::default())?;
-    desk.answer(three, &conflict(b"z"))?;
-    desk.silent("answers come after the end")?;
-    desk.expect_open("answers come after the end")
+    client.answer(one, &conflict(b"a"))?;
+    is_aborted(&mut client, "a was written by another transaction")?;
+    all_rolled_back(&client.sent(), start, &[b"a", b"b", b"n", b"z"])?;
+    client.answer(two, &PrewriteResponse::default())?;
+    client.answer(three, &conflict(b"z"))?;
+    client.silent("a prewrite is answered after the end")?;
+    client.expect_open("a prewrite is answered after the end")
 }
 
-/// The commit of the primary finds no lock, and no commit: others took the client for dead, and have rolled it back. That is for good,
-/// since the record stays; also if an earlier try of the commit was never answered.
+// graded: 4D after 4D.rollback, chapter-4d.md#giving-up
+/// A transaction is aborted if the commit of its primary finds neither a lock nor a commit.
+///
+/// Other clients took this client for dead and rolled back its transaction. The rollback record
+/// stays, so this result is final. It is also final if an earlier try of the commit got no answer.
 fn a_transaction_that_others_have_rolled_back_is_aborted(run: &mut World) -> Verdict {
     for lost in [false, true] {
-        let mut desk = Desk::new(run, SETTINGS)?;
-        let (_, sent) = desk.committing(&[b"a", b"n"])?;
+        let mut client = ClientUnderTest::new(run, SETTINGS)?;
+        let (_, sent) = client.committing(&[b"a", b"n"])?;
         for part in &sent {
-            desk.answer(part, &PrewriteResponse::default())?;
+            client.answer(part, &PrewriteResponse::default())?;
         }
-        let mut commit = desk.one("all keys are locked")?;
+        let mut commit = client.one("all keys are locked")?;
         if lost {
-            desk.lose(&commit)?;
-            desk.wait("the answer to the primary's commit is lost")?;
-            commit = desk.one("the answer to the primary's commit is lost")?;
+            client.lose(&commit)?;
+            client.wait("the answer to the primary's commit is lost")?;
+            commit = client.one("the answer to the primary's commit is lost")?;
         }
         let error = Some(KeyError { retryable: "no lock".into(), ..Default::default() });
-        desk.answer(&commit, &CommitResponse { error, ..Default::default() })?;
-        is_aborted(&mut desk, "others have rolled the transaction back")?;
+        client.answer(&commit, &CommitResponse { error, ..Default::default() })?;
+        is_aborted(&mut client, "another client has rolled back the transaction")?;
     }
     Ok(())
 }
 
-/// The user has been told, and begins anew; the rollback meets a region error, and goes on, for the old transaction.
+// graded: 4D after 4D.rollback, chapter-4d.md#giving-up
+/// The client finishes a rollback even if the next transaction has already begun.
+///
+/// The call has returned, and the next transaction starts. The rollback meets a region error, and
+/// the client repeats it for the old transaction.
 fn a_rollback_goes_on_behind_the_next_transaction(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let (start, sent) = desk.committing(&[b"a"])?;
-    desk.answer(&sent[0], &conflict(b"a"))?;
-    is_aborted(&mut desk, "a was written by another transaction")?;
-    let rollback = desk.one("the transaction has failed")?;
-    desk.begin()?;
-    desk.put(&[b"b"])?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (start, sent) = client.committing(&[b"a"])?;
+    client.answer(&sent[0], &conflict(b"a"))?;
+    is_aborted(&mut client, "a was written by another transaction")?;
+    let rollback = client.one("the transaction has failed")?;
+    client.begin()?;
+    client.put(&[b"b"])?;
     let error = Error { stale_command: Some(StaleCommand {}), ..Default::default() };
-    desk.refuse(&rollback, error)?;
-    desk.wait("the rollback was refused")?;
-    let again = desk.one("the rollback was refused")?;
+    client.refuse(&rollback, error)?;
+    client.wait("the rollback was refused")?;
+    let again = client.one("the rollback was refused")?;
     all_rolled_back(std::slice::from_ref(&again), start, &[b"a"])?;
-    desk.answer(&again, &BatchRollbackResponse::default())?;
-    desk.silent("the rollback is done")
+    client.answer(&again, &BatchRollbackResponse::default())?;
+    client.silent("the rollback is done")
 }
 
-/// A region has no leader for longer than the client has patience. Nothing was committed, so this is no "unknown": the
-/// transaction is aborted, and whatever is locked is rolled back.
+// graded: 4D after 4D.rollback, chapter-4d.md#giving-up
+/// A transaction is aborted if one of its prewrites is never answered.
+///
+/// A region has no leader for longer than the client waits. No commit was sent, so the outcome is
+/// not unknown. The client rolls back all keys that may be locked.
 fn prewrites_that_cannot_be_sent_end_the_transaction(run: &mut World) -> Verdict {
-    let mut desk = Desk::new(run, SETTINGS)?;
-    let (start, sent) = desk.committing(&[b"a", b"n"])?;
-    desk.answer(&sent[0], &PrewriteResponse::default())?;
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (start, sent) = client.committing(&[b"a", b"n"])?;
+    client.answer(&sent[0], &PrewriteResponse::default())?;
     let mut part = sent[1].clone();
     for _ in 0..SETTINGS.tries {
-        desk.lose(&part)?;
-        let sent = desk.sent();
+        client.lose(&part)?;
+        let sent = client.sent();
         if !sent.is_empty() {
-            is_aborted(&mut desk, "a region cannot be prewritten")?;
+            is_aborted(&mut client, "a prewrite has no answer")?;
             return all_rolled_back(&sent, start, &[b"a", b"n"]);
         }
-        desk.wait("a prewrite has no answer")?;
-        part = desk.one("a prewrite has no answer")?;
+        client.wait("a prewrite has no answer")?;
+        part = client.one("a prewrite has no answer")?;
     }
-    Err(wrong("a region cannot be prewritten", "five tries, then Aborted", "it goes on"))
+    Err(wrong("a prewrite has no answer", "five tries, then Aborted", "no result"))
 }

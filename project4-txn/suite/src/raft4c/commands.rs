@@ -1,4 +1,4 @@
-//! Every command, on many replicas, against maps.
+//! Runs random sequences of all commands on three replicas, and compares the answers with maps.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -17,7 +17,7 @@ use sim::rng::Rng;
 use sim::world::World;
 
 use crate::stage4c::model::{Model, step, transactions};
-use crate::stage4d::config::Town;
+use crate::stage4d::config::ClusterConfig;
 use crate::stage4d::oracle::{COMMANDER, Oracle, Order};
 use crate::world::{Answers, Responds};
 
@@ -28,14 +28,14 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     )
 }
 
-/// What every response says in its first field.
+/// The first field of every response.
 #[derive(Clone, PartialEq, prost::Message)]
 struct RegionErrorOnly {
     #[prost(message, optional, tag = "1")]
     region_error: Option<errorpb::Error>,
 }
 
-/// Three replicas.
+/// A cluster of three replicas.
 struct Replicas<'w, 'a> {
     world: World<'w, 'a>,
     pd: Rc<RefCell<Pd>>,
@@ -48,14 +48,15 @@ impl<'w, 'a> Replicas<'w, 'a> {
         let (pd, order) = (Rc::new(RefCell::new(Pd::new())), Rc::<RefCell<Order>>::default());
         let rng = Rng::fork(run.seed, "commands");
         let dialect = Oracle::beside(pd.clone()).commanded_by(order.clone());
-        let mut setup = Town { doors: 0, ..Town::small() }.setup();
+        let mut setup = ClusterConfig { entry_nodes: 0, ..ClusterConfig::small() }.setup();
         setup.clients.timeout = SECOND;
         setup.clients.deadline = 800 * MS;
         let world = World::new(run, setup, Box::new(dialect))?;
         Ok(Replicas { world, pd, order, rng })
     }
 
-    /// Sends a command to whoever leads; nothing if there is no answer, or it is a region error.
+    /// Sends a command to the leader. Returns `None` if there is no answer or the answer is a
+    /// region error.
     fn attempt<Q: Responds>(&mut self, request: &Q) -> Outcome<Option<Q::Response>> {
         let found = self.pd.borrow().find(b"").map(|(region, leader)| (region.clone(), leader));
         let Some((region, leader)) = found else { return Ok(None) };
@@ -65,7 +66,8 @@ impl<'w, 'a> Replicas<'w, 'a> {
             peer: Some(leader),
             ..Default::default()
         };
-        // All requests have their context in field 1, and what comes later in a message counts.
+        // Every request has its context in field 1. If a field occurs twice, the later one takes
+        // effect.
         let mut bytes = request.encode_to_vec();
         let later = RawGetRequest { context: Some(context), ..Default::default() };
         bytes.extend(later.encode_to_vec());
@@ -75,7 +77,7 @@ impl<'w, 'a> Replicas<'w, 'a> {
         let Some(bytes) = self.order.borrow_mut().answered.take() else { return Ok(None) };
         let nonsense = |e: prost::DecodeError| {
             Failure::broke(
-                "an answer is no message",
+                "an answer does not decode",
                 format!("it answers {}", Q::METHOD),
                 e.to_string(),
             )
@@ -88,7 +90,7 @@ impl<'w, 'a> Replicas<'w, 'a> {
 }
 
 impl Answers for Replicas<'_, '_> {
-    /// Sends it until there is an answer: every command may come twice.
+    /// Sends the command until there is an answer, so the store may receive it more than once.
     fn answered<Q: Responds>(&mut self, request: &Q) -> Outcome<Q::Response> {
         for _ in 0..60 {
             if let Some(response) = self.attempt(request)? {
@@ -97,12 +99,12 @@ impl Answers for Replicas<'_, '_> {
             self.world.run_for(100 * MS)?;
         }
         Err(Failure::broke(
-            "a command is not answered",
+            "a command gets no answer",
             format!(
-                "{} was sent sixty times, to whom the scheduler takes for the leader",
+                "{} was sent 60 times to the leader that the scheduler knows at that time",
                 Q::METHOD
             ),
-            "there was no answer, or a region error each time",
+            "each time, there was no answer or a region error",
         ))
     }
 
@@ -115,15 +117,20 @@ impl Answers for Replicas<'_, '_> {
     }
 }
 
-/// A sequence of commands on three replicas, some of them twice: each answer is what simple maps give. All that a command has
-/// written is there for the next one, and what it has refused is not.
+// graded: 4C after 4C.resolve_lock, chapter-4c.md#on-many-replicas
+/// On three replicas, every command has the answer that simple maps give.
+///
+/// Some commands are sent twice. A command sees all changes of earlier commands. A refused command
+/// changes nothing.
 fn commands_over_raft_do_what_maps_would(run: &mut Run<'_, Cluster>) -> Outcome {
     commands(run, |_| Ok(()))
 }
 
-/// The same while leaders hand over and the power is cut: a command that was computed under one leader is never written under
-/// the next, and whoever gets no answer sends it again, and finds it done or does it now. Two keys of one command are locked
-/// together or not at all.
+// graded: 4C after 4C.resolve_lock, seeds 2, chapter-4c.md#on-many-replicas
+/// Every command takes effect completely or not at all, even across leader changes and power cuts.
+///
+/// A command that was computed under one leader is never written under the next. A client without
+/// an answer sends the command again. The store then finds it done, or runs it.
 fn commands_survive_leaders_and_power_cuts(run: &mut Run<'_, Cluster>) -> Outcome {
     commands(run, |replicas| {
         match replicas.rng.below(6) {

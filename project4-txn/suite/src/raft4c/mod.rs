@@ -1,12 +1,13 @@
-//! The commands of 4A to 4C on the replicated store: three replicas in a simulated world, whose leaders change and whose power
-//! is cut in the middle of the commands.
+//! The commands of 4A to 4C on the replicated store.
+//!
+//! Three replicas run in a simulated world. Leaders change and the power fails while commands run.
 
 mod commands;
 
 use sim::cluster::protocol::Cluster;
 use sim::harness::Test;
 
-/// The tests.
+/// Returns the tests.
 pub fn tests() -> Vec<Test<Cluster>> {
     commands::tests()
 }

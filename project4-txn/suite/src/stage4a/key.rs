@@ -1,4 +1,4 @@
-//! Engine keys. Every one of them is compared to the byte: what is on disk is TiKV's.
+//! Engine keys. The tests compare every byte, because the files on disk have TiKV's format.
 
 use sim::failure::{Failure, Outcome, show};
 use sim::harness::Test;
@@ -16,12 +16,15 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
     )
 }
 
-/// The encoding of a key is TiKV's: groups of eight bytes; behind a full group the marker `ff`; the last group, of
-/// nought to seven bytes, padded with zeros, behind it `f7` plus the number of real bytes. In front of it all stands
-/// the letter `x`.
+// graded: 4A after 4A.key, chapter-4a.md#engine-keys
+/// The encoding of a key is TiKV's, byte for byte.
 ///
-/// Hint: there is always a last group, also when the length is a multiple of eight, and then it is all padding. The
-/// empty key has one, too.
+/// After the letter `x` come groups of eight bytes. Each full group is followed by the marker `ff`.
+/// The last group holds zero to seven bytes, padded with zeros, and is followed by `f7` plus the
+/// number of real bytes.
+///
+/// Hint: there is always a last group. If the key's length is a multiple of eight, the last group
+/// is all padding. The empty key has one, too.
 fn a_keys_encoding_is_tikvs_to_the_byte(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let full = [b'x', 1, 2, 3, 4, 5, 6, 7, 8, 255, 0, 0, 0, 0, 0, 0, 0, 0, 247];
@@ -56,10 +59,14 @@ fn draw(store: &mut Store) -> (Vec<u8>, u64) {
     (key, ts)
 }
 
-/// The bytes of engine keys sort by key, and within a key the *newest* version comes first. Then one step forward from
-/// (key, timestamp) is the newest version that a reader at that timestamp may see.
+// graded: 4A after 4A.key, seeds 4, chapter-4a.md#engine-keys
+/// Engine keys sort by key, and the *newest* version of a key comes first.
 ///
-/// Hint: bytes compare from the left. A timestamp has to be inverted (`!ts`) and written with its highest byte first.
+/// So one step forward from (key, timestamp) leads to the newest version that a reader at that
+/// timestamp may see.
+///
+/// Hint: bytes compare from the left. Invert the timestamp (`!ts`) and write its highest byte
+/// first.
 fn versions_sort_by_key_and_then_the_newest_first(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..150 {
@@ -83,11 +90,14 @@ fn versions_sort_by_key_and_then_the_newest_first(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// All versions of a key lie together: no version of another key lies between two of them, also if one key begins with
-/// the other. A reader that walks over the versions of `a` would take a version of `a\xff` for one of its own.
+// graded: 4A after 4A.key, chapter-4a.md#engine-keys
+/// No version of another key lies between two versions of a key.
 ///
-/// Hint: this is what the groups and their markers are for. A key followed by a timestamp, without more, does not have
-/// this property.
+/// This also holds if one key is a prefix of the other. Otherwise a reader that walks over the
+/// versions of `a` would take a version of `a\xff` for one of `a`.
+///
+/// Hint: the groups and their markers exist for this reason. A plain key followed by a timestamp
+/// does not have this property.
 fn no_key_gets_between_the_versions_of_another(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let keys: [&[u8]; 6] = [b"a", b"a\x00", b"a\xff", b"a\xff\xff\xff\xff\xff\xff\xff", b"", b"ab"];
@@ -110,7 +120,10 @@ fn no_key_gets_between_the_versions_of_another(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// What was encoded can be decoded: a scan has to give its keys back as the client wrote them.
+// graded: 4A after 4A.key, seeds 2, chapter-4a.md#engine-keys
+/// Decoding an engine key returns the original key and timestamp.
+///
+/// A scan needs this, because it must return the keys as the client wrote them.
 fn an_engine_key_decodes_to_its_key_and_timestamp(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..60 {

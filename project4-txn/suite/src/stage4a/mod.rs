@@ -1,4 +1,4 @@
-//! Stage 4A: keys first, then what a transaction writes, then what a reader finds.
+//! Stage 4A: engine keys, the changes that a transaction collects, and the reader.
 
 mod key;
 mod model;
@@ -10,7 +10,7 @@ use sim::harness::Test;
 
 use crate::protocol::Txn;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Txn>> {
     [key::tests(), txn::tests(), read::tests(), record::tests(), model::tests()]
         .into_iter()

@@ -1,4 +1,4 @@
-//! All questions, against a map.
+//! Compares all questions to the reader with a map of versions.
 
 use serde_bytes::ByteBuf;
 use sim::failure::Outcome;
@@ -13,11 +13,14 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("model.rs": a_reader_finds_what_a_map_of_versions_would)
 }
 
-/// Whatever lies in the storage, each question about each key at each timestamp has the answer that a plain map of
-/// versions gives. The keys begin with each other, the timestamps meet.
+// graded: 4A after 4A.find_record, seeds 4, chapter-4a.md#everything-against-a-map
+/// Every question to a reader has the answer that a plain map of versions gives.
 ///
-/// Hint: when only this test fails, look at the rows of the key that it names, and for the smaller test that should have
-/// caught it.
+/// The content is random. Some keys are prefixes of others, and the timestamps of different
+/// transactions can be equal.
+///
+/// Hint: if only this test fails, look at the rows of the key in the message. Then find the smaller
+/// test that should have caught the mistake.
 fn a_reader_finds_what_a_map_of_versions_would(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let keys: Vec<Vec<u8>> =
@@ -80,12 +83,12 @@ fn a_reader_finds_what_a_map_of_versions_would(run: &mut World) -> Outcome {
                     (Question::Value(ts), bytes),
                     (Question::Record(ts), own.unwrap_or(Fact::Nothing)),
                 ] {
-                    expect(&mut store, key, question, &right, "a map says otherwise")?;
+                    expect(&mut store, key, question, &right, "a map has another result")?;
                 }
             }
             let newest = rows.iter().find(|(_, _, write, _)| write.kind != Kind::Rollback);
             let right = newest.map_or(Fact::Nothing, |(_, at, write, _)| record(*at, write));
-            expect(&mut store, key, Question::NewestCommit, &right, "a map says otherwise")?;
+            expect(&mut store, key, Question::NewestCommit, &right, "a map has another result")?;
         }
     }
     Ok(())

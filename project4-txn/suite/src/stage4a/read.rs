@@ -1,4 +1,4 @@
-//! What a reader finds: locks, records, values.
+//! Reading locks, records and values.
 
 use serde_bytes::ByteBuf;
 use sim::failure::Outcome;
@@ -58,7 +58,10 @@ fn value(value: &[u8]) -> Fact {
     Fact::Bytes(ByteBuf::from(value.to_vec()))
 }
 
-/// Whoever asks for the lock of a key gets it, whosever lock it is; and no other key's.
+// graded: 4A after 4A.seek_write, chapter-4a.md#finding-a-record
+/// A reader finds the lock of a key, no matter which transaction holds it.
+///
+/// It never returns the lock of another key.
 fn the_lock_of_a_key_is_found(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([locked(b"k", b"primary", 10, b"v"), locked(b"kk", b"primary", 11, b"w")])?;
@@ -67,9 +70,10 @@ fn the_lock_of_a_key_is_found(run: &mut World) -> Outcome {
     expect(&mut store, b"kkk", Question::Lock, &Fact::Nothing, "only shorter keys are locked")
 }
 
-/// `seek_write` at a timestamp finds the newest record that was committed at or before it, of any kind.
+// graded: 4A after 4A.seek_write, chapter-4a.md#finding-a-record
+/// `seek_write` finds the newest record that was committed at or before its timestamp, of any kind.
 ///
-/// Hint: a range from `(key, ts)` to the end of the key's versions, and one step.
+/// Hint: open a range from `(key, ts)` to the end of the key's versions, and take one step.
 fn a_seek_finds_the_newest_record_that_is_not_too_new(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 10, 15, b"a"), deleted(b"k", 20, 25), rolled_back(b"k", 30)])?;
@@ -96,9 +100,10 @@ fn a_seek_finds_the_newest_record_that_is_not_too_new(run: &mut World) -> Outcom
     Ok(())
 }
 
-/// A seek on a key without records finds nothing, and not the next key's record.
+// graded: 4A after 4A.seek_write, chapter-4a.md#finding-a-record
+/// A seek never finds the record of another key.
 ///
-/// Hint: a range has an end.
+/// Hint: the range needs an upper bound at the end of the key's versions.
 fn a_seek_stays_with_its_key(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([
@@ -114,8 +119,11 @@ fn a_seek_stays_with_its_key(run: &mut World) -> Outcome {
     expect(&mut store, b"a", question, &Fact::Nothing, "its only record is from 2")
 }
 
-/// A version is visible from the timestamp of its *commit* on. That it was written earlier means nothing: nobody knew
-/// then whether it would ever commit.
+// graded: 4A after 4A.get_value, chapter-4a.md#values
+/// A version is visible from the timestamp of its *commit* on.
+///
+/// The timestamp at which it was written does not matter. At that time, the transaction could still
+/// fail.
 fn a_value_is_found_by_the_time_of_its_commit(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 40, 42, b"v")])?;
@@ -125,7 +133,8 @@ fn a_value_is_found_by_the_time_of_its_commit(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A key that was never written has no value, whatever its neighbours have.
+// graded: 4A after 4A.get_value, chapter-4a.md#values
+/// A key that was never written has no value, whatever its neighbours hold.
 fn an_absent_key_has_no_value(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(&[16, 240], 40, 42, b"v")])?;
@@ -135,8 +144,10 @@ fn an_absent_key_has_no_value(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Of several versions, a reader sees the newest that is not newer than itself. One that was *begun* before the reader
-/// and committed after it is too new.
+// graded: 4A after 4A.get_value, chapter-4a.md#values
+/// A reader sees the newest version whose commit is not later than the read.
+///
+/// A version whose transaction *started* before the read but committed after it is too new.
 fn a_reader_sees_the_newest_version_before_it(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 40, 42, b"old"), committed(b"k", 50, 52, b"new")])?;
@@ -147,7 +158,9 @@ fn a_reader_sees_the_newest_version_before_it(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A deletion is a version, too: whoever reads after it sees nothing, whoever reads before it sees what was there.
+// graded: 4A after 4A.get_value, chapter-4a.md#values
+/// A deletion is a version: reads at or after its commit find nothing, and earlier reads find the
+/// old value.
 fn a_deleted_key_has_no_value_until_it_is_written_again(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([
@@ -163,10 +176,14 @@ fn a_deleted_key_has_no_value_until_it_is_written_again(run: &mut World) -> Outc
     Ok(())
 }
 
-/// The record of a rollback says that a transaction did *not* happen. It changes nothing, so a reader looks past it, at
-/// what was there before. To take it for a deletion would lose the value of every key that somebody once gave up on.
+// graded: 4A after 4A.get_value, chapter-4a.md#values
+/// The record of a rollback does not change what readers see.
 ///
-/// Hint: go on below the record, until there is a Put or a Delete.
+/// It says that a transaction did *not* happen, so a reader continues with the record below it. A
+/// reader that takes it for a deletion loses the value of every key on which a transaction was
+/// rolled back.
+///
+/// Hint: continue below the record until you find a Put or a Delete.
 fn a_rollback_hides_nothing(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 5, 10, b"v"), rolled_back(b"k", 20), rolled_back(b"k", 21)])?;
@@ -183,7 +200,11 @@ fn a_rollback_hides_nothing(run: &mut World) -> Outcome {
     expect(&mut store, b"fresh", Question::Value(30), &Fact::Nothing, "nothing was ever committed")
 }
 
-/// A transaction that only *locked* a key, to keep others out, leaves a record without a value. A reader looks past it.
+// graded: 4A after 4A.get_value, chapter-4a.md#values
+/// A record of kind Lock does not change what readers see.
+///
+/// A transaction leaves such a record if it locked the key only to keep other writers out. The
+/// record has no value.
 fn a_lock_record_hides_nothing(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let lock = Row::Write(b"k".to_vec(), 25, Write::new(Kind::Lock, 20));
@@ -191,24 +212,28 @@ fn a_lock_record_hides_nothing(run: &mut World) -> Outcome {
     expect(&mut store, b"k", Question::Value(30), &value(b"v"), "the record at 25 changes nothing")
 }
 
-/// A Put of an empty value is a Put.
+// graded: 4A after 4A.get_value, chapter-4a.md#values
+/// A key that was set to the empty value has a value.
 ///
-/// Hint: whether there is a value is said by the record's kind, not by the length of the value.
+/// Hint: the record's kind decides whether there is a value, not the value's length.
 fn an_empty_value_is_a_value(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 5, 10, b"v"), committed(b"k", 15, 20, b"")])?;
     expect(&mut store, b"k", Question::Value(30), &value(b""), "it was set to the empty value")
 }
 
-/// A value over 255 bytes stands not in the record, but in `default`, under the timestamp at which it was *written*. The
-/// record knows that timestamp; its own place is under that of the commit.
+// graded: 4A after 4A.get_value, chapter-4a.md#values
+/// A value over 255 bytes is stored in `default`, under the key and its transaction's *start*
+/// timestamp.
+///
+/// The record holds that timestamp. The record itself is stored under the commit timestamp.
 fn a_long_value_lies_under_its_start(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let (old, new) = (vec![1; 300], vec![2; 256]);
     store.load([
         Row::Value(b"k".to_vec(), 10, old.clone()),
         Row::Write(b"k".to_vec(), 20, Write::new(Kind::Put, 10)),
-        // Somebody's who started exactly when the first committed, and has not committed.
+        // A value of a transaction that started at this commit timestamp and has not committed.
         Row::Value(b"k".to_vec(), 20, vec![3; 300]),
         Row::Value(b"k".to_vec(), 25, new.clone()),
         Row::Write(b"k".to_vec(), 30, Write::new(Kind::Put, 25)),

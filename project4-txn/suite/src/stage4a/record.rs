@@ -1,4 +1,4 @@
-//! What is on record about a transaction, and who came last.
+//! The record of a given transaction, and the newest commit of a key.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
@@ -18,10 +18,14 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
     )
 }
 
-/// A retried request has to find out whether its transaction is over already. The record is found by the `start_ts`,
-/// which stands in the record; in its key stands the `commit_ts`, which the asker does not know.
+// graded: 4A after 4A.find_record, chapter-4a.md#what-is-on-record
+/// A transaction's commit record is found by its `start_ts`.
 ///
-/// Hint: from the newest record downwards; below the start there can be nothing of this transaction.
+/// A retried request must find out whether its transaction has already ended. The record's value
+/// contains the `start_ts`. Its key contains the `commit_ts`, which the caller does not know.
+///
+/// Hint: search from the newest record downwards. Below the `start_ts` there are no records of this
+/// transaction.
 fn a_transactions_commit_is_found_by_its_start(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([
@@ -49,7 +53,8 @@ fn a_transactions_commit_is_found_by_its_start(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A rollback lies at its own `start_ts`, whatever has been committed since.
+// graded: 4A after 4A.find_record, chapter-4a.md#what-is-on-record
+/// A transaction's rollback is found at its own `start_ts`, even below later commits.
 fn a_transactions_rollback_is_found(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([rolled_back(b"k", 20), committed(b"k", 25, 30, b"v"), rolled_back(b"k", 40)])?;
@@ -61,10 +66,14 @@ fn a_transactions_rollback_is_found(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Two records cannot lie in one place. If transaction 50 is rolled back on a key that another transaction has committed
-/// at exactly 50, then the commit's record gets a flag instead.
+// graded: 4A after 4A.find_record, chapter-4a.md#what-is-on-record
+/// A rollback is found even if another transaction has committed at the same timestamp.
 ///
-/// Hint: `Write::has_overlapped_rollback`; it is about whoever *started* at the record's commit timestamp.
+/// Two records cannot have the same key and timestamp. If transaction 50 is rolled back on a key
+/// where another transaction has committed at exactly 50, the commit record gets a flag instead.
+///
+/// Hint: check `Write::has_overlapped_rollback`. It refers to the transaction that *started* at the
+/// record's commit timestamp.
 fn an_overlapped_rollback_is_found(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let flagged = Write { overlapped: true, ..Write::put(10, b"v") };
@@ -76,18 +85,20 @@ fn an_overlapped_rollback_is_found(run: &mut World) -> Outcome {
     let why = "10 committed at 50, and 50 was rolled back";
     expect(&mut store, b"k", Question::Record(50), &Fact::RolledBack, why)?;
     expect(&mut store, b"k", Question::Record(10), &record(50, &flagged), why)?;
-    let why = "10 committed at 50, and 50 has not been here";
+    let why = "10 committed at 50, and 50 has no record here";
     expect(&mut store, b"plain", Question::Record(50), &Fact::Nothing, why)
 }
 
-/// Who wants to write has to know who wrote last, also if that was after its own start: that is the very case in which
-/// it must give up.
+// graded: 4A after 4A.find_record, chapter-4a.md#what-is-on-record
+/// `newest_commit` finds the newest commit of a key, even if it is later than the caller's start.
 ///
-/// Hint: from `TimeStamp::MAX`, not from a transaction's timestamp.
+/// Such a commit is a conflict for a writer, so the writer must see it.
+///
+/// Hint: search from `TimeStamp::MAX`, not from a transaction's timestamp.
 fn the_newest_commit_is_found_whoever_asks(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let question = Question::NewestCommit;
-    expect(&mut store, b"k", question, &Fact::Nothing, "there is nothing")?;
+    expect(&mut store, b"k", question, &Fact::Nothing, "there is no record")?;
     store.load([committed(b"k", 40, 42, b"a"), committed(b"k", 50, 52, b"b")])?;
     expect(&mut store, b"k", question, &record(52, &Write::put(50, b"b")), "52 is the newest")?;
     expect(&mut store, b"j", question, &Fact::Nothing, "this key has none")?;
@@ -100,7 +111,10 @@ fn the_newest_commit_is_found_whoever_asks(run: &mut World) -> Outcome {
     expect(&mut store, b"k", question, &right, "a record of kind Lock is a commit")
 }
 
-/// A rollback is no commit: nobody conflicts with somebody who did nothing.
+// graded: 4A after 4A.find_record, chapter-4a.md#what-is-on-record
+/// `newest_commit` skips rollbacks.
+///
+/// A rolled-back transaction has written nothing, so it cannot conflict with another one.
 fn the_newest_commit_is_no_rollback(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([rolled_back(b"k", 60), rolled_back(b"k", 70)])?;
@@ -108,5 +122,5 @@ fn the_newest_commit_is_no_rollback(run: &mut World) -> Outcome {
     expect(&mut store, b"k", question, &Fact::Nothing, "there are rollbacks only")?;
     store.load([committed(b"k", 50, 52, b"b")])?;
     let right = record(52, &Write::put(50, b"b"));
-    expect(&mut store, b"k", question, &right, "what is above it are rollbacks")
+    expect(&mut store, b"k", question, &right, "above it, there are only rollbacks")
 }

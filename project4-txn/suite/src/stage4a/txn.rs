@@ -1,4 +1,4 @@
-//! What `MvccTxn` collects.
+//! The changes that `MvccTxn` collects.
 
 use serde_bytes::ByteBuf;
 use sim::failure::Outcome;
@@ -33,14 +33,16 @@ fn expect(store: &mut Store, start: u64, steps: Vec<Step>, right: &[Change]) -> 
         };
         changes.iter().map(one).collect::<Vec<_>>().join(", ")
     };
-    let what = format!("transaction {start} wants to change the wrong thing ({asked})");
+    let what = format!("the changes of transaction {start} are wrong ({asked})");
     Err(wrong(what, show(right), show(&seen)))
 }
 
-/// A lock lies in `lock`, under the key alone. There is no timestamp in its key: that is why there can be only one, and
-/// why everybody finds it.
+// graded: 4A after 4A.txn, chapter-4a.md#what-a-transaction-writes
+/// A lock is stored in `lock`, under its key without a timestamp.
 ///
-/// Hint: `key::lock_key`, and `Lock::to_bytes`.
+/// So a key can have only one lock, and every transaction finds it.
+///
+/// Hint: use `key::lock_key` and `Lock::to_bytes`.
 fn a_lock_lies_under_its_key_alone(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let mut lock = Lock::put(b"first", 10, 3_000, b"v");
@@ -54,17 +56,20 @@ fn a_lock_lies_under_its_key_alone(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// To unlock is to delete what `put_lock` has put.
+// graded: 4A after 4A.txn, chapter-4a.md#what-a-transaction-writes
+/// `unlock` deletes the row that `put_lock` has written.
 fn unlocking_removes_the_lock(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let right = [Change::Delete(Cf::Lock, lock_key(&[1]))];
     expect(&mut store, 42, vec![Step::Unlock(vec![1])], &right)
 }
 
-/// A value lies in `default`, under its key and the `start_ts` of the transaction that wrote it: at that time nobody
-/// knows yet when it will commit.
+// graded: 4A after 4A.txn, chapter-4a.md#what-a-transaction-writes
+/// A value is stored in `default`, under its key and the `start_ts` of its transaction.
 ///
-/// Hint: `key::version_key` with `self.start_ts`.
+/// The commit timestamp is not yet known when the value is written.
+///
+/// Hint: use `key::version_key` with `self.start_ts`.
 fn a_value_lies_under_its_transactions_start(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let value = vec![7; 300];
@@ -73,16 +78,22 @@ fn a_value_lies_under_its_transactions_start(run: &mut World) -> Outcome {
     expect(&mut store, 453_325_345, steps, &right)
 }
 
-/// A rollback removes the value that its own prewrite has left, and no other.
+// graded: 4A after 4A.txn, chapter-4a.md#what-a-transaction-writes
+/// `delete_value` removes the value of its own transaction and no other.
+///
+/// A rollback uses it to remove the value that the prewrite has written.
 fn a_value_can_be_taken_back(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let right = [Change::Delete(Cf::Default, version_key(&[17, 255, 0], 63_454_245))];
     expect(&mut store, 63_454_245, vec![Step::DeleteValue(vec![17, 255, 0])], &right)
 }
 
-/// A record lies in `write`, under its key and the timestamp of the *commit*: that is what readers compare with.
+// graded: 4A after 4A.txn, chapter-4a.md#what-a-transaction-writes
+/// A record is stored in `write`, under its key and its *commit* timestamp.
 ///
-/// Hint: `key::version_key` with the timestamp that is handed in, not with `self.start_ts`.
+/// Readers compare their own timestamp with this one.
+///
+/// Hint: use `key::version_key` with the timestamp from the argument, not with `self.start_ts`.
 fn a_record_lies_under_its_commit(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for write in
@@ -95,9 +106,12 @@ fn a_record_lies_under_its_commit(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Changes are written as one batch, in the order in which they were made: of two on one key the later one wins.
+// graded: 4A after 4A.txn, chapter-4a.md#what-a-transaction-writes
+/// Changes are written as one batch, in the order in which they were made.
 ///
-/// Hint: push them to a list.
+/// If two changes affect the same key, the later one takes effect.
+///
+/// Hint: append them to a list.
 fn changes_keep_their_order(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let lock = Lock::put(b"k", 10, 3_000, b"v").bytes();

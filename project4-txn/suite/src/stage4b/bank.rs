@@ -1,4 +1,4 @@
-//! Transactions of several clients at once.
+//! Concurrent transactions of several clients.
 
 use proto::kvrpcpb::{BatchGetRequest, BatchGetResponse, CommitResponse, PrewriteResponse};
 use sim::failure::{Failure, Outcome};
@@ -20,13 +20,13 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
 const ACCOUNTS: u8 = 4;
 const MONEY: i64 = 100;
 
-/// A client that reads two accounts, moves money between them, and commits.
+/// The state of a client that reads two accounts, moves money between them and commits.
 enum Step {
-    /// Reads at its start.
+    /// The client will read both accounts at its start timestamp.
     Read { start: u64 },
-    /// Knows what it will write.
+    /// The client has read the accounts and will prewrite the new balances.
     Write { start: u64, pairs: Vec<(u8, i64)> },
-    /// Has all its locks.
+    /// The client holds all its locks and will commit.
     Commit { start: u64, at: u64, pairs: Vec<(u8, i64)> },
 }
 
@@ -54,7 +54,7 @@ impl Client {
         }
     }
 
-    /// Takes the answer; a transaction that cannot go on begins anew.
+    /// Processes the answer. A transaction that was refused starts again.
     fn take(&mut self, answer: &Raced, clock: &mut u64) -> Outcome {
         *clock += 1;
         let anew = Step::Read { start: *clock };
@@ -100,7 +100,7 @@ fn all_of(keys: &[u8], version: u64) -> BatchGetRequest {
     BatchGetRequest { keys, version, ..Default::default() }
 }
 
-/// What was read; nothing if a lock was in the way.
+/// Returns the balances that were read, or `None` if a key was locked.
 fn balances(response: &BatchGetResponse) -> Option<Vec<(u8, i64)>> {
     let pair = |pair: &proto::kvrpcpb::KvPair| {
         let money = i64::from_be_bytes(pair.value[..].try_into().ok()?);
@@ -119,9 +119,13 @@ fn open_accounts(store: &mut Store) -> Outcome {
     expect_ok("the first commit", &response.error)
 }
 
-/// Four clients add one to the same number, each by reading it, adding, prewriting and committing, and begin anew when
-/// they are refused. At the end the number is what was there plus the commits that succeeded. If it is less, two of them have
-/// read the same number, and one addition is gone.
+// graded: 4B after 4B.commit, seeds 4, chapter-4b.md#several-clients
+/// No update of a committed transaction is lost.
+///
+/// Four clients add one to the same number: each reads it, adds one, prewrites and commits. A
+/// client that is refused starts again. At the end, the number must have grown by the number of
+/// successful commits. If it is smaller, two clients have read the same number and one addition was
+/// overwritten.
 fn no_update_is_lost(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     open_accounts(&mut store)?;
@@ -143,7 +147,7 @@ fn no_update_is_lost(run: &mut World) -> Outcome {
         return Err(Failure::broke(
             "an update is lost",
             format!(
-                "{committed} transactions added 1 to {MONEY}, and were told that they have committed"
+                "{committed} transactions added 1 to {MONEY}, and were reported as committed to their clients"
             ),
             format!("the number is {money}"),
         ));
@@ -151,7 +155,7 @@ fn no_update_is_lost(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Those who hold locks commit them.
+/// Commits the transactions that hold locks.
 fn finish(store: &mut Store, clients: &mut [Client], clock: &mut u64) -> Outcome {
     for client in clients {
         if matches!(client.step, Step::Commit { .. }) {
@@ -162,12 +166,16 @@ fn finish(store: &mut Store, clients: &mut [Client], clock: &mut u64) -> Outcome
     Ok(())
 }
 
-/// Four clients move money between accounts, and a fifth reads all accounts again and again, at its own timestamps. In each
-/// of its snapshots there is as much money as in the beginning: a transaction is seen as a whole or not at all. A reader
-/// who meets a lock may not guess what is behind it.
+// graded: 4B after 4B.commit, seeds 4, chapter-4b.md#several-clients
+/// Each snapshot contains a transaction's changes completely or not at all.
 ///
-/// Hint: when only this test fails, ask which of the two keys of a transfer could be seen without the other: a lock that
-/// is not looked at, a version at another timestamp, a check without a latch.
+/// Four clients move money between accounts. A fifth repeatedly reads all accounts at its own
+/// timestamps. Every snapshot must contain the same total. A reader that meets a lock must not
+/// guess the value behind it.
+///
+/// Hint: if only this test fails, find out which key of a transfer could be seen without the other.
+/// Typical reasons are a lock that is not checked, a version at another timestamp, or a check
+/// without a latch.
 fn money_is_neither_made_nor_lost(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     open_accounts(&mut store)?;
@@ -212,7 +220,7 @@ fn money_is_neither_made_nor_lost(run: &mut World) -> Outcome {
     let moved: u32 = clients.iter().map(|client| client.done).sum();
     if moved == 0 || seen == 0 {
         return Err(wrong(
-            "nothing ever happens: every transaction and every reader is refused",
+            "no progress: every transaction and every read was refused",
             "some transfers, and some snapshots without a lock",
             format!("{moved} transfers, {seen} snapshots"),
         ));
@@ -226,22 +234,26 @@ fn check_sum(read: &[(u8, i64)], at: u64) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        "money was made or lost",
+        "the total amount of money has changed",
         format!("{ACCOUNTS} accounts had {MONEY} each, and money was only moved between them"),
         format!("a reader at {at} sees {sum} in all: {read:?}"),
     ))
 }
 
-/// Snapshot isolation is not serialisability: of two transactions that overlap, each of which reads what the other
-/// writes, both commit. (Two doctors on call, each of whom sees that there is another and goes home.) Whoever needs more
-/// writes what it has read, if only with a lock. A store that refuses this is stricter than it has to be.
+// graded: 4B after 4B.commit, chapter-4b.md#several-clients
+/// Two overlapping transactions may both commit if each only reads the key that the other writes.
+///
+/// Snapshot isolation is not serializability. This case is called write skew. For example, two
+/// doctors are on call; each sees that the other one is there, and both go home. A client that must
+/// prevent this also writes, or at least locks, the keys that it has read. A store that refuses
+/// these commits is stricter than necessary.
 fn write_skew_is_allowed(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     open_accounts(&mut store)?;
     for start in [10, 11] {
         let read = store.call(&all_of(&[0, 1], start))?;
         if balances(&read).is_none() {
-            return Err(wrong("nobody holds a lock", "two balances", format!("{read:?}")));
+            return Err(wrong("a read without any locks", "two balances", format!("{read:?}")));
         }
     }
     for (start, key) in [(10, 0_u8), (11, 1)] {

@@ -1,4 +1,4 @@
-//! KvCommit.
+//! Tests of `KvCommit`.
 
 use proto::kvrpcpb::{CommitRequest, CommitResponse};
 use sim::failure::Outcome;
@@ -51,14 +51,18 @@ fn show(response: &CommitResponse) -> String {
     show_error(response.error.as_ref())
 }
 
-/// A commit of no keys succeeds.
+// graded: 4B after 4B.commit, chapter-4b.md#commit
+/// A commit without keys succeeds and changes nothing.
 fn an_empty_commit_changes_nothing(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     succeed(&mut store, &commit(10, 15, &[]))?;
     expect_rows(&mut store, "after a commit of nothing", &[])
 }
 
-/// The lock goes, and a record at the `commit_ts` comes, in one batch. A long value stays where the prewrite has put it.
+// graded: 4B after 4B.commit, chapter-4b.md#commit
+/// A commit replaces a lock by a record at the `commit_ts`, in one batch.
+///
+/// A long value stays where the prewrite has stored it.
 fn a_commit_turns_a_lock_into_a_version(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([
@@ -79,8 +83,10 @@ fn a_commit_turns_a_lock_into_a_version(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a commit at 15", &right)
 }
 
-/// A commit touches the keys that it names and the locks of its own transaction: not older versions, not other
-/// transactions' locks, not its own locks on other keys.
+// graded: 4B after 4B.commit, chapter-4b.md#commit
+/// A commit changes only its own transaction's locks on the keys that it names.
+///
+/// Older versions, locks of other transactions, and its own locks on other keys stay.
 fn a_commit_leaves_what_is_not_its_own(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let others = [
@@ -98,7 +104,8 @@ fn a_commit_leaves_what_is_not_its_own(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a commit of k and j", &right)
 }
 
-/// A key that is named twice in one request is committed once.
+// graded: 4B after 4B.commit, chapter-4b.md#commit
+/// A key that a request names twice is committed once.
 fn a_key_may_be_named_twice(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([locked(b"k", b"k", 10, b"v")])?;
@@ -106,10 +113,14 @@ fn a_key_may_be_named_twice(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a commit of k and k", &[committed(b"k", 10, 15, b"v")])
 }
 
-/// The answer to a commit can be lost. The client sends it again, and must hear "yes": it *is* committed. If it heard "no",
-/// it would do the whole transaction once more. This holds for deletions and locks as it does for values.
+// graded: 4B after 4B.commit, chapter-4b.md#late-and-double
+/// A repeated commit succeeds and changes nothing.
 ///
-/// Hint: no lock, then ask what is on record about the transaction.
+/// The answer to a commit can be lost, and then the client sends the commit again. If it were
+/// refused, the client would run the whole transaction a second time. This holds for deletions and
+/// locks as well as for values.
+///
+/// Hint: if there is no lock, look for the transaction's record.
 fn a_commit_that_comes_twice_is_done_once(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for kind in [Kind::Put, Kind::Delete, Kind::Lock] {
@@ -117,7 +128,7 @@ fn a_commit_that_comes_twice_is_done_once(run: &mut World) -> Outcome {
         store.load([Row::Lock(b"k".to_vec(), Lock::new(kind, b"k", 10, TTL))])?;
         let request = commit(10, 15, &[b"k"]);
         succeed(&mut store, &request)?;
-        // Meanwhile somebody else has taken the key.
+        // Meanwhile another transaction has locked the key.
         let other = locked(b"k", b"k", 20, b"next");
         store.load([other.clone()])?;
         succeed(&mut store, &request)?;
@@ -127,7 +138,10 @@ fn a_commit_that_comes_twice_is_done_once(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Somebody has rolled the transaction back. Then it is dead, and the client has to know.
+// graded: 4B after 4B.commit, chapter-4b.md#late-and-double
+/// A commit fails if its transaction was rolled back.
+///
+/// Another client may have rolled it back. The owner must learn that nothing was written.
 fn a_commit_after_the_rollback_fails(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there = [rolled_back(b"k", 10), committed(b"k", 3, 5, b"old")];
@@ -136,7 +150,8 @@ fn a_commit_after_the_rollback_fails(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a refused commit", &there)
 }
 
-/// A lock that another transaction holds on the key is not to be committed, and not to be removed.
+// graded: 4B after 4B.commit, chapter-4b.md#commit
+/// A commit neither commits nor removes the lock of another transaction.
 fn a_commit_does_not_take_anothers_lock(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there = [locked(b"k", b"k", 9, b"other")];
@@ -145,8 +160,11 @@ fn a_commit_does_not_take_anothers_lock(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a refused commit", &there)
 }
 
-/// If nothing is there of the transaction, nothing can be committed, and to say "yes" would be a lie. (A pessimistic lock is
-/// nothing in that sense: it does not say what to write.)
+// graded: 4B after 4B.commit, chapter-4b.md#commit
+/// A commit fails if its transaction has neither a prewritten lock nor a record on the key.
+///
+/// There is nothing to commit, so success would be a false answer. A pessimistic lock is not
+/// enough, because it does not hold a value.
 fn a_commit_without_a_prewrite_fails(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there = [committed(b"k", 3, 5, b"old"), committed(b"k\x00", 10, 15, b"neighbour")];
@@ -161,7 +179,8 @@ fn a_commit_without_a_prewrite_fails(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a refused commit", &there)
 }
 
-/// If one of the keys cannot be committed, none is.
+// graded: 4B after 4B.commit, chapter-4b.md#commit
+/// If one key of a request cannot be committed, none is.
 fn a_commit_of_several_keys_is_whole(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there =
@@ -171,8 +190,11 @@ fn a_commit_of_several_keys_is_whole(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a refused commit", &there)
 }
 
-/// A lock with a `min_commit_ts` has promised readers that it will not commit below. They have read past it. A commit
-/// below is refused with `commit_ts_expired`, and the client comes again with a newer timestamp.
+// graded: 4B after 4B.commit, chapter-4b.md#commit
+/// A commit below its lock's `min_commit_ts` is refused.
+///
+/// The `min_commit_ts` is a promise to readers: those below it may already have ignored the lock.
+/// The answer is `commit_ts_expired`, and the client retries with a newer timestamp.
 fn a_commit_keeps_the_promise_of_its_lock(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let lock = Lock { min_commit: 20, ..Lock::put(b"k", 10, TTL, b"v") };
@@ -188,7 +210,8 @@ fn a_commit_keeps_the_promise_of_its_lock(run: &mut World) -> Outcome {
     succeed(&mut store, &commit(10, 20, &[b"k"]))
 }
 
-/// A commit at or before its own start makes no sense, and is refused.
+// graded: 4B after 4B.commit, chapter-4b.md#commit
+/// A commit at or before the start of its transaction is refused.
 fn a_commit_is_after_its_start(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([locked(b"k", b"k", 10, b"v")])?;
@@ -202,8 +225,12 @@ fn a_commit_is_after_its_start(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after refused commits", &[locked(b"k", b"k", 10, b"v")])
 }
 
-/// Transaction 20 was rolled back on this key, and transaction 10 now commits at exactly 20. Its record goes where the
-/// rollback's is. Then the record has to say that there was a rollback, or a late prewrite of 20 would go through.
+// graded: 4B after 4B.commit, chapter-4b.md#commit
+/// A commit record that replaces a rollback record has a flag for the rollback.
+///
+/// Transaction 20 was rolled back on this key, and transaction 10 commits at exactly 20. Both
+/// records have the same engine key. Without the flag, a late prewrite of transaction 20 would
+/// succeed.
 fn a_commit_does_not_bury_a_rollback(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let knowing = Lock { rollbacks: vec![20], ..Lock::put(b"k", 10, TTL, b"v") };
@@ -220,7 +247,8 @@ fn a_commit_does_not_bury_a_rollback(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// The whole way: prewrite, commit, read.
+// graded: 4B after 4B.commit, chapter-4b.md#commit
+/// A read at or after a commit finds the committed value.
 fn a_committed_transaction_is_read(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for (start, value) in [(10, &b"one"[..]), (20, &[2; 300]), (30, b"")] {
@@ -229,14 +257,15 @@ fn a_committed_transaction_is_read(run: &mut World) -> Outcome {
         succeed(&mut store, &commit(start, start + 5, &[b"k", b"j"]))?;
         let got = store.call(&get(b"k", start + 5))?;
         if got.not_found || got.value != value {
-            let what = format!("a read at {} does not see what was committed then", start + 5);
+            let what = format!("a read at {}, the commit timestamp of the value", start + 5);
             return Err(wrong(what, sim::failure::show(value), format!("{got:?}")));
         }
     }
     Ok(())
 }
 
-/// What was answered is on disk: locks, values and records, whole.
+// graded: 4B after 4B.commit, seeds 2, chapter-4b.md#commit
+/// Changes that were confirmed to a client survive a crash: locks, values and records.
 fn what_was_committed_survives_a_crash(run: &mut World) -> Outcome {
     let mut store = Store::on_disk(run)?;
     for round in 0..3 {

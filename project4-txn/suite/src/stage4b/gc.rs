@@ -1,13 +1,17 @@
-//! KvGC, KvDeleteRange and UnsafeDestroyRange.
+//! Tests of `KvGC`, `KvDeleteRange` and `UnsafeDestroyRange`.
 
-use proto::kvrpcpb::{DeleteRangeRequest, GcRequest, UnsafeDestroyRangeRequest};
+use proto::kvrpcpb::{
+    BatchGetRequest, Context, DeleteRangeRequest, GcRequest, GetRequest, KvPair,
+    UnsafeDestroyRangeRequest,
+};
 use sim::failure::{Failure, Outcome, show};
 use sim::harness::Test;
 
 use crate::protocol::Txn;
 use crate::rows::{Kind, Row, Write, text};
 use crate::world::{
-    Store, World, committed, deleted, expect_rows, get, locked, prewrite, put, rolled_back, wrong,
+    Store, World, committed, deleted, expect_rows, get, locked, prewrite, put, rolled_back, scan,
+    wrong,
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
@@ -15,6 +19,8 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         garbage_is_what_nobody_can_see,
         no_visible_version_is_ever_collected,
         a_transaction_older_than_the_garbage_is_refused,
+        a_read_below_the_safe_point_is_refused,
+        a_new_leader_reads_after_it_has_caught_up,
         a_deleted_range_is_gone_with_all_its_versions,
     )
 }
@@ -23,8 +29,13 @@ fn gc(safe_point: u64) -> GcRequest {
     GcRequest { safe_point, ..Default::default() }
 }
 
-/// Of each key, the newest version at or below the safe point is the oldest that anybody can still see. What is below it
-/// goes, with its values; a deletion goes, too, and so do rollbacks and locks' records. What is above stays as it is.
+// graded: 4B after 4B.execute, chapter-4b.md#garbage
+/// A collection removes exactly the rows that no read at or above the safe point needs.
+///
+/// For each key, the newest version at or below the safe point is the oldest one that can still be
+/// read. Older versions are removed with their values. If that newest version is a deletion, it is
+/// removed, too. So are rollbacks and records of kind Lock up to the safe point. All rows above the
+/// safe point stay.
 fn garbage_is_what_nobody_can_see(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let stay = [
@@ -52,7 +63,8 @@ fn garbage_is_what_nobody_can_see(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after the same collection again", &stay)
 }
 
-/// Whatever lies there, a read at or above the safe point says the same before and after the collection.
+// graded: 4B after 4B.execute, seeds 4, chapter-4b.md#garbage
+/// A collection does not change the result of any read at or above the safe point.
 fn no_visible_version_is_ever_collected(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..6 {
@@ -91,7 +103,7 @@ fn no_visible_version_is_ever_collected(run: &mut World) -> Outcome {
             let seen = store.call(&get(key, at))?;
             if seen != right {
                 return Err(Failure::broke(
-                    "a version that somebody can see was collected",
+                    "a version that is still visible was collected",
                     format!(
                         "before the collection up to {safe_point}, {} at {at} was {}",
                         text(key),
@@ -108,8 +120,11 @@ fn no_visible_version_is_ever_collected(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// The rollback that would have told a late prewrite that its transaction is dead may have been collected. So who started at
-/// or below the safe point is refused at the door.
+// graded: 4B after 4B.prewrite, chapter-4b.md#garbage
+/// A prewrite is refused if its transaction started at or below the safe point.
+///
+/// The record of its rollback may have been collected. Then the store could not see that the
+/// transaction is dead.
 fn a_transaction_older_than_the_garbage_is_refused(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([rolled_back(b"k", 40)])?;
@@ -117,7 +132,7 @@ fn a_transaction_older_than_the_garbage_is_refused(run: &mut World) -> Outcome {
     for start in [40, 50] {
         let response = store.call(&prewrite(start, &[put(b"k", b"v")]))?;
         if response.errors.is_empty() {
-            let what = format!("garbage up to 50 is collected, and {start} prewrites");
+            let what = format!("a prewrite of {start}, after a collection up to 50");
             return Err(wrong(what, "an error", "no error"));
         }
     }
@@ -125,7 +140,77 @@ fn a_transaction_older_than_the_garbage_is_refused(run: &mut World) -> Outcome {
     crate::world::expect_ok("a prewrite of 51", &response.errors)
 }
 
-/// A range goes with all that belongs to its keys, and no other key's. An empty end means no bound.
+// graded: 4B after 4B.execute, chapter-4b.md#garbage
+/// A read below the safe point is refused.
+///
+/// Versions may be missing there, so "not found" could be a wrong answer. Official clients look for
+/// this error in `error` of a KvGet, and in a pair of a KvBatchGet or a KvScan.
+fn a_read_below_the_safe_point_is_refused(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([committed(b"k", 10, 15, b"old"), committed(b"k", 20, 25, b"new")])?;
+    store.call(&gc(30))?;
+    let batch =
+        BatchGetRequest { keys: vec![b"k".to_vec().into()], version: 29, ..Default::default() };
+    let in_pairs = |pairs: &[KvPair]| {
+        pairs.iter().find_map(|pair| pair.error.clone()).unwrap_or_default().abort
+    };
+    let answers = [
+        ("KvGet", store.call(&get(b"k", 29))?.error.unwrap_or_default().abort),
+        ("KvBatchGet", in_pairs(&store.call(&batch)?.pairs)),
+        ("KvScan", in_pairs(&store.call(&scan(b"", 10, 29))?.pairs)),
+    ];
+    for (call, abort) in answers {
+        if abort.is_empty() {
+            let what = format!("a {call} at 29, after a collection of garbage up to 30");
+            return Err(wrong(what, "an abort", "no error, as if the key had no value"));
+        }
+    }
+    for at in [30, u64::MAX] {
+        let got = store.call(&get(b"k", at))?;
+        if got.value != b"new"[..] {
+            let what = format!("a KvGet at {at}, after a collection of garbage up to 30");
+            return Err(wrong(what, "new", format!("{got:?}")));
+        }
+    }
+    Ok(())
+}
+
+// graded: 4B after 4B.get, chapter-4b.md#garbage
+/// A new leader serves no reads until it has heard from the scheduler.
+///
+/// The previous leader may have collected garbage up to a safe point that the new one does not
+/// know.
+fn a_new_leader_reads_after_it_has_caught_up(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([committed(b"k", 10, 15, b"v")])?;
+    let context = Some(Context { region_id: 7, ..Default::default() });
+    let here = GetRequest { context, ..get(b"k", 20) };
+    store.unsync(7, 1)?;
+    let waiting = store.begin_one(&here)?;
+    if let Some(answer) = store.poll(&waiting)? {
+        let what = "a read from a new leader that has not heard from the scheduler";
+        return Err(wrong(what, "a read waits", format!("{answer:?}")));
+    }
+    store.sync(7, 1, 30)?;
+    match store.poll(&waiting)? {
+        Some(answer) if answer.value == b"v"[..] => {}
+        other => {
+            return Err(wrong("the leader is ready", "the read finds v", format!("{other:?}")));
+        }
+    }
+    store.unsync(7, 2)?;
+    let waiting = store.begin_one(&here)?;
+    store.pass(1_000)?;
+    match store.poll(&waiting)? {
+        Some(answer) if answer.region_error.is_some() => Ok(()),
+        other => Err(wrong("a read after a 1 s wait", "a region error", format!("{other:?}"))),
+    }
+}
+
+// graded: 4B after 4B.get, chapter-4b.md#garbage
+/// A deleted range loses all locks, records and values of its keys, and no others.
+///
+/// An empty end means that the range has no upper bound.
 fn a_deleted_range_is_gone_with_all_its_versions(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let all = |key: &[u8]| {

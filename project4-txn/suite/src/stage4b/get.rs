@@ -1,4 +1,4 @@
-//! KvGet and KvBatchGet. The data lies there already.
+//! Tests of `KvGet` and `KvBatchGet`, on data that the tests write directly to the storage.
 
 use proto::kvrpcpb::{BatchGetRequest, Context, GetRequest, GetResponse};
 use sim::failure::Outcome;
@@ -16,11 +16,13 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         an_empty_value_is_found,
         a_lock_from_before_stops_a_read,
         a_lock_that_cannot_matter_stops_nobody,
+        a_lock_of_a_committed_transaction_has_the_value,
+        a_read_of_the_newest_version_passes_a_primary,
         a_batch_get_leaves_absent_keys_out,
     )
 }
 
-/// What a read must say.
+/// The expected answer to a read.
 enum Right<'v> {
     Value(&'v [u8]),
     NotFound,
@@ -49,7 +51,8 @@ fn show(response: &GetResponse) -> String {
     }
 }
 
-/// A read at a timestamp returns the newest version that was committed at or before it.
+// graded: 4B after 4B.get, chapter-4b.md#reading
+/// A read returns the newest version that was committed at or before its timestamp.
 fn a_read_sees_what_was_committed_before_it(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let long = vec![b'l'; 300];
@@ -68,7 +71,8 @@ fn a_read_sees_what_was_committed_before_it(run: &mut World) -> Outcome {
     expect(&mut store, &get(b"k", u64::MAX), &Right::Value(&long), "122 is the newest")
 }
 
-/// A key without a version at or before the read is `not_found`, and nothing else.
+// graded: 4B after 4B.get, chapter-4b.md#reading
+/// A read of a key without a version at or before its timestamp returns `not_found`.
 fn an_absent_key_is_not_found(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     expect(&mut store, &get(b"k", u64::MAX), &Right::NotFound, "the store is empty")?;
@@ -77,7 +81,8 @@ fn an_absent_key_is_not_found(run: &mut World) -> Outcome {
     expect(&mut store, &get(b"j", 53), &Right::NotFound, "it was committed at 54")
 }
 
-/// From its deletion to its next version a key is `not_found`.
+// graded: 4B after 4B.get, chapter-4b.md#reading
+/// A read of a deleted key returns `not_found` until the next version.
 fn a_deleted_key_is_not_found(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([
@@ -97,19 +102,26 @@ fn a_deleted_key_is_not_found(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A value may be empty. `not_found` is the only way for a client to tell the two apart.
+// graded: 4B after 4B.get, chapter-4b.md#reading
+/// A read of an empty value does not return `not_found`.
+///
+/// Only this field distinguishes an empty value from an absent key.
 fn an_empty_value_is_found(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 5, 10, b""), rolled_back(b"k", 20)])?;
     expect(&mut store, &get(b"k", 30), &Right::Value(b""), "it has an empty value")
 }
 
-/// A lock whose owner started at or before the read may become a version within the reader's snapshot: at any moment,
-/// without asking the reader. So the reader must not go past it, or it would see some of a transaction's keys as they were
-/// before it and others as they are after it. The answer is `locked`, with everything that is needed to find out about
-/// the owner.
+// graded: 4B after 4B.get, chapter-4b.md#reading
+/// A read does not ignore a lock that may become a version in its snapshot.
 ///
-/// Hint: compare the lock's `start_ts` with the read's timestamp. An owner who started later will commit later.
+/// If the lock's owner started at or before the read, it may still commit in that snapshot. A
+/// reader that ignores the lock could see some keys of the transaction before the commit and others
+/// after it. The answer is `locked`, with the information that the client needs to find out the
+/// owner's status.
+///
+/// Hint: compare the lock's `start_ts` with the read's timestamp. An owner that started later will
+/// also commit later.
 fn a_lock_from_before_stops_a_read(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 50, 54, b"v"), locked(b"k", b"primary", 200, b"w")])?;
@@ -126,17 +138,20 @@ fn a_lock_from_before_stops_a_read(run: &mut World) -> Outcome {
     let seen = (&info.primary_lock[..], info.lock_version, &info.key[..], info.lock_ttl);
     let right = (&b"primary"[..], 200, &b"k"[..], 3_000);
     if seen != right {
-        let what = "the lock that a read reports is not the one that is there";
+        let what = "the lock in a read's error must be the existing one";
         return Err(wrong(what, format!("{right:?}"), format!("{seen:?}")));
     }
     Ok(())
 }
 
-/// Some locks cannot become a version that the reader should see, and it passes them: locks that change nothing (kind
-/// Lock, and pessimistic ones), locks that have promised to commit later than the read (`min_commit_ts`), and locks
-/// of transactions that the client knows about (`resolved_locks`).
+// graded: 4B after 4B.get, chapter-4b.md#reading
+/// A read ignores a lock that cannot become a version in its snapshot.
 ///
-/// Hint: `Lock::blocks` knows them all.
+/// There are three cases. Some locks change nothing (kind Lock, and pessimistic ones). Some will
+/// commit only after the read (`min_commit_ts`). The others belong to transactions that the client
+/// has already checked (`resolved_locks`).
+///
+/// Hint: `Lock::blocks` handles all of them.
 fn a_lock_that_cannot_matter_stops_nobody(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for kind in [Kind::Lock, Kind::Pessimistic] {
@@ -153,10 +168,64 @@ fn a_lock_that_cannot_matter_stops_nobody(run: &mut World) -> Outcome {
     expect(&mut store, &get(b"k", 101), &Right::LockedBy(60), why)?;
     let context = Some(Context { resolved_locks: vec![60], ..Default::default() });
     let knowing = GetRequest { context, ..get(b"k", 101) };
-    expect(&mut store, &knowing, &Right::Value(b"v"), "the client knows that 60 is no obstacle")
+    expect(&mut store, &knowing, &Right::Value(b"v"), "the client has already checked 60")
 }
 
-/// KvBatchGet returns the present keys. An absent one is left out, and a locked one is a pair with an error.
+// graded: 4B after 4B.get, since 0.1.1, chapter-4b.md#reading
+/// A read returns the value in a lock if the client knows that its owner is committed.
+///
+/// The client has checked the status at the primary, and names the owner in `committed_locks`. So
+/// the read need not wait until the lock has become a version.
+///
+/// Hint: `commands::read` handles this, before it calls your function.
+fn a_lock_of_a_committed_transaction_has_the_value(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let long = vec![b'l'; 300];
+    store.load([
+        committed(b"k", 50, 54, b"old"),
+        locked(b"k", b"primary", 60, b"new"),
+        committed(b"d", 50, 54, b"old"),
+        Row::Lock(b"d".to_vec(), Lock::new(Kind::Delete, b"primary", 60, 3_000)),
+        Row::Lock(b"l".to_vec(), Lock::new(Kind::Put, b"primary", 60, 3_000)),
+        Row::Value(b"l".to_vec(), 60, long.clone()),
+    ])?;
+    let knowing = |key, at, owner| {
+        let context = Some(Context { committed_locks: vec![owner], ..Default::default() });
+        GetRequest { context, ..get(key, at) }
+    };
+    for (key, right) in
+        [(&b"k"[..], Right::Value(b"new")), (b"d", Right::NotFound), (b"l", Right::Value(&long))]
+    {
+        expect(&mut store, &knowing(key, 100, 60), &right, "the client knows that 60 committed")?;
+    }
+    let why = "the client knows nothing about 60";
+    expect(&mut store, &knowing(b"k", 100, 61), &Right::LockedBy(60), why)?;
+    let why = "60 can only commit after it";
+    expect(&mut store, &knowing(b"k", 59, 60), &Right::Value(b"old"), why)
+}
+
+// graded: 4B after 4B.get, since 0.1.1, chapter-4b.md#reading
+/// A `KvGet` at the largest timestamp ignores the lock on a primary.
+///
+/// Such a read asks for the newest committed version. As long as the primary is locked, its
+/// transaction is not committed. An async-commit transaction may be committed earlier, so its lock
+/// still blocks.
+///
+/// Hint: `commands::point_get` handles this, before it calls your function.
+fn a_read_of_the_newest_version_passes_a_primary(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([committed(b"k", 50, 54, b"old"), locked(b"k", b"k", 60, b"new")])?;
+    let why = "60 has not committed its primary";
+    expect(&mut store, &get(b"k", u64::MAX), &Right::Value(b"old"), why)?;
+    expect(&mut store, &get(b"k", 100), &Right::LockedBy(60), "60 may commit at or before it")?;
+    let lock = Lock { secondaries: Some(Vec::new()), ..Lock::put(b"k", 60, 3_000, b"new") };
+    store.load([Row::Lock(b"k".to_vec(), lock)])?;
+    let why = "60 uses async commit, and may be committed already";
+    expect(&mut store, &get(b"k", u64::MAX), &Right::LockedBy(60), why)
+}
+
+// graded: 4B after 4B.get, chapter-4b.md#reading
+/// `KvBatchGet` omits absent keys, and returns an error in the pair of a locked key.
 fn a_batch_get_leaves_absent_keys_out(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([

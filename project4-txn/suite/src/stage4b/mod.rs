@@ -1,5 +1,7 @@
-//! Stage 4B: reading, then the order of things round a command, then the two phases of a commit. Behind them what is
-//! given and stands on them: pessimistic locks, commits whose timestamp the store chooses, garbage collection.
+//! Stage 4B: reads, then the two phases of a commit, then latches, terms and errors.
+//!
+//! The last modules test parts that the course provides: pessimistic locks, commits whose timestamp
+//! the store chooses, and garbage collection. They depend on the student's commands.
 
 mod bank;
 mod commit;
@@ -14,7 +16,7 @@ use sim::harness::Test;
 
 use crate::protocol::Txn;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Txn>> {
     [
         get::tests(),

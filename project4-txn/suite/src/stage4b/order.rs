@@ -1,4 +1,4 @@
-//! What stands round a command: latches, terms, errors.
+//! The steps around a command: latches, terms and errors.
 
 use proto::kvrpcpb::{CommitResponse, PrewriteResponse};
 use sim::failure::{Failure, Outcome};
@@ -23,20 +23,27 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
     )
 }
 
-/// Races in one run of a test: each has another order.
+/// The number of races per run. Each race has another order.
 const RACES: usize = 12;
 
-/// Several transactions prewrite one key in the same instant. Exactly one gets it. If the reader is opened before the latch
-/// is held, or no latch is taken at all, two of them see the key free, and the second overwrites the first one's lock: its
-/// client believes in a lock that is gone.
+// graded: 4B after 4B.prewrite, seeds 4, chapter-4b.md#latches
+/// If several transactions prewrite a key at the same instant, exactly one succeeds.
 ///
-/// Hint: first the latches, then the reader, then the decision, then the write; the latches are held until the write is
-/// done. In Rust `let _ = guard` drops the guard at once.
+/// If the reader is opened before the latches are held, or if there are no latches, two commands
+/// see that the key is free. The second one overwrites the first lock, and the first client relies
+/// on a lock that no longer exists.
+///
+/// Hint: take the latches, open the reader, decide, write. Hold the latches until the write has
+/// finished. In Rust, `let _ = guard` drops the guard at once.
 fn of_racing_prewrites_one_wins(run: &mut World) -> Outcome {
     race_for(run, |start| prewrite(start, &[put(b"k", &start.to_be_bytes())]).call())
 }
 
-/// The same on a key that is the primary of nobody: *all* keys of a command are latched, not only the first.
+// graded: 4B after 4B.prewrite, seeds 4, chapter-4b.md#latches
+/// A command latches *all* its keys, not only the first.
+///
+/// Several transactions prewrite the same secondary key at the same instant, and exactly one must
+/// succeed.
 fn of_racing_prewrites_of_a_secondary_one_wins(run: &mut World) -> Outcome {
     race_for(run, |start| {
         let own = [b"own", &start.to_be_bytes()[..]].concat();
@@ -62,17 +69,20 @@ fn race_for(run: &mut World, call: impl Fn(u64) -> crate::world::Call) -> Outcom
                 _ => None,
             });
             return Err(Failure::broke(
-                "several transactions believe that they hold one key",
-                format!("10 to 13 prewrote k at the same time, and {winners:?} were told yes"),
-                format!("the lock that is there is that of {holder:?}"),
+                "exactly one of several prewrites of a key must succeed",
+                format!("transactions 10 to 13 prewrote k at the same time; {winners:?} succeeded"),
+                format!("the storage has the lock of {holder:?}"),
             ));
         }
     }
     Ok(())
 }
 
-/// Commands with many keys in common, in any order, all come to an end: whoever waits for latches waits for all of
-/// them in one place in the queue. And a retried commit that races with the first changes nothing.
+// graded: 4B after 4B.commit, seeds 2, chapter-4b.md#latches
+/// Commands that name the same keys in different orders all finish.
+///
+/// A command enters the queues of all its latches in one step, so no two commands can wait for each
+/// other. The test also repeats a commit at the same instant, which must change nothing.
 fn racing_commands_wait_for_each_other_and_end(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..RACES {
@@ -89,7 +99,7 @@ fn racing_commands_wait_for_each_other_and_end(run: &mut World) -> Outcome {
         ];
         for answer in store.race(calls)? {
             expect_ok(
-                "a prewrite that comes three times",
+                "a prewrite that arrives three times",
                 &answer.to::<PrewriteResponse>()?.errors,
             )?;
         }
@@ -99,7 +109,7 @@ fn racing_commands_wait_for_each_other_and_end(run: &mut World) -> Outcome {
             commit(10, 15, &keys[..1]).call(),
         ];
         for answer in store.race(calls)? {
-            expect_ok("a commit that comes three times", &answer.to::<CommitResponse>()?.error)?;
+            expect_ok("a commit that arrives three times", &answer.to::<CommitResponse>()?.error)?;
         }
         let right: Vec<Row> = keys.iter().map(|key| committed(key, 10, 15, b"v")).collect();
         expect_rows(
@@ -111,10 +121,13 @@ fn racing_commands_wait_for_each_other_and_end(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// What a command writes follows from what it has read. The storage may have another leader by then, whose data is newer. So
-/// the term in which the reader was opened goes with the write, and another leader refuses it.
+// graded: 4B after 4B.commit, chapter-4b.md#terms-and-errors
+/// A command writes in the term in which it has read.
 ///
-/// Hint: `reader.term()`, into the `term` of the context that goes to `Storage::write`.
+/// The changes of a command depend on the data that it has read. A new leader may have newer data,
+/// so it must refuse changes that were computed in an earlier term.
+///
+/// Hint: put `reader.term()` into the `term` of the context for `Storage::write`.
 fn a_write_goes_with_the_term_of_its_read(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.set_term(7)?;
@@ -123,7 +136,7 @@ fn a_write_goes_with_the_term_of_its_read(run: &mut World) -> Outcome {
         return Err(Failure::broke(
             "a write was refused as computed in another term",
             "the reader was opened in term 7, and the write came in term 7",
-            format!("the storage said: {}", error.message),
+            format!("the error of the storage: {}", error.message),
         ));
     }
     expect_ok("a prewrite", &response.errors)?;
@@ -138,15 +151,17 @@ fn a_write_goes_with_the_term_of_its_read(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a commit in term 7", &[committed(b"k", 10, 15, b"v")])
 }
 
-/// If the storage says that the request is at the wrong place, the client is told so, in `region_error`; nothing is written,
-/// and the next request is served.
+// graded: 4B after 4B.prewrite, chapter-4b.md#terms-and-errors
+/// A region error of the storage is returned in `region_error`, and nothing is written.
+///
+/// The next request is served normally.
 fn a_region_error_is_passed_on(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.fail_once(Fault::NotLeader)?;
     let response = store.call(&prewrite(10, &[put(b"k", b"v")]))?;
     let hint = response.region_error.and_then(|e| e.not_leader).and_then(|e| e.leader);
     if hint.map(|peer| peer.store_id) != Some(42) {
-        let what = "the storage is not the leader, and says who is";
+        let what = "the storage is not the leader, and names the leader";
         return Err(wrong(what, "region_error.not_leader, store 42", format!("{hint:?}")));
     }
     expect_rows(&mut store, "after a refused prewrite", &[])?;
@@ -154,8 +169,12 @@ fn a_region_error_is_passed_on(run: &mut World) -> Outcome {
     expect_ok("the next prewrite", &response.errors)
 }
 
-/// When a write fails and nobody knows whether it happened, the answer is neither yes nor no, but a gRPC status. The client
-/// tries again, and both is right: the transaction's own lock is no obstacle.
+// graded: 4B after 4B.commit, chapter-4b.md#terms-and-errors
+/// If a write may or may not have happened, the answer is a gRPC status, not a success or a
+/// refusal.
+///
+/// The client then retries. That is safe in both cases, because a transaction's own lock does not
+/// block it.
 fn a_failed_disk_is_never_a_success(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for fault in [Fault::WriteLost, Fault::WriteWithoutAnswer] {
@@ -171,32 +190,35 @@ fn a_failed_disk_is_never_a_success(run: &mut World) -> Outcome {
             match again(&mut store)? {
                 Err(status) if !status.definite => {}
                 other => {
-                    let what = "the disk failed, and nobody knows whether the write happened";
+                    let what = "the disk failed, and it is unknown whether the write happened";
                     return Err(wrong(what, "an indefinite status", format!("{other:?}")));
                 }
             }
             match again(&mut store)? {
                 Ok(errors) => expect_ok("the same request again", &errors)?,
                 Err(status) => {
-                    return Err(wrong("the disk is well again", "an answer", status.text));
+                    return Err(wrong("a retry after the disk error", "an answer", status.text));
                 }
             }
         }
         let got = store.call(&get(b"k", 20))?;
         if got.value != b"v"[..] {
-            return Err(wrong("the commit was answered", "v", format!("{got:?}")));
+            return Err(wrong("a read after the commit succeeded", "v", format!("{got:?}")));
         }
     }
     Ok(())
 }
 
-/// The storage does the next write that it is asked for, and its answer is lost: the power may have gone just then. So what is
-/// there is all that a command has written, of all its keys and in all column families. A command that writes twice leaves a
-/// lock without its value, or one key of two.
+// graded: 4B after 4B.commit, chapter-4b.md#terms-and-errors
+/// A command writes all its changes in one batch.
 ///
-/// Hint: `decided.modifies` goes to `Storage::write` as it is, in one call.
+/// The storage does the next write, but the answer is lost, as in a power cut. Then all changes of
+/// the command must be there, for all keys and in all column families. A command with two writes
+/// leaves a lock without its value, or one key of two.
+///
+/// Hint: pass `decided.modifies` to `Storage::write` as it is, in one call.
 fn a_command_is_one_write(run: &mut World) -> Outcome {
-    // Too long to go into a lock or a record: each key has rows in two families.
+    // The values are too long for a lock or a record, so each key has rows in two families.
     let long = vec![b'v'; 300];
     let mutations = [put(b"a", &long), put(b"b", &long)];
     let mut store = Store::in_memory(run)?;
@@ -216,15 +238,15 @@ fn a_command_is_one_write(run: &mut World) -> Outcome {
                 whole.push(rows);
             } else if rows != whole[step] {
                 return Err(Failure::broke(
-                    format!("{what} of two keys is in the storage by halves"),
+                    format!("only a part of {what} of two keys is in the storage"),
                     format!(
-                        "the storage did one write, and its answer was lost; the whole is: {}",
+                        "the storage did one write, and its answer was lost. The correct result: {}",
                         show_rows(&whole[step])
                     ),
                     format!("it holds: {}", show_rows(&rows)),
                 ));
             } else if answered {
-                let what = format!("{what} whose write was not answered");
+                let what = format!("{what} whose write got no answer");
                 return Err(wrong(what, "an indefinite status", "an answer"));
             }
         }

@@ -1,7 +1,8 @@
-//! Commits whose timestamp the store chooses: async commit, and one-phase commit.
+//! Commits whose timestamp the store chooses: async commit and one-phase commit.
 
 use proto::kvrpcpb::{
-    Context, GetResponse, Mutation, PrewriteRequest, PrewriteResponse, ScanLockRequest,
+    Assertion, AssertionLevel, Context, GetResponse, Mutation, Op, PessimisticLockRequest,
+    PrewriteRequest, PrewriteResponse, ScanLockRequest,
 };
 use sim::failure::{Failure, Outcome};
 use sim::harness::Test;
@@ -9,13 +10,14 @@ use sim::harness::Test;
 use crate::protocol::Txn;
 use crate::rows::{Kind, Lock, Row, Write};
 use crate::world::{
-    Responds, Store, TTL, World, commit, committed, expect_ok, expect_rows, get, locked, prewrite,
-    put, rolled_back, wrong,
+    Responds, Store, TTL, World, commit, committed, expect_ok, expect_rows, get, lock, locked,
+    mutation, prewrite, put, rolled_back, wrong,
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("own_commit.rs":
         an_async_prewrite_promises_a_commit_after_every_read,
+        a_write_that_tells_what_a_key_holds_is_a_read,
         a_one_phase_commit_leaves_no_lock,
         a_one_phase_commit_is_refused_as_a_whole,
         a_retry_hears_the_same_timestamp,
@@ -33,15 +35,20 @@ fn one_phase(start: u64, mutations: &[Mutation]) -> PrewriteRequest {
     PrewriteRequest { try_one_pc: true, ..asynchronous(start, mutations) }
 }
 
-/// An async-commit transaction has happened as soon as its locks are there, at the largest of the timestamps that its
-/// prewrites were answered. So each of these must be above its start and above *every* read that the store has served: of
-/// that key, of others, of ranges. The primary's lock lists the other keys.
+// graded: 4B after 4B.prewrite, chapter-4b.md#commits-without-the-oracle
+/// The `min_commit_ts` of an async prewrite is above the transaction's start and every read served
+/// so far.
+///
+/// An async-commit transaction is committed as soon as all its locks exist. Its commit timestamp is
+/// the largest `min_commit_ts` that its prewrites returned. So each of them must be above *every*
+/// read of the store: of this key, of other keys and of ranges. The primary's lock lists the other
+/// keys.
 fn an_async_prewrite_promises_a_commit_after_every_read(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let response = store.call(&asynchronous(10, &[put(b"a", b"1"), put(b"b", b"2")]))?;
     expect_ok("an async prewrite", &response.errors)?;
     if response.min_commit_ts != 11 {
-        let what = "nobody has read, and 10 prewrites";
+        let what = "a prewrite of 10 without earlier reads";
         return Err(wrong(what, 11, response.min_commit_ts));
     }
     let mut lock = Lock { min_commit: 11, ..Lock::put(b"a", 10, TTL, b"1") };
@@ -60,23 +67,65 @@ fn an_async_prewrite_promises_a_commit_after_every_read(run: &mut World) -> Outc
                 "a transaction may commit in the past of a read",
                 format!("the store has served a read at {at}"),
                 format!(
-                    "then a prewrite was told that it may commit at {}",
+                    "then a prewrite got the answer that it may commit at {}",
                     response.min_commit_ts
                 ),
             ));
         }
     }
-    // The largest of all timestamps is not one that anything can be above.
+    // No timestamp is above the maximum, so a read at the maximum must not raise `max_ts`.
     store.call(&get(b"c", u64::MAX))?;
     let response = store.call(&asynchronous(70, &[put(b"e", b"v")]))?;
     if response.min_commit_ts != 71 {
-        let what = "a read at the largest number counts for nothing";
+        let what = "a read at the largest timestamp must not have an effect";
         return Err(wrong(what, 71, response.min_commit_ts));
     }
     Ok(())
 }
 
-/// If all keys of a transaction are in one request, it can be committed there and then: records, no locks, one batch.
+// graded: 4B after 4B.prewrite, chapter-4b.md#commits-without-the-oracle
+/// A write that tells its client about the value of a key counts as a read of the key.
+///
+/// An `Insert`, a `CheckNotExists` and an assertion succeed only if there is, or is not, a value. A
+/// pessimistic lock can return the value. Each of them reads at the transaction's timestamp. An
+/// older transaction must not commit at or below that timestamp afterwards, or the client's
+/// snapshot would change.
+fn a_write_that_tells_what_a_key_holds_is_a_read(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let asserted = Mutation { assertion: Assertion::NotExist.into(), ..put(b"k", b"v") };
+    let strict = AssertionLevel::Strict.into();
+    let value = PessimisticLockRequest { return_values: true, ..lock(40, 50, &[b"k"]) };
+    let existence = PessimisticLockRequest { check_existence: true, ..lock(40, 50, &[b"k"]) };
+    let writes = [
+        ("an Insert", prewrite(50, &[mutation(Op::Insert, b"k", b"v")]).call()),
+        ("a CheckNotExists", prewrite(50, &[mutation(Op::CheckNotExists, b"k", b"")]).call()),
+        (
+            "a prewrite with an assertion",
+            PrewriteRequest { assertion_level: strict, ..prewrite(50, &[asserted]) }.call(),
+        ),
+        ("a pessimistic lock with return_values", value.call()),
+        ("a pessimistic lock with check_existence", existence.call()),
+    ];
+    for (what, write) in writes {
+        store.anew()?;
+        store.race(vec![write])?;
+        let response = store.call(&one_phase(10, &[put(b"other", b"v")]))?;
+        expect_ok("a one-phase commit", &response.errors)?;
+        if response.one_pc_commit_ts <= 50 {
+            return Err(Failure::broke(
+                "a transaction has committed in the past of a read",
+                format!("{what} has returned the value of k to its client at 50"),
+                format!("then transaction 10 has committed at {}", response.one_pc_commit_ts),
+            ));
+        }
+    }
+    Ok(())
+}
+
+// graded: 4B after 4B.prewrite, chapter-4b.md#commits-without-the-oracle
+/// A one-phase commit writes records and no locks, in one batch.
+///
+/// One request must contain all keys of the transaction.
 fn a_one_phase_commit_leaves_no_lock(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.call(&get(b"z", 40))?;
@@ -85,7 +134,7 @@ fn a_one_phase_commit_leaves_no_lock(run: &mut World) -> Outcome {
     expect_ok("a one-phase commit", &response.errors)?;
     if response.one_pc_commit_ts != 41 {
         return Err(wrong(
-            "10 commits, and somebody has read at 40",
+            "a one-phase commit of 10 after a read at 40",
             41,
             response.one_pc_commit_ts,
         ));
@@ -98,7 +147,8 @@ fn a_one_phase_commit_leaves_no_lock(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a one-phase commit", &right)
 }
 
-/// The checks are those of any prewrite, and all or nothing.
+// graded: 4B after 4B.prewrite, chapter-4b.md#commits-without-the-oracle
+/// A one-phase commit makes the same checks as a prewrite, and writes all keys or none.
 fn a_one_phase_commit_is_refused_as_a_whole(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for there in [locked(b"b", b"b", 9, b"x"), committed(b"b", 5, 20, b"x"), rolled_back(b"b", 10)]
@@ -107,7 +157,7 @@ fn a_one_phase_commit_is_refused_as_a_whole(run: &mut World) -> Outcome {
         store.load([there.clone()])?;
         let response = store.call(&one_phase(10, &[put(b"a", b"1"), put(b"b", b"2")]))?;
         if response.errors.is_empty() || response.one_pc_commit_ts != 0 {
-            let what = format!("a one-phase commit of 10, and there is {}", there.show());
+            let what = format!("a one-phase commit of 10, and the storage has {}", there.show());
             return Err(wrong(what, "an error", format!("{response:?}")));
         }
         expect_rows(&mut store, "after a refused one-phase commit", &[there])?;
@@ -115,7 +165,11 @@ fn a_one_phase_commit_is_refused_as_a_whole(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A retried request is told the timestamp that holds: the one of the lock that is there, or of the commit that has happened.
+// graded: 4B after 4B.prewrite, chapter-4b.md#commits-without-the-oracle
+/// A retried request returns the same timestamp as the first one.
+///
+/// The timestamp is the `min_commit_ts` of the existing lock, or the timestamp of the commit that
+/// has happened.
 fn a_retry_hears_the_same_timestamp(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let requests = [asynchronous(10, &[put(b"a", b"1")]), one_phase(11, &[put(b"b", b"2")])];
@@ -125,17 +179,20 @@ fn a_retry_hears_the_same_timestamp(run: &mut World) -> Outcome {
         let second = store.call(&request)?;
         let told = |r: &PrewriteResponse| (r.errors.len(), r.min_commit_ts, r.one_pc_commit_ts);
         if told(&first) != told(&second) {
-            let what = "the same prewrite twice, and a read between";
+            let what = "the same prewrite twice, with a read in between";
             return Err(wrong(what, format!("{:?}", told(&first)), format!("{:?}", told(&second))));
         }
     }
     Ok(())
 }
 
-/// Reads and one-phase commits in the same instant, in any order. Whoever read at a timestamp and did not see a version must
-/// be below its commit: a version never appears in the past of a read that has been answered.
+// graded: 4B after 4B.prewrite, seeds 4, chapter-4b.md#commits-without-the-oracle
+/// A version never appears at or below the timestamp of a read that did not see it.
 ///
-/// Hint: a read raises `max_ts` first, then looks for locks in memory, then opens its reader.
+/// Reads and one-phase commits run at the same instant, in any order. If a read does not see the
+/// version, the commit must be later than the read.
+///
+/// Hint: a read first raises `max_ts`, then checks the locks in memory, then opens its reader.
 fn a_race_of_reads_and_one_phase_commits_is_in_order(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..25 {
@@ -153,7 +210,7 @@ fn a_race_of_reads_and_one_phase_commits_is_in_order(run: &mut World) -> Outcome
                 return Err(Failure::broke(
                     "a version has appeared in the past of a read",
                     format!("a read of k at {read} found nothing"),
-                    format!("a one-phase commit of k in the same instant was told {at}"),
+                    format!("a concurrent one-phase commit of k got the timestamp {at}"),
                 ));
             }
         }
@@ -161,8 +218,12 @@ fn a_race_of_reads_and_one_phase_commits_is_in_order(run: &mut World) -> Outcome
     Ok(())
 }
 
-/// A store that begins to lead a region has not served the reads of the leader before it. Until it has a timestamp that the
-/// oracle handed out since, it must not choose any; requests that need one wait. Others do not.
+// graded: 4B after 4B.commit, chapter-4b.md#commits-without-the-oracle
+/// A new leader chooses no commit timestamp before it has received a new one from the timestamp
+/// oracle.
+///
+/// The new leader does not know the reads that the previous one has served. Requests for which the
+/// store chooses a timestamp wait, and all others are served.
 fn a_new_leader_waits_for_a_timestamp(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let context = Some(Context { region_id: 7, ..Default::default() });
@@ -183,14 +244,14 @@ fn a_new_leader_waits_for_a_timestamp(run: &mut World) -> Outcome {
     store.unsync(7, 2)?;
     store.sync(7, 1, 500)?;
     if store.poll(&waiting)?.is_some() {
-        let what = "the timestamp was for an earlier leadership";
+        let what = "a one-phase commit, after a timestamp for an earlier leadership";
         return Err(wrong(what, "it waits", "it was answered"));
     }
     store.sync(7, 2, 600)?;
     match store.poll(&waiting)? {
         Some(response) if response.one_pc_commit_ts > 600 => {}
         other => {
-            let what = "the oracle has handed out 600 since";
+            let what = "a one-phase commit, after the oracle has handed out 600";
             return Err(wrong(what, "a commit above it", format!("{other:?}")));
         }
     }
@@ -199,6 +260,6 @@ fn a_new_leader_waits_for_a_timestamp(run: &mut World) -> Outcome {
     store.pass(1_000)?;
     match store.poll(&waiting)? {
         Some(response) if response.region_error.is_some() => Ok(()),
-        other => Err(wrong("a second has passed", "a region error", format!("{other:?}"))),
+        other => Err(wrong("a commit after 1 s", "a region error", format!("{other:?}"))),
     }
 }

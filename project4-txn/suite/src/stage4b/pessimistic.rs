@@ -1,5 +1,6 @@
-//! KvPessimisticLock, and prewrites of pessimistic transactions.
+//! Tests of `KvPessimisticLock`, and of the prewrites of pessimistic transactions.
 
+use proto::kvrpcpb::prewrite_request::PessimisticAction;
 use proto::kvrpcpb::write_conflict::Reason;
 use proto::kvrpcpb::{
     Mutation, PessimisticLockRequest, PessimisticLockResponse, PessimisticRollbackRequest,
@@ -23,6 +24,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         a_ring_of_waits_is_refused,
         a_commit_after_for_update_is_a_conflict,
         a_pessimistic_prewrite_replaces_the_lock,
+        a_checked_prewrite_replaces_its_own_lock,
         a_pessimistic_rollback_leaves_no_record,
         a_heart_beat_prolongs_a_life,
     )
@@ -37,8 +39,11 @@ fn held(start: u64, for_update: u64) -> Lock {
     Lock { for_update, ..Lock::new(Kind::Pessimistic, b"k", start, TTL) }
 }
 
-/// A pessimistic lock holds the key and no value. With `return_values` the answer has what is newest *now*, also if that
-/// was committed after the transaction's start. A repeated request succeeds.
+// graded: 4B after 4B.execute, chapter-4b.md#pessimistic-transactions
+/// A pessimistic lock holds the key without a value, and can return the newest committed value.
+///
+/// With `return_values`, the answer has the newest value *now*, even if it was committed after the
+/// transaction's start. A repeated request succeeds.
 fn a_pessimistic_lock_is_taken_and_tells_what_is_there(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there = [committed(b"k", 12, 15, b"v"), rolled_back(b"j", 18)];
@@ -49,7 +54,7 @@ fn a_pessimistic_lock_is_taken_and_tells_what_is_there(run: &mut World) -> Outco
         expect_ok("a pessimistic lock", &response.errors)?;
         let seen = (response.values.clone(), response.not_founds.clone());
         if seen.0 != [&b"v"[..], b""] || seen.1 != [false, true] {
-            let what = "k has a value since 15, and j has none";
+            let what = "a lock with return_values; k has a value, and j has none";
             return Err(wrong(what, "[v, \"\"], [false, true]", format!("{seen:?}")));
         }
         let [a, b] = there.clone();
@@ -60,8 +65,11 @@ fn a_pessimistic_lock_is_taken_and_tells_what_is_there(run: &mut World) -> Outco
     Ok(())
 }
 
-/// A request that meets a lock waits until the lock goes, and then asks again: all its keys, or none. Who waits is woken at
-/// once, not by a timer.
+// graded: 4B after 4B.commit, chapter-4b.md#pessimistic-transactions
+/// A lock request waits until the current lock is released, and then continues at once.
+///
+/// The request must not wait for a timer. After the wait, it checks all its keys again, and locks
+/// all or none.
 fn a_lock_request_waits_for_the_holder(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for commits in [false, true] {
@@ -69,7 +77,7 @@ fn a_lock_request_waits_for_the_holder(run: &mut World) -> Outcome {
         expect_ok("the first lock", &store.call(&lock(10, 10, &[b"k"]))?.errors)?;
         let waiting = store.begin_one(&lock(11, 30, &[b"a", b"k"]))?;
         if store.poll(&waiting)?.is_some() || store.waiting() != 1 {
-            return Err(wrong("10 holds k, and 11 asks for it", "it waits", "it was answered"));
+            return Err(wrong("a lock of 11 on k, which 10 holds", "it waits", "it was answered"));
         }
         if commits {
             let mut request = prewrite(10, &[put(b"k", b"v")]);
@@ -87,15 +95,18 @@ fn a_lock_request_waits_for_the_holder(run: &mut World) -> Outcome {
             expect_ok("a pessimistic rollback", &store.call(&release)?.errors)?;
         }
         match store.poll(&waiting)? {
-            Some(response) => expect_ok("a wait whose reason has gone", &response.errors)?,
-            None => return Err(wrong("10 has given up k", "11 is woken, and has it", "it waits")),
+            Some(response) => expect_ok("a lock whose obstacle is gone", &response.errors)?,
+            None => return Err(wrong("10 has released k", "11 gets the lock", "11 still waits")),
         }
     }
     Ok(())
 }
 
-/// A wait has an end: the patience that the request names, and never more than a second. Then the answer is `locked`.
-/// Negative patience means not to wait at all.
+// graded: 4B after 4B.execute, chapter-4b.md#pessimistic-transactions
+/// A lock request waits at most for its `wait_timeout`, and never longer than one second.
+///
+/// After this time, the answer is `locked`. A negative timeout means that the request does not wait
+/// at all.
 fn a_wait_ends_with_its_patience(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([locked(b"k", b"k", 9, b"v")])?;
@@ -104,27 +115,34 @@ fn a_wait_ends_with_its_patience(run: &mut World) -> Outcome {
         let waiting = store.begin_one(&request)?;
         store.pass(millis - 1)?;
         if store.poll(&waiting)?.is_some() {
-            let what = format!("a patience of {patience} ms, and {} have passed", millis - 1);
+            let what = format!("a lock with a wait of {patience} ms, after {} ms", millis - 1);
             return Err(wrong(what, "it waits", "it was answered"));
         }
         store.pass(1)?;
         let response = store.poll(&waiting)?;
         let seen = response.as_ref().map_or("it waits".into(), errors);
         if seen != "locked: k by 9" {
-            let what = format!("a patience of {patience} ms, and {millis} have passed");
+            let what = format!("a lock with a wait of {patience} ms, after {millis} ms");
             return Err(wrong(what, "locked: k by 9", seen));
         }
     }
     let request = PessimisticLockRequest { wait_timeout: -1, ..lock(10, 10, &[b"k"]) };
     let response = store.call(&request)?;
     if errors(&response) != "locked: k by 9" || store.waiting() != 0 {
-        return Err(wrong("it would not wait", "locked: k by 9", errors(&response)));
+        return Err(wrong(
+            "a lock request that must not wait",
+            "locked: k by 9",
+            errors(&response),
+        ));
     }
     Ok(())
 }
 
-/// If 10 waits for 11, 11 for 12, and now 12 wants what 10 holds, then nobody would ever go on. The one who would close the
-/// ring is refused with `deadlock`, and is told the ring. When it gives up what it holds, the others go on.
+// graded: 4B after 4B.execute, chapter-4b.md#pessimistic-transactions
+/// A lock request that would cause a deadlock is refused, and the answer lists the cycle.
+///
+/// If 10 waits for 11, 11 waits for 12, and 12 requests a key of 10, none of them can continue.
+/// Transaction 12 gets the error `deadlock`. When it releases its own lock, the others continue.
 fn a_ring_of_waits_is_refused(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for (start, key) in [(10, b"a"), (11, b"b"), (12, b"c")] {
@@ -137,8 +155,8 @@ fn a_ring_of_waits_is_refused(run: &mut World) -> Outcome {
     let ring = deadlock.map(|d| d.wait_chain.iter().map(|e| (e.txn, e.wait_for_txn)).collect());
     let right: Vec<(u64, u64)> = vec![(10, 11), (11, 12), (12, 10)];
     if ring.as_ref() != Some(&right) {
-        let what = "10 waits for 11, 11 for 12, and 12 asks for what 10 holds";
-        return Err(wrong(what, format!("a deadlock with the ring {right:?}"), errors(&refused)));
+        let what = "10 waits for 11, 11 for 12, and 12 requests a key that 10 holds";
+        return Err(wrong(what, format!("a deadlock with the cycle {right:?}"), errors(&refused)));
     }
     let give_up = |start, key: &[u8]| PessimisticRollbackRequest {
         start_version: start,
@@ -148,18 +166,21 @@ fn a_ring_of_waits_is_refused(run: &mut World) -> Outcome {
     };
     store.call(&give_up(12, b"c"))?;
     let Some(eleven) = store.poll(&eleven)? else {
-        return Err(wrong("12 has given up c", "11 has it", "11 waits"));
+        return Err(wrong("12 has released c", "11 gets it", "11 waits"));
     };
     expect_ok("the lock of 11 on c", &eleven.errors)?;
     store.call(&give_up(11, b"b"))?;
     match store.poll(&ten)? {
         Some(response) => expect_ok("the lock of 10 on b", &response.errors),
-        None => Err(wrong("11 has given up b", "10 has it", "10 waits")),
+        None => Err(wrong("11 has released b", "10 gets it", "10 waits")),
     }
 }
 
-/// The client has read what was newest at its `for_update_ts`. A commit after that is a conflict: it asks again with a newer one.
-/// And a transaction that was rolled back on the key gets no lock any more.
+// graded: 4B after 4B.execute, chapter-4b.md#pessimistic-transactions
+/// A commit after the `for_update_ts` of a pessimistic lock request is a conflict.
+///
+/// The client has read the newest value at its `for_update_ts`, so it must retry with a newer one.
+/// A transaction that was rolled back on the key can no longer lock it.
 fn a_commit_after_for_update_is_a_conflict(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 12, 21, b"v"), rolled_back(b"dead", 10)])?;
@@ -183,8 +204,12 @@ fn pessimistic(start: u64, mutations: &[Mutation]) -> PrewriteRequest {
     }
 }
 
-/// The prewrite of a pessimistic transaction finds its lock and puts the value there; commits since its start were accepted
-/// when it took the lock. If the lock is gone and somebody has written since, it fails.
+// graded: 4B after 4B.execute, chapter-4b.md#pessimistic-transactions
+/// The prewrite of a pessimistic transaction needs its pessimistic lock, and adds the value to it.
+///
+/// Commits since the transaction's start do not matter: the transaction accepted them when it took
+/// the lock. If the lock is gone and another transaction has written or locked the key since, the
+/// prewrite fails.
 fn a_pessimistic_prewrite_replaces_the_lock(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([
@@ -216,8 +241,47 @@ fn a_pessimistic_prewrite_replaces_the_lock(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A pessimistic rollback releases locks that hold no value, and leaves no record: the transaction goes on, and may lock the
-/// key again. Locks that are prewritten, that are others', or that were taken later than the request says, stay.
+// graded: 4B after 4B.prewrite, chapter-4b.md#late-and-double
+/// A prewrite counts as repeated only if the existing lock holds a value.
+///
+/// A client can ask a prewrite to check a key for newer commits although the transaction has locked
+/// the key (`DoConstraintCheck`). The pessimistic lock does not hold a value yet, so the prewrite
+/// must add it. A success without the value would leave half of the transaction.
+///
+/// Hint: only a lock with a value proves that the prewrite has happened.
+fn a_checked_prewrite_replaces_its_own_lock(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let checked = i32::from(PessimisticAction::DoConstraintCheck);
+    let request = PrewriteRequest {
+        pessimistic_actions: vec![checked],
+        ..pessimistic(10, &[put(b"k", b"new")])
+    };
+    let (old, own) = (committed(b"k", 3, 5, b"old"), Row::Lock(b"k".to_vec(), held(10, 20)));
+    store.load([old.clone(), own.clone()])?;
+    for _ in 0..2 {
+        expect_ok("the prewrite of a locked key", &store.call(&request)?.errors)?;
+        let lock = Lock { for_update: 20, ..Lock::put(b"k", 10, TTL, b"new") };
+        let right = [old.clone(), Row::Lock(b"k".to_vec(), lock)];
+        expect_rows(&mut store, "after a prewrite with a constraint check", &right)?;
+    }
+    store.anew()?;
+    let there = [committed(b"k", 12, 15, b"newer"), own];
+    store.load(there.clone())?;
+    let response = store.call(&request)?;
+    if !response.errors.iter().any(|error| error.conflict.is_some()) {
+        let what = "k was committed at 15, and 10 checks it for newer commits";
+        let errors: Vec<String> =
+            response.errors.iter().map(|error| show_error(Some(error))).collect();
+        return Err(wrong(what, "conflict", format!("{errors:?}")));
+    }
+    expect_rows(&mut store, "after a refused prewrite", &there)
+}
+
+// graded: 4B after 4B.execute, chapter-4b.md#pessimistic-transactions
+/// A pessimistic rollback releases locks without a value, and leaves no record.
+///
+/// The transaction continues and may lock the key again. Three kinds of locks stay: prewritten
+/// ones, those of other transactions, and those with a later `for_update_ts` than the request.
 fn a_pessimistic_rollback_leaves_no_record(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let stay = [
@@ -236,10 +300,13 @@ fn a_pessimistic_rollback_leaves_no_record(run: &mut World) -> Outcome {
     };
     expect_ok("a pessimistic rollback", &store.call(&request)?.errors)?;
     expect_rows(&mut store, "after a pessimistic rollback at 20", &stay)?;
-    expect_ok("to lock the key again", &store.call(&lock(10, 22, &[b"k"]))?.errors)
+    expect_ok("a new lock on the key", &store.call(&lock(10, 22, &[b"k"]))?.errors)
 }
 
-/// A heart beat makes the primary's lock live longer, never shorter. Without a lock it is an error.
+// graded: 4B after 4B.execute, chapter-4b.md#pessimistic-transactions
+/// A heartbeat extends the time to live of the primary's lock and never shortens it.
+///
+/// Without a lock, it returns an error.
 fn a_heart_beat_prolongs_a_life(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([locked(b"k", b"k", 10, b"v")])?;
@@ -252,12 +319,12 @@ fn a_heart_beat_prolongs_a_life(run: &mut World) -> Outcome {
         };
         let response = store.call(&request)?;
         if response.lock_ttl != right || response.error.is_some() {
-            let what = format!("a heart beat that asks for {advised} ms");
+            let what = format!("a heartbeat that requests {advised} ms");
             return Err(wrong(what, right, format!("{response:?}")));
         }
     }
     let lock = Lock { ttl: 6_000, ..Lock::put(b"k", 10, TTL, b"v") };
-    expect_rows(&mut store, "after three heart beats", &[Row::Lock(b"k".to_vec(), lock)])?;
+    expect_rows(&mut store, "after three heartbeats", &[Row::Lock(b"k".to_vec(), lock)])?;
     let request = TxnHeartBeatRequest {
         primary_lock: b"k".to_vec().into(),
         start_version: 11,

@@ -1,4 +1,4 @@
-//! KvPrewrite of optimistic transactions.
+//! Tests of `KvPrewrite` for optimistic transactions.
 
 use proto::kvrpcpb::write_conflict::Reason;
 use proto::kvrpcpb::{Assertion, AssertionLevel, Mutation, Op, PrewriteRequest, PrewriteResponse};
@@ -41,15 +41,20 @@ fn succeed(store: &mut Store, request: &PrewriteRequest) -> Outcome {
     expect_ok("a prewrite", &response.errors)
 }
 
-/// A prewrite of no keys succeeds.
+// graded: 4B after 4B.execute, chapter-4b.md#prewrite
+/// A prewrite without keys succeeds and changes nothing.
 fn an_empty_prewrite_changes_nothing(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     succeed(&mut store, &prewrite(10, &[]))?;
     expect_rows(&mut store, "after a prewrite of nothing", &[])
 }
 
-/// A prewrite leaves a lock that says what it will become, who decides about it, when the transaction started and how
-/// long it may live. A value of up to 255 bytes stands in the lock; a longer one lies in `default`; a deletion has none.
+// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
+/// A prewrite stores a lock with the kind of change, the primary key, the start and the time to
+/// live.
+///
+/// A value of up to 255 bytes is part of the lock. A longer one is stored in `default`. A deletion
+/// has no value.
 fn a_prewrite_locks_its_key_and_leaves_the_value(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let request = PrewriteRequest { txn_size: 3, ..prewrite_under(b"p", 10, &[put(b"k", b"v")]) };
@@ -85,7 +90,10 @@ fn a_prewrite_locks_its_key_and_leaves_the_value(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// All keys of a prewrite are locked, and all locks name the same primary. Prewrites of other keys are no obstacle.
+// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
+/// A prewrite locks all its keys, and all locks name the same primary.
+///
+/// Locks of other transactions on other keys do not matter.
 fn a_prewrite_locks_all_its_keys(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     succeed(&mut store, &prewrite(10, &[put(b"b", b"1"), put(b"a", b"2"), delete(b"c")]))?;
@@ -99,7 +107,8 @@ fn a_prewrite_locks_all_its_keys(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after prewrites of 10 and 11", &right)
 }
 
-/// If a request names a key twice, its later mutation is the one that counts.
+// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
+/// If a request names a key twice, the later mutation takes effect.
 fn of_two_mutations_of_a_key_the_later_wins(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let mutations =
@@ -110,7 +119,9 @@ fn of_two_mutations_of_a_key_the_later_wins(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a prewrite that names a key three times", &right)
 }
 
-/// A key that another transaction has locked is not to be had. The answer is that lock.
+// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
+/// A prewrite of a key that another transaction has locked is refused, and the answer describes
+/// that lock.
 fn a_prewrite_stops_at_another_lock(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for owner in [9, 11] {
@@ -141,16 +152,19 @@ fn conflicts(
         return Ok(());
     }
     let what =
-        format!("transaction {} comes too late, and its prewrite must fail", request.start_version);
+        format!("transaction {} is too late, so its prewrite must fail", request.start_version);
     let right = format!("conflict ({reason:?}): {} started, committed {}", with.0, with.1);
     Err(wrong(what, right, errors(&response)))
 }
 
-/// A transaction that has committed the key *after* this one started was not in this one's snapshot. To overwrite it
-/// would lose it: this one computed what it writes from what it read. What counts is when the other one committed; that it
-/// may have *started* earlier is no excuse.
+// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
+/// A prewrite fails if another transaction has committed the key *after* the start of this one.
 ///
-/// Hint: compare `commit_ts` of the newest commit with your `start_ts`.
+/// The other commit is not in this transaction's snapshot. The new value was computed without it,
+/// so writing it would lose the other update. Only the other transaction's commit timestamp
+/// matters. It may have *started* earlier.
+///
+/// Hint: compare the `commit_ts` of the newest commit with your `start_ts`.
 fn a_commit_after_the_start_is_a_conflict(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let other = committed(b"k", 80, 101, b"v");
@@ -163,12 +177,13 @@ fn a_commit_after_the_start_is_a_conflict(run: &mut World) -> Outcome {
     store.anew()?;
     store.load([deleted(b"k", 150, 160)])?;
     conflicts(&mut store, &request, Reason::Optimistic, (150, 160))?;
-    // Rollbacks above it do not hide it.
+    // Newer rollbacks do not hide the commit.
     store.load([rolled_back(b"k", 170), rolled_back(b"k", 180)])?;
     conflicts(&mut store, &request, Reason::Optimistic, (150, 160))
 }
 
-/// What was committed before the start is in the snapshot, and no obstacle. Neither is a rollback, whenever it was.
+// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
+/// Commits before the start of a transaction, and rollbacks at any time, do not block its prewrite.
 fn a_commit_before_the_start_is_none(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there = [committed(b"k", 80, 90, b"v"), rolled_back(b"k", 120)];
@@ -179,7 +194,10 @@ fn a_commit_before_the_start_is_none(run: &mut World) -> Outcome {
     expect_rows(&mut store, "90 is before 100, and 120 did nothing", &right)
 }
 
-/// A transaction that only locked the key has changed nothing, but has asked that nobody else change it meanwhile.
+// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
+/// A newer record of kind Lock is a conflict, like any other commit.
+///
+/// Its transaction has not changed the key, but it relied on the key staying unchanged.
 fn a_record_that_changed_nothing_is_a_conflict_too(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([Row::Write(b"k".to_vec(), 101, Write::new(Kind::Lock, 80))])?;
@@ -187,7 +205,10 @@ fn a_record_that_changed_nothing_is_a_conflict_too(run: &mut World) -> Outcome {
     conflicts(&mut store, &request, Reason::Optimistic, (80, 101))
 }
 
-/// All or nothing: if one key says no, no key is locked, and every key that says no is named.
+// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
+/// If one key of a prewrite is refused, no key is locked.
+///
+/// The answer has an error for every refused key.
 fn one_bad_key_spoils_the_whole_prewrite(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there = [locked(b"b", b"b", 9, b"x"), committed(b"d", 90, 110, b"y")];
@@ -199,11 +220,14 @@ fn one_bad_key_spoils_the_whole_prewrite(run: &mut World) -> Outcome {
         let what = "b is locked and d was written since: a prewrite of a to e must name both";
         return Err(wrong(what, "two errors", errors(&response)));
     }
-    expect_rows(&mut store, "after a prewrite of which two keys said no", &there)
+    expect_rows(&mut store, "after a prewrite that two keys have refused", &there)
 }
 
-/// An answer can be lost, and then the client sends the prewrite again. It must hear "yes" again, and nothing changes:
-/// a transaction never meets its own lock as an obstacle.
+// graded: 4B after 4B.prewrite, chapter-4b.md#late-and-double
+/// A repeated prewrite succeeds and changes nothing.
+///
+/// The answer can be lost, and then the client sends the prewrite again. A transaction's own lock
+/// never blocks it.
 fn a_prewrite_that_comes_twice_is_done_once(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let request = prewrite(10, &[put(b"a", b"1"), put(b"b", &[2; 300]), delete(b"c")]);
@@ -216,8 +240,11 @@ fn a_prewrite_that_comes_twice_is_done_once(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A prewrite may arrive after the commit of its own transaction (a retry that was overtaken). It has nothing left to do:
-/// to lock the key again would leave a lock that nobody will ever take away. It is no conflict with itself either.
+// graded: 4B after 4B.prewrite, chapter-4b.md#late-and-double
+/// A prewrite that arrives after its own transaction's commit succeeds and changes nothing.
+///
+/// This happens if a retry is delayed. A new lock would never be removed, because its owner has
+/// already finished. The transaction's own commit is not a conflict.
 fn a_prewrite_after_its_commit_changes_nothing(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for record in [
@@ -238,11 +265,14 @@ fn a_prewrite_after_its_commit_changes_nothing(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A prewrite may arrive after the *rollback* of its own transaction. Others have been told that the transaction is dead, and
-/// have rolled back its other keys. If this key were locked now, it could be committed: half a transaction.
+// graded: 4B after 4B.prewrite, chapter-4b.md#late-and-double
+/// A prewrite that arrives after its own transaction's *rollback* fails.
 ///
-/// Hint: the record of the rollback lies at the transaction's `start_ts`, which is not *after* its start; a test for
-/// conflicts does not see it.
+/// Other clients were told that the transaction is dead, and have rolled back its other keys. If
+/// this key were locked now, half of the transaction could be committed.
+///
+/// Hint: the rollback's record has the transaction's `start_ts` as its timestamp. A check for
+/// commits *after* the start does not find it.
 fn a_prewrite_after_its_rollback_fails(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let overlapped = Write { overlapped: true, ..Write::put(5, b"x") };
@@ -261,7 +291,10 @@ fn a_prewrite_after_its_rollback_fails(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Insert puts a key that must not have a value; CheckNotExists only checks that, and leaves nothing.
+// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
+/// `Insert` and `CheckNotExists` fail if the key has a value.
+///
+/// `Insert` then writes the key. `CheckNotExists` only checks, and leaves no lock.
 fn an_insert_needs_an_absent_key(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there =
@@ -282,7 +315,10 @@ fn an_insert_needs_an_absent_key(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after an insert of a deleted key", &right)
 }
 
-/// A client may assert what it believes about a key. A wrong belief is a bug of the client's, and the prewrite fails.
+// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
+/// A prewrite fails if its assertion about the existence of a key is wrong.
+///
+/// A wrong assertion points to a bug in the client.
 fn a_wrong_assertion_fails(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 3, 5, b"v")])?;

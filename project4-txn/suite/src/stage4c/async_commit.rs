@@ -1,4 +1,4 @@
-//! Async-commit transactions whose owners are gone.
+//! Tests of async-commit transactions whose clients have died.
 
 use proto::kvrpcpb::{
     Action, BatchRollbackResponse, CheckTxnStatusResponse, CleanupRequest, PrewriteRequest,
@@ -26,17 +26,17 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
     )
 }
 
-/// Long after every lock of these tests.
+/// A time at which every lock of these tests has expired.
 const LATE: Ts = ms(1_001 + TTL);
 
-/// The lock on `k`, the primary of `s` and `t`, with its promise.
+/// The lock on `k`, the primary of `s` and `t`. Its `min_commit_ts` is `promise`.
 fn primary(promise: Ts) -> Row {
     let secondaries = Some(vec![b"s".to_vec(), b"t".to_vec()]);
     let lock = Lock { min_commit: promise, secondaries, ..Lock::put(b"k", START, TTL, b"v") };
     Row::Lock(b"k".to_vec(), lock)
 }
 
-/// The lock on a secondary, with its promise.
+/// The lock on a secondary key. Its `min_commit_ts` is `promise`.
 fn secondary(key: &[u8], promise: Ts) -> Row {
     let lock = Lock {
         min_commit: promise,
@@ -52,9 +52,12 @@ fn at(commit: Ts) -> (u64, u64, Action) {
 
 const DEAD: (u64, u64, Action) = (0, 0, Action::NoAction);
 
-/// Its locks are all there, so it has happened, and its owner may have told so. When its time is over, whoever asks at the primary
-/// hears that it is committed, at the largest `min_commit_ts` of *all* its locks: that is the timestamp that the owner took. Before, it
-/// is alive.
+// graded: 4C after 4C.async_fate, chapter-4c.md#async-commit
+/// An expired async-commit transaction is committed if all its locks are there.
+///
+/// With all locks, the transaction is already committed, and its client may have reported this to
+/// the user. The commit timestamp is the largest `min_commit_ts` of *all* locks, as the client
+/// computes it. Before its time to live is over, the transaction counts as alive.
 fn an_async_transaction_with_all_its_locks_is_committed(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for (k, s, t) in [(1, 2, 9), (1, 9, 2), (9, 2, 1), (3, 3, 3)] {
@@ -75,7 +78,7 @@ fn an_async_transaction_with_all_its_locks_is_committed(run: &mut World) -> Outc
         let left = keys.map(|key| committed(key, START, right, b"v"));
         expect_rows(&mut store, "after a resolve", &left)?;
     }
-    // A transaction of one key is whole with one lock.
+    // A transaction with one key is complete with one lock.
     store.anew()?;
     let lock = Lock { min_commit: START + 4, ..Lock::put(b"k", START, TTL, b"v") };
     store.load([Row::Lock(b"k".to_vec(), Lock { secondaries: Some(Vec::new()), ..lock })])?;
@@ -84,8 +87,12 @@ fn an_async_transaction_with_all_its_locks_is_committed(run: &mut World) -> Outc
     expect_rows(&mut store, "after the question", &[committed(b"k", START, START + 4, b"v")])
 }
 
-/// A lock is missing: it has not happened. It is rolled back before the answer, on the missing key too, so that a late prewrite of
-/// it fails. The same if a key is locked, but not for async commit: then its owner was told that it must commit at the primary, and has not.
+// graded: 4C after 4C.async_fate, chapter-4c.md#async-commit
+/// An expired async-commit transaction is rolled back if one of its locks is missing.
+///
+/// Then the transaction is not committed. The missing key gets a rollback record before the answer,
+/// so that a late prewrite of this key fails. The result is the same if a key has a lock without
+/// async commit. In that case, the client was told to commit at the primary, and has not done so.
 fn an_async_transaction_that_lacks_a_lock_is_rolled_back(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let s = || secondary(b"s", START + 2);
@@ -110,20 +117,23 @@ fn an_async_transaction_that_lacks_a_lock_is_rolled_back(run: &mut World) -> Out
     }
     store.anew()?;
     store.load([primary(START + 1), s()])?;
-    expect(&mut store, &check(b"k", START, LATE), DEAD, "t has not come")?;
+    expect(&mut store, &check(b"k", START, LATE), DEAD, "t is not prewritten")?;
     let late = PrewriteRequest {
         use_async_commit: true,
         ..prewrite_under(b"k", START, &[put(b"t", b"v")])
     };
     if store.call(&late)?.errors.is_empty() {
-        let what = "the transaction was rolled back because of t, and t comes late";
-        return Err(wrong(what, "its prewrite fails", "it was told yes"));
+        let what = "a late prewrite of t, after its transaction was rolled back";
+        return Err(wrong(what, "it fails", "it succeeded"));
     }
     Ok(())
 }
 
-/// Somebody has begun to finish it, and has died, too. One key is committed: then all are, at that timestamp, also if another
-/// key's record is all that is left.
+// graded: 4C after 4C.async_fate, chapter-4c.md#async-commit
+/// If one key of an async-commit transaction is committed, all others get the same timestamp.
+///
+/// Another client has begun to finish the transaction and has died, too. Some locks may already be
+/// gone, so that only the commit records are left.
 fn an_async_transaction_that_was_resolved_in_part_is_finished_alike(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for (s, t) in [
@@ -141,7 +151,10 @@ fn an_async_transaction_that_was_resolved_in_part_is_finished_alike(run: &mut Wo
     Ok(())
 }
 
-/// KvCleanup, the older question, has the same answer: a commit, if all locks are there.
+// graded: 4C after 4C.async_fate, chapter-4c.md#async-commit
+/// `KvCleanup` decides an expired async-commit transaction in the same way as `KvCheckTxnStatus`.
+///
+/// Both commit the transaction if all locks are there. `KvCleanup` is the older request.
 fn a_cleanup_finishes_an_async_transaction(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let ask = |now| CleanupRequest {
@@ -163,7 +176,7 @@ fn a_cleanup_finishes_an_async_transaction(run: &mut World) -> Outcome {
         let is_locked = response.error.as_ref().is_some_and(|error| error.locked.is_some());
         let seen = if is_locked { None } else { Some(response.commit_version) };
         if seen != right || (response.error.is_some() && !is_locked) {
-            let show = |fate: Option<u64>| match fate {
+            let show = |version: Option<u64>| match version {
                 None => "locked".to_owned(),
                 Some(0) => "rolled back".to_owned(),
                 Some(ts) => format!("committed at {ts}"),
@@ -177,9 +190,12 @@ fn a_cleanup_finishes_an_async_transaction(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// The owner is slow, not dead: its last lock comes in the same instant in which others ask what became of it. If it is told yes, it
-/// tells its user that the transaction has happened, at the largest timestamp that it was told. So nobody may hear, then or later,
-/// anything else.
+// graded: 4C after 4C.async_fate, seeds 4, chapter-4c.md#async-commit
+/// Every status check of an async-commit transaction agrees with the answer that its client got.
+///
+/// The client is slow, not dead: its last prewrite arrives at the same instant as several status
+/// checks. If the prewrite succeeds, the client tells its user that the transaction is committed,
+/// at the largest timestamp that it received. Then no status check may ever give another result.
 fn what_an_async_owner_was_told_stays_true(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..30 {
@@ -201,26 +217,30 @@ fn what_an_async_owner_was_told_stays_true(run: &mut World) -> Outcome {
                 continue;
             }
             return Err(Failure::broke(
-                "an async-commit transaction has two fates",
+                "an async-commit transaction has two different outcomes",
                 if right > 0 {
-                    format!("its owner was told by its last prewrite: committed, at {right}")
+                    format!("the answer to the client's last prewrite means: committed at {right}")
                 } else {
-                    "its owner was told by its last prewrite that it has failed".into()
+                    "the client's last prewrite has failed".into()
                 },
-                format!("somebody else was told: committed at {commit_version} (0: rolled back)"),
+                format!("a status check answered: committed at {commit_version} (0: rolled back)"),
             ));
         }
         if last.lock_ttl > 0 {
-            let what = "its time is over, and nobody else asks";
-            return Err(wrong(what, "committed or rolled back", "it is said to be alive"));
+            let what = "a status check after its time to live, without concurrent requests";
+            return Err(wrong(what, "committed or rolled back", "alive"));
         }
     }
     Ok(())
 }
 
-/// While others ask, find all locks, and are about to commit it, its owner gives up: the answer to its last prewrite was lost. The
-/// owner's rollbacks go to each key by itself. A rollback of one key must not go through while the transaction is committed on the others: the
-/// primary is rolled back first, wherever it is.
+// graded: 4C after 4C.async_fate, seeds 4, chapter-4c.md#async-commit
+/// A rollback of an async-commit transaction starts with its primary.
+///
+/// The client has lost the answer to its last prewrite and gives up. It sends a rollback for each
+/// key separately. At the same time, another client finds all locks and commits the transaction. A
+/// secondary key must not be rolled back while the other keys are committed. So the store rolls
+/// back the primary first, in whichever region it is.
 fn an_async_transaction_is_rolled_back_from_its_primary(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there = || [primary(START + 1), secondary(b"s", START + 2), secondary(b"t", START + 3)];
@@ -232,7 +252,7 @@ fn an_async_transaction_is_rolled_back_from_its_primary(run: &mut World) -> Outc
     store.anew()?;
     store.load([committed(b"k", START, START + 3, b"v"), secondary(b"s", START + 2)])?;
     if store.call(&rollback(START, &[b"s"]))?.error.is_none() {
-        return Err(wrong("k is committed, and s is to be rolled back", "refused", "done"));
+        return Err(wrong("a rollback of s, after k was committed", "refused", "done"));
     }
     for _ in 0..30 {
         store.anew()?;
@@ -245,7 +265,7 @@ fn an_async_transaction_is_rolled_back_from_its_primary(run: &mut World) -> Outc
         if is_committed == told.error.is_none() {
             let half = if is_committed { "its primary is committed" } else { "its primary is not" };
             return Err(Failure::broke(
-                "half of an async-commit transaction has happened",
+                "an async-commit transaction was committed only in part",
                 format!("a rollback of s was answered: {}", show_error(told.error.as_ref())),
                 format!("{half}: {}", show_rows(&rows)),
             ));

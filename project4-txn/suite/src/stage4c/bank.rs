@@ -1,4 +1,4 @@
-//! Transactions of clients that die half-way, and others that clean up after them.
+//! Transactions of clients that die before they finish, and of clients that clean up after them.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ const MONEY: i64 = 100;
 
 type Balances = BTreeMap<u8, i64>;
 
-/// What a client does next. Its two keys are in two requests each, as if they were in two regions.
+/// The next request of a client. Its two keys are in separate requests, as if in two regions.
 enum Step {
     Read,
     Prewrite { pairs: Vec<(u8, i64)>, sent: usize },
@@ -52,19 +52,23 @@ impl Client {
             Step::Commit { at, pairs, sent } => {
                 commit(self.start, *at, &[&[pairs[*sent].0]]).call()
             }
-            // Whoever meets a lock takes its owner for dead: the worst that can happen to the owner.
+            // A client that meets a lock treats its owner as expired: the worst case for the owner.
             Step::Ask(lock) => check(&lock.primary_lock, lock.lock_version, u64::MAX).call(),
             Step::Resolve { start, at } => resolve(*start, *at).call(),
         }
     }
 }
 
-/// Clients move money with one message a key. At each step some of them die and never come back, and some of their messages arrive
-/// twice. Whoever meets a lock asks at its primary, and finishes what was decided there. In each snapshot there is all the money,
-/// each reported commit is there at the end, and no lock is.
+// graded: 4C after 4C.resolve_lock, seeds 4, chapter-4c.md#everything-against-maps
+/// Every snapshot contains the full amount of money, even if clients die during their transactions.
 ///
-/// Hint: when only this test fails, look for a transaction that is committed on one key and rolled back on the other. Who decided
-/// what, and which record should have stopped the other?
+/// Clients move money between accounts, with one message per key. At each step, some clients die
+/// and never return. Some messages arrive twice. A client that meets a lock checks the status at
+/// the primary, and then finishes the transaction accordingly. At the end, no lock may remain.
+///
+/// Hint: if only this test fails, look for a transaction that is committed on one key and rolled
+/// back on the other. Find the two requests that decided this. One of them should have found the
+/// other's record.
 fn money_survives_clients_that_die(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let accounts: Vec<_> = (0..ACCOUNTS).map(|key| put(&[key], &MONEY.to_be_bytes())).collect();
@@ -78,7 +82,7 @@ fn money_survives_clients_that_die(run: &mut World) -> Outcome {
     let mut late: Vec<Call> = Vec::new();
     for _ in 0..70 {
         let mut calls: Vec<Call> = clients.iter().map(Client::call).collect();
-        // A copy of an old message arrives now.
+        // A copy of an earlier message arrives now.
         if !late.is_empty() && store.rng().chance(40) {
             let at = store.rng().below(late.len());
             calls.push(late.swap_remove(at));
@@ -94,7 +98,7 @@ fn money_survives_clients_that_die(run: &mut World) -> Outcome {
             }
         }
     }
-    // All clients are gone; one cleans up.
+    // All clients are dead. One more client cleans up.
     clock += 1;
     let mut last = Client { start: clock, from: 0, to: 1, step: Step::Read };
     for _ in 0..40 {
@@ -108,9 +112,9 @@ fn money_survives_clients_that_die(run: &mut World) -> Outcome {
         take(&mut last, &answers[0], &mut clock)?;
     }
     Err(Failure::broke(
-        "locks of dead transactions are never gone",
-        "all clients are dead, and one asks for every lock that it meets, and resolves it",
-        format!("after 40 steps there is {}", crate::rows::show_rows(&store.rows()?)),
+        "the locks of dead transactions cannot be resolved",
+        "all clients are dead, and one more client resolves every lock that it meets",
+        format!("after 40 requests, there is still {}", crate::rows::show_rows(&store.rows()?)),
     ))
 }
 
@@ -121,7 +125,7 @@ fn begin(store: &mut Store, clock: &mut u64) -> Client {
     Client { start: *clock, from, to: (from + step) % ACCOUNTS, step: Step::Read }
 }
 
-/// Takes the answer; true when the transaction is over.
+/// Processes the answer. Returns true if the transaction is over.
 fn take(client: &mut Client, answer: &Raced, clock: &mut u64) -> Outcome<bool> {
     *clock += 1;
     client.step = match &client.step {
@@ -155,7 +159,7 @@ fn take(client: &mut Client, answer: &Raced, clock: &mut u64) -> Outcome<bool> {
         Step::Commit { at, pairs, sent } => {
             let response: CommitResponse = answer.to()?;
             if *sent == 0 && response.error.is_some() {
-                // Somebody has taken us for dead.
+                // Another client has rolled back this transaction.
                 return Ok(true);
             }
             expect_ok("the commit of a secondary, after that of its primary", &response.error)?;
@@ -166,7 +170,7 @@ fn take(client: &mut Client, answer: &Raced, clock: &mut u64) -> Outcome<bool> {
         }
         Step::Ask(lock) => {
             let response: CheckTxnStatusResponse = answer.to()?;
-            expect_ok("a question about a transaction", &response.error)?;
+            expect_ok("a KvCheckTxnStatus", &response.error)?;
             Step::Resolve { start: lock.lock_version, at: response.commit_version }
         }
         Step::Resolve { .. } => {
@@ -189,7 +193,7 @@ fn check_sum(read: &Balances, at: u64) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        "money was made or lost",
+        "the total amount of money has changed",
         format!("{ACCOUNTS} accounts had {MONEY} each, and money was only moved between them"),
         format!("a scan at {at} sees {sum} in all: {read:?}"),
     ))

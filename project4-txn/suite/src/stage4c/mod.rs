@@ -1,4 +1,4 @@
-//! Stage 4C: scans, and what is done about transactions whose owner is gone.
+//! Stage 4C: scans, and the cleanup of transactions whose clients have died.
 
 mod async_commit;
 mod bank;
@@ -12,7 +12,7 @@ use sim::harness::Test;
 
 use crate::protocol::Txn;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Txn>> {
     [
         scan::tests(),

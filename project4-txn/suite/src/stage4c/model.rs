@@ -1,4 +1,4 @@
-//! Every command, twice and in every order, against maps.
+//! Compares random sequences of all commands with a model that consists of maps.
 
 use std::collections::BTreeMap;
 
@@ -18,8 +18,9 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("model.rs": commands_in_any_order_do_what_maps_would)
 }
 
-/// What a store would do that had one thread and no disk. Written without regard to how it is done in one: a key has a lock,
-/// and a list of what happened.
+/// A model of a store with one thread and no disk.
+///
+/// It does not follow the store's implementation. A key has a lock, its commits and its rollbacks.
 #[derive(Default)]
 pub(crate) struct Model {
     keys: BTreeMap<Vec<u8>, Key>,
@@ -28,15 +29,15 @@ pub(crate) struct Model {
 #[derive(Default, Clone)]
 struct Key {
     lock: Option<Lock>,
-    /// By commit timestamp.
+    /// Committed changes, by commit timestamp.
     commits: BTreeMap<u64, Write>,
-    /// Who was rolled back.
+    /// The start timestamps of transactions that were rolled back on this key.
     dead: Vec<u64>,
 }
 
-/// What a command says, as far as the model goes.
+/// The result of a command, as far as the model distinguishes results.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Said {
+enum CommandResult {
     Ok,
     Locked(u64),
     Conflict,
@@ -48,14 +49,14 @@ enum Said {
     Other(String),
 }
 
-fn said(error: Option<&KeyError>) -> Said {
+fn said(error: Option<&KeyError>) -> CommandResult {
     match error {
-        None => Said::Ok,
-        Some(KeyError { locked: Some(lock), .. }) => Said::Locked(lock.lock_version),
-        Some(KeyError { conflict: Some(_), .. }) => Said::Conflict,
-        Some(KeyError { retryable, .. }) if !retryable.is_empty() => Said::NoLock,
-        Some(KeyError { abort, .. }) if !abort.is_empty() => Said::Committed(0),
-        Some(error) => Said::Other(format!("{error:?}")),
+        None => CommandResult::Ok,
+        Some(KeyError { locked: Some(lock), .. }) => CommandResult::Locked(lock.lock_version),
+        Some(KeyError { conflict: Some(_), .. }) => CommandResult::Conflict,
+        Some(KeyError { retryable, .. }) if !retryable.is_empty() => CommandResult::NoLock,
+        Some(KeyError { abort, .. }) if !abort.is_empty() => CommandResult::Committed(0),
+        Some(error) => CommandResult::Other(format!("{error:?}")),
     }
 }
 
@@ -64,14 +65,18 @@ impl Key {
         self.commits.iter().find(|(_, write)| write.start == start).map(|(at, _)| *at)
     }
 
-    fn may_lock(&self, start: u64) -> Said {
+    fn may_lock(&self, start: u64) -> CommandResult {
         match &self.lock {
-            Some(lock) if lock.start != start => return Said::Locked(lock.start),
-            Some(_) => return Said::Ok,
+            Some(lock) if lock.start != start => return CommandResult::Locked(lock.start),
+            Some(_) => return CommandResult::Ok,
             None => {}
         }
         let late = self.dead.contains(&start) || self.commits.keys().any(|at| *at > start);
-        if late && self.own_commit(start).is_none() { Said::Conflict } else { Said::Ok }
+        if late && self.own_commit(start).is_none() {
+            CommandResult::Conflict
+        } else {
+            CommandResult::Ok
+        }
     }
 
     fn owned_by(&self, start: u64) -> bool {
@@ -97,9 +102,16 @@ impl Model {
         self.keys.entry(key.to_vec()).or_default()
     }
 
-    fn prewrite(&mut self, primary: &[u8], start: u64, keys: &[(Vec<u8>, Kind, Vec<u8>)]) -> Said {
-        let refused =
-            keys.iter().map(|(key, ..)| self.key(key).may_lock(start)).find(|s| *s != Said::Ok);
+    fn prewrite(
+        &mut self,
+        primary: &[u8],
+        start: u64,
+        keys: &[(Vec<u8>, Kind, Vec<u8>)],
+    ) -> CommandResult {
+        let refused = keys
+            .iter()
+            .map(|(key, ..)| self.key(key).may_lock(start))
+            .find(|s| *s != CommandResult::Ok);
         if let Some(refused) = refused {
             return refused;
         }
@@ -110,59 +122,59 @@ impl Model {
                 state.lock = Some(Lock { value, ..Lock::new(*kind, primary, start, TTL) });
             }
         }
-        Said::Ok
+        CommandResult::Ok
     }
 
-    fn commit(&mut self, start: u64, at: u64, keys: &[Vec<u8>]) -> Said {
+    fn commit(&mut self, start: u64, at: u64, keys: &[Vec<u8>]) -> CommandResult {
         let may = |key: &Key| key.owned_by(start) || key.own_commit(start).is_some();
         if !keys.iter().all(|key| may(self.key(key))) {
-            return Said::NoLock;
+            return CommandResult::NoLock;
         }
         for key in keys {
             self.key(key).commit(start, at);
         }
-        Said::Ok
+        CommandResult::Ok
     }
 
-    fn rollback(&mut self, start: u64, keys: &[Vec<u8>]) -> Said {
+    fn rollback(&mut self, start: u64, keys: &[Vec<u8>]) -> CommandResult {
         if keys.iter().any(|key| self.key(key).own_commit(start).is_some()) {
-            return Said::Committed(0);
+            return CommandResult::Committed(0);
         }
         for key in keys {
             self.key(key).kill(start);
         }
-        Said::Ok
+        CommandResult::Ok
     }
 
-    fn check(&mut self, primary: &[u8], start: u64, expired: bool) -> Said {
+    fn check(&mut self, primary: &[u8], start: u64, expired: bool) -> CommandResult {
         let key = self.key(primary);
         if let Some(at) = key.own_commit(start) {
-            return Said::Committed(at);
+            return CommandResult::Committed(at);
         }
         if key.owned_by(start) && !expired {
-            return Said::Alive;
+            return CommandResult::Alive;
         }
         key.kill(start);
-        Said::Dead
+        CommandResult::Dead
     }
 
-    fn resolve(&mut self, start: u64, at: u64) -> Said {
+    fn resolve(&mut self, start: u64, at: u64) -> CommandResult {
         for key in self.keys.values_mut().filter(|key| key.owned_by(start)) {
             if at == 0 { key.kill(start) } else { key.commit(start, at) }
         }
-        Said::Ok
+        CommandResult::Ok
     }
 
-    fn get(&mut self, key: &[u8], at: u64) -> Said {
+    fn get(&mut self, key: &[u8], at: u64) -> CommandResult {
         let key = self.key(key);
         if let Some(lock) = &key.lock
             && lock.start <= at
             && lock.kind != Kind::Lock
         {
-            return Said::Locked(lock.start);
+            return CommandResult::Locked(lock.start);
         }
         let newest = key.commits.range(..=at).rev().find(|(_, write)| write.kind != Kind::Lock);
-        Said::Value(newest.and_then(|(_, write)| write.value.clone()))
+        CommandResult::Value(newest.and_then(|(_, write)| write.value.clone()))
     }
 
     fn rows(&self) -> Vec<Row> {
@@ -184,11 +196,15 @@ impl Model {
     }
 }
 
-/// Any sequence of prewrites, commits, rollbacks, questions, resolves and reads, of few transactions on few keys, with timestamps
-/// that meet, and with each message perhaps once more at once or much later: each answer, and what lies there at the end of
-/// each step, is what simple maps give.
+// graded: 4C after 4C.resolve_lock, seeds 4, chapter-4c.md#everything-against-maps
+/// Every command has the answer and the effect that simple maps give.
 ///
-/// Hint: when only this test fails, look at the last calls that it lists, and for the smaller test of the last one's handler.
+/// The test runs random prewrites, commits, rollbacks, status checks, resolves and reads. It uses
+/// few keys and few transactions, some with equal timestamps. Each message may arrive twice in a
+/// row, or again much later.
+///
+/// Hint: if only this test fails, look at the last calls in the failure. Then look for a smaller
+/// test of the last call's handler.
 fn commands_in_any_order_do_what_maps_would(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..14 {
@@ -204,15 +220,18 @@ fn commands_in_any_order_do_what_maps_would(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A few transactions: start and commit. Each has a fate, as one that is decided at its primary has.
+/// Returns the start and commit timestamps of four transactions.
+///
+/// The commit timestamp is fixed from the beginning, so that repeated commits of a transaction
+/// agree.
 pub(crate) fn transactions(rng: &mut Rng) -> Vec<(u64, u64)> {
     (0..4).map(|n| (10 + 2 * n, 11 + 2 * n + rng.below(6) as u64)).collect()
 }
 
-/// One command, perhaps twice, and what the model says to it.
+/// Runs a random command once or twice, and compares the answers with the model's.
 ///
 /// # Errors
-/// The answer is another one.
+/// If an answer differs from the model's.
 pub(crate) fn step(
     store: &mut impl Answers,
     model: &mut Model,
@@ -269,30 +288,32 @@ pub(crate) fn step(
                 let right = model.check(b"k", start, expired);
                 let seen = match (&response.error, &response.lock_info) {
                     (Some(error), _) => said(Some(error)),
-                    (None, Some(_)) => Said::Alive,
+                    (None, Some(_)) => CommandResult::Alive,
                     (None, None) if response.commit_version > 0 => {
-                        Said::Committed(response.commit_version)
+                        CommandResult::Committed(response.commit_version)
                     }
-                    (None, None) => Said::Dead,
+                    (None, None) => CommandResult::Dead,
                 };
                 (right, seen, format!("check {start}, expired {expired}"))
             }
             6 => {
                 let primary = model.key(b"k");
-                let fate = primary.own_commit(start).unwrap_or(0);
-                if primary.owned_by(start) || (fate == 0 && !primary.dead.contains(&start)) {
+                let commit_ts = primary.own_commit(start).unwrap_or(0);
+                if primary.owned_by(start) || (commit_ts == 0 && !primary.dead.contains(&start)) {
                     return Ok(());
                 }
-                let response = store.answered(&resolve(start, fate))?;
-                let right = model.resolve(start, fate);
-                (right, said(response.error.as_ref()), format!("resolve {start} at {fate}"))
+                let response = store.answered(&resolve(start, commit_ts))?;
+                let right = model.resolve(start, commit_ts);
+                (right, said(response.error.as_ref()), format!("resolve {start} at {commit_ts}"))
             }
             _ => {
                 let response = store.answered(&get(&some[0], at))?;
                 let right = model.get(&some[0], at);
                 let seen = match &response.error {
                     Some(error) => said(Some(error)),
-                    None => Said::Value((!response.not_found).then(|| response.value.to_vec())),
+                    None => {
+                        CommandResult::Value((!response.not_found).then(|| response.value.to_vec()))
+                    }
                 };
                 (right, seen, format!("get at {at}"))
             }
@@ -302,9 +323,9 @@ pub(crate) fn step(
         if right != seen {
             let last = &story[story.len().saturating_sub(6)..];
             return Err(Failure::broke(
-                format!("the last of these calls has a wrong answer: {}", last.join("; ")),
-                format!("right would be: {right:?}"),
-                format!("it is {seen:?}, and {}", store.holds()?),
+                format!("the last of these calls has the wrong answer: {}", last.join("; ")),
+                format!("expected: {right:?}"),
+                format!("answered: {seen:?}, and {}", store.holds()?),
             ));
         }
     }

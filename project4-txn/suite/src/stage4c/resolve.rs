@@ -1,4 +1,4 @@
-//! KvResolveLock and KvScanLock.
+//! Tests of `KvResolveLock` and `KvScanLock`.
 
 use proto::kvrpcpb::{ResolveLockRequest, ResolveLockResponse, ScanLockRequest, TxnInfo};
 use sim::failure::{Failure, Outcome};
@@ -28,17 +28,21 @@ fn succeed(store: &mut Store, request: &ResolveLockRequest) -> Outcome {
     expect_ok("a resolve", &response.error)
 }
 
-/// Without locks there is nothing to do.
+// graded: 4C after 4C.resolve_lock, chapter-4c.md#resolving
+/// A resolve without matching locks succeeds and changes nothing.
 fn a_resolve_of_nothing_changes_nothing(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for request in [resolve(0, 0), resolve(10, 15), resolve(10, 0)] {
         succeed(&mut store, &request)?;
         expect_rows(&mut store, "after a resolve without locks", &[])?;
     }
-    Ok(())
+    // The same request finds a lock that comes later.
+    store.load([locked(b"a", b"a", 10, b"1")])?;
+    succeed(&mut store, &resolve(10, 15))?;
+    expect_rows(&mut store, "after a resolve of one lock", &[committed(b"a", 10, 15, b"1")])
 }
 
-/// Locks of 10 and of 11, all over the region.
+/// Loads locks of transactions 10 and 11 from the first to the last key of the region.
 fn fill(store: &mut Store) -> Outcome {
     store.load([
         locked(b"a", b"a", 10, b"1"),
@@ -51,8 +55,11 @@ fn fill(store: &mut Store) -> Outcome {
     ])
 }
 
-/// With a `commit_version`, all locks that the transaction still has in the region are committed at it, wherever they are.
-/// A pessimistic one holds nothing to commit, and goes. Other transactions' locks stay.
+// graded: 4C after 4C.resolve_lock, chapter-4c.md#resolving
+/// A resolve with a `commit_version` commits all locks of the transaction in the region.
+///
+/// The locks may be on any key. A pessimistic lock has no change to commit, so it is only removed.
+/// Locks of other transactions stay.
 fn all_locks_of_a_committed_transaction_are_committed(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     fill(&mut store)?;
@@ -68,7 +75,10 @@ fn all_locks_of_a_committed_transaction_are_committed(run: &mut World) -> Outcom
     expect_rows(&mut store, "after a resolve of 10 at 15", &right)
 }
 
-/// With a `commit_version` of 0, they are rolled back, each with a record. 0 is no timestamp at which anything is committed.
+// graded: 4C after 4C.resolve_lock, chapter-4c.md#resolving
+/// A resolve with a `commit_version` of 0 rolls back all locks of the transaction.
+///
+/// Each key gets a rollback record. 0 is never a commit timestamp, so it can have this meaning.
 fn all_locks_of_a_dead_transaction_are_rolled_back(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     fill(&mut store)?;
@@ -79,7 +89,11 @@ fn all_locks_of_a_dead_transaction_are_rolled_back(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a resolve of 10 at 0", &right)
 }
 
-/// What the transaction has committed or rolled back already stays, and so does everything of others.
+// graded: 4C after 4C.resolve_lock, chapter-4c.md#resolving
+/// A resolve changes only locks of its own transaction.
+///
+/// Keys that the transaction has already committed or rolled back stay as they are. So do all rows
+/// of other transactions.
 fn what_is_decided_already_stays(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there = [
@@ -89,14 +103,20 @@ fn what_is_decided_already_stays(run: &mut World) -> Outcome {
         locked(b"d", b"d", 11, b"2"),
     ];
     store.load(there.clone())?;
+    store.load([locked(b"e", b"a", 10, b"5")])?;
+    let right = [&there[..], &[committed(b"e", 10, 15, b"5")]].concat();
+    // The first request commits the lock, and the second one finds no lock.
     for request in [resolve(10, 15), resolve(10, 0)] {
         succeed(&mut store, &request)?;
-        expect_rows(&mut store, "after a resolve that has nothing to do", &there)?;
+        expect_rows(&mut store, "after a resolve of 10, whose only lock is at e", &right)?;
     }
     Ok(())
 }
 
-/// `txn_infos` tells the fates of many transactions in one request.
+// graded: 4C after 4C.resolve_lock, chapter-4c.md#resolving
+/// A resolve with `txn_infos` finishes each listed transaction with its own status.
+///
+/// A status is a commit timestamp, or 0 for a rollback. One request can finish many transactions.
 fn many_transactions_are_resolved_at_once(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let key = |n: u64| [b'k', u8::try_from(n).unwrap_or_default()];
@@ -112,11 +132,14 @@ fn many_transactions_are_resolved_at_once(run: &mut World) -> Outcome {
             n => rolled_back(&key(n), n),
         })
         .collect();
-    expect_rows(&mut store, "10 to 29 are decided, 30 to 39 are not", &right)
+    expect_rows(&mut store, "a resolve of 10 to 29, but not of 30 to 39", &right)
 }
 
-/// A resolver and the owner come in the same instant, twice each, and others begin to write the keys. Whatever the order, each key
-/// ends in one way, and it is the way that was decided at the primary.
+// graded: 4C after 4C.resolve_lock, seeds 4, chapter-4c.md#resolving
+/// Every key ends with the decision that was made at the transaction's primary.
+///
+/// The resolver and the owner send their requests at the same instant, twice each. Another
+/// transaction starts to write one of the keys. The order of the requests must not matter.
 fn a_race_of_resolvers_and_owners_ends_in_one_way(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for round in 0..20 {
@@ -150,8 +173,8 @@ fn a_race_of_resolvers_and_owners_ends_in_one_way(run: &mut World) -> Outcome {
                 .any(|row| matches!(row, Row::Lock(k, lock) if k == key && lock.start == 10));
             if crate::rows::without_marks(&records) != [right.clone()] || own_lock {
                 return Err(Failure::broke(
-                    format!("{} has not ended in the way that was decided", text(key)),
-                    format!("right would be: {}", right.show()),
+                    format!("{} does not have the outcome of its primary", text(key)),
+                    format!("expected: {}", right.show()),
                     format!("the storage holds: {}", show_rows(&rows)),
                 ));
             }
@@ -160,7 +183,11 @@ fn a_race_of_resolvers_and_owners_ends_in_one_way(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// KvScanLock lists the locks of a range whose owners started at or before `max_version`, in key order, at most `limit`.
+// graded: 4C after 4C.resolve_lock, chapter-4c.md#resolving
+/// `KvScanLock` returns the locks of a range in key order, at most `limit` of them.
+///
+/// It lists only locks whose owners started at or before `max_version`. A `limit` of 0 means no
+/// limit.
 fn old_locks_are_listed_in_order(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     fill(&mut store)?;
@@ -185,11 +212,11 @@ fn old_locks_are_listed_in_order(run: &mut World) -> Outcome {
             return Err(wrong(what, format!("{right:?}"), format!("{seen:?}")));
         }
     }
-    // Nothing of the stage's own stands under this test but what brings a lock to an end.
+    // KvScanLock is given. This resolve makes the test depend on the stage's own code.
     succeed(&mut store, &resolve(11, 0))?;
     let all = ScanLockRequest { max_version: 11, ..Default::default() };
     match store.call(&all)?.locks.len() {
         5 => Ok(()),
-        seen => Err(wrong("11 is resolved", 5, seen)),
+        seen => Err(wrong("KvScanLock, after 11 is resolved", 5, seen)),
     }
 }

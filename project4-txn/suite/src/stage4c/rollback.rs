@@ -1,4 +1,4 @@
-//! KvBatchRollback and KvCleanup.
+//! Tests of `KvBatchRollback` and `KvCleanup`.
 
 use proto::kvrpcpb::{BatchRollbackResponse, CleanupRequest, CommitResponse, KeyError};
 use sim::failure::{Failure, Outcome};
@@ -34,7 +34,10 @@ fn succeed(store: &mut Store, start: u64, keys: &[&[u8]]) -> Outcome {
     expect_ok("a rollback", &response.error)
 }
 
-/// A rollback of no keys succeeds; one of an empty key is one of a key.
+// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+/// A rollback without keys succeeds and changes nothing.
+///
+/// The empty key is a key like any other: a rollback of it writes a record.
 fn an_empty_rollback_changes_nothing(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     succeed(&mut store, 10, &[])?;
@@ -43,7 +46,8 @@ fn an_empty_rollback_changes_nothing(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a rollback of the empty key", &[rolled_back(b"", 10)])
 }
 
-/// The lock goes, the value that waited beside it goes, and a record comes, at the transaction's `start_ts`.
+// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+/// A rollback removes the lock and its long value, and writes a record at the `start_ts`.
 fn a_rollback_takes_the_lock_and_the_value_and_leaves_a_record(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let stay = [Row::Value(b"long".to_vec(), 9, vec![1; 300]), committed(b"short", 3, 5, b"old")];
@@ -62,15 +66,20 @@ fn a_rollback_takes_the_lock_and_the_value_and_leaves_a_record(run: &mut World) 
     expect_rows(&mut store, "after a rollback of four locks", &right)
 }
 
-/// A rollback may overtake its prewrite. There is nothing to roll back yet, and that is just why a record is needed: it is
-/// what the prewrite will find.
+// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+/// A rollback writes its record even if the prewrite has not arrived yet.
+///
+/// A rollback may overtake its prewrite. The record then makes the late prewrite fail.
 fn a_rollback_before_its_prewrite_leaves_a_record(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     succeed(&mut store, 10, &[b"k"])?;
-    expect_rows(&mut store, "after a rollback of what has not come", &[rolled_back(b"k", 10)])
+    expect_rows(&mut store, "after a rollback that overtook its prewrite", &[rolled_back(b"k", 10)])
 }
 
-/// Another transaction's lock is none of ours. The record is written all the same.
+// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+/// A rollback does not remove another transaction's lock.
+///
+/// The rollback still writes the record for its own transaction.
 fn a_rollback_leaves_anothers_lock(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let other = [
@@ -87,13 +96,16 @@ fn refuse(store: &mut Store, start: u64, keys: &[&[u8]], there: &[Row]) -> Outco
     let response = store.call(&rollback(start, keys))?;
     let aborted = |error: &KeyError| !error.abort.is_empty();
     if !response.error.as_ref().is_some_and(aborted) {
-        let what = format!("transaction {start} is committed, and is to be rolled back");
+        let what = format!("a rollback of transaction {start}, which is committed");
         return Err(wrong(what, "`abort`, with a text", show_error(response.error.as_ref())));
     }
     expect_rows(store, "after a refused rollback", there)
 }
 
-/// What is committed stays committed, whatever was committed. And a rollback is all or nothing.
+// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+/// A rollback fails if one of its keys is committed, and then changes no key.
+///
+/// The kind of the committed change does not matter: a value, a deletion or a lock's record.
 fn a_committed_key_is_not_rolled_back(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for record in [
@@ -110,7 +122,8 @@ fn a_committed_key_is_not_rolled_back(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A rollback that comes again succeeds, and changes nothing.
+// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+/// A repeated rollback succeeds and changes nothing.
 fn a_rollback_that_comes_twice_is_done_once(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([locked(b"k", b"k", 10, b"v")])?;
@@ -122,7 +135,8 @@ fn a_rollback_that_comes_twice_is_done_once(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after the same rollback again", &right)
 }
 
-/// A key that is named twice in one request is rolled back once.
+// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+/// A key that a request names twice is rolled back once.
 fn a_key_may_be_named_twice(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([locked(b"k", b"k", 10, b"v"), locked(b"j", b"k", 10, b"w")])?;
@@ -131,8 +145,11 @@ fn a_key_may_be_named_twice(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a rollback of k, j and k", &right)
 }
 
-/// The whole point: a prewrite that comes after the rollback of its transaction fails, also if others were rolled back or have
-/// committed since.
+// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+/// A prewrite that arrives after the rollback of its transaction fails.
+///
+/// This is the purpose of the rollback record. It must also work if other transactions were rolled
+/// back or committed on the key since then.
 fn a_late_prewrite_meets_the_rollback(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     succeed(&mut store, 10, &[b"k"])?;
@@ -145,7 +162,7 @@ fn a_late_prewrite_meets_the_rollback(run: &mut World) -> Outcome {
             return Err(Failure::broke(
                 "a transaction that was rolled back has come to life again",
                 "transaction 10 was rolled back on k, and 8 and 12 were, too",
-                "a prewrite of 10 that came afterwards was told yes",
+                "a later prewrite of transaction 10 was accepted",
             ));
         }
         store.load([committed(b"k", 14, 16, b"x")])?;
@@ -153,7 +170,10 @@ fn a_late_prewrite_meets_the_rollback(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A rollback changes nothing for readers: what was committed before is there, and no record of anybody else is touched.
+// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+/// A rollback does not change the result of any read.
+///
+/// Committed values stay visible, and the records of other transactions stay as they are.
 fn a_rollback_hides_no_commit(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 5, 10, b"v"), rolled_back(b"k", 15)])?;
@@ -162,7 +182,7 @@ fn a_rollback_hides_no_commit(run: &mut World) -> Outcome {
     let got = store.call(&get(b"k", 40))?;
     if got.value != b"v"[..] {
         return Err(wrong(
-            "k was committed at 10, and others were rolled back",
+            "a read of k, committed at 10, after rollbacks of other transactions",
             "v",
             format!("{got:?}"),
         ));
@@ -174,8 +194,12 @@ fn a_rollback_hides_no_commit(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after two rollbacks", &right)
 }
 
-/// The record of a rollback goes to the `start_ts` of its transaction. If somebody else has *committed* at exactly that
-/// timestamp, the commit must not be overwritten: it is flagged.
+// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+/// A rollback does not overwrite a commit record that has the same timestamp.
+///
+/// The record of a rollback is at the `start_ts` of its transaction. Another transaction may have
+/// *committed* at exactly that timestamp. Then the commit record stays, and gets a flag for the
+/// rollback.
 fn a_rollback_does_not_bury_a_commit(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 10, 50, b"v")])?;
@@ -184,9 +208,9 @@ fn a_rollback_does_not_bury_a_commit(run: &mut World) -> Outcome {
         let got = store.call(&get(b"k", 60))?;
         if got.value != b"v"[..] {
             return Err(Failure::broke(
-                "a committed value is gone",
-                "10 committed k at 50; then the transaction that started at 50 was rolled back on k",
-                format!("a read at 60 says {got:?}"),
+                "a rollback has removed a committed value",
+                "transaction 10 committed k at 50, then transaction 50 was rolled back on k",
+                format!("a read at 60 returns {got:?}"),
             ));
         }
         let write = Write { overlapped: true, ..Write::put(10, b"v") };
@@ -195,8 +219,11 @@ fn a_rollback_does_not_bury_a_commit(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// An async-commit transaction may commit at the very timestamp at which another was rolled back on its key. Its lock is told, so
-/// that its commit does not bury the rollback.
+// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+/// A rollback adds its `start_ts` to an async-commit lock that may later commit at that timestamp.
+///
+/// The commit would replace the rollback's record. With the timestamp in the lock, the commit
+/// record gets the flag that there was a rollback.
 fn a_rollback_tells_the_lock_that_may_meet_it(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let lock =
@@ -211,18 +238,21 @@ fn a_rollback_tells_the_lock_that_may_meet_it(run: &mut World) -> Outcome {
     let response = store.call(&prewrite(20, &[put(b"k", b"late")]))?;
     if response.errors.is_empty() {
         let what = "20 was rolled back, then 10 committed at 20";
-        return Err(wrong(what, "a prewrite of 20 fails", "it was told yes"));
+        return Err(wrong(what, "a prewrite of 20 fails", "it succeeded"));
     }
     let got = store.call(&get(b"k", 30))?;
     if got.value == b"v"[..] {
         Ok(())
     } else {
-        Err(wrong("10 committed k", "v", format!("{got:?}")))
+        Err(wrong("a read of k, which 10 has committed", "v", format!("{got:?}")))
     }
 }
 
-/// A commit and a rollback of one transaction come in the same instant. One of them is told yes, the other no, and what is
-/// there agrees. Without latches both read the lock, and both write.
+// graded: 4C after 4C.rollback, seeds 4, chapter-4c.md#rollback
+/// Of a concurrent commit and rollback of one transaction, exactly one succeeds.
+///
+/// The storage must agree with the two answers. Without latches, both requests read the lock and
+/// both write.
 fn of_a_commit_and_a_rollback_one_wins(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..16 {
@@ -241,8 +271,8 @@ fn of_a_commit_and_a_rollback_one_wins(run: &mut World) -> Outcome {
         let agrees = if committed_ok { is(Kind::Put) } else { is(Kind::Rollback) };
         if committed_ok == rolled_ok || !agrees {
             return Err(Failure::broke(
-                "a commit and a rollback of one transaction have both, or neither, happened",
-                format!("the commit was told {committed_ok}, the rollback {rolled_ok}"),
+                "a commit and a rollback of one transaction must not both succeed or both fail",
+                format!("commit succeeded: {committed_ok}; rollback succeeded: {rolled_ok}"),
                 format!("the storage holds {}", crate::rows::show_rows(&rows)),
             ));
         }
@@ -250,8 +280,13 @@ fn of_a_commit_and_a_rollback_one_wins(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// KvCleanup is what older clients send: roll back this primary, if its time is over. A time of 0 means: whatever the time.
-/// What is alive is `locked`, what is committed is told; an async-commit transaction is never rolled back so.
+// graded: 4C after 4C.async_fate, chapter-4c.md#rollback
+/// `KvCleanup` never rolls back a live transaction.
+///
+/// Older clients send this request for a primary key. With a `current_ts` of 0, every lock counts
+/// as expired. The answer is `locked` for a live transaction, and the commit timestamp for a
+/// committed one. An async-commit transaction is never rolled back only because its time to live is
+/// over.
 fn a_cleanup_asks_for_the_time(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let start = ms(1_000);
@@ -265,19 +300,19 @@ fn a_cleanup_asks_for_the_time(run: &mut World) -> Outcome {
     store.load([there.clone()])?;
     let response = store.call(&ask(ms(4_000)))?;
     if response.error.as_ref().is_none_or(|error| error.locked.is_none()) {
-        let what = "it may live until 4000 ms, and that is now";
+        let what = "a cleanup at 4000 ms, when the time to live is not yet over";
         return Err(wrong(what, "locked", show_error(response.error.as_ref())));
     }
     for now in [ms(4_001), 0] {
         store.load([there.clone()])?;
-        expect_ok("a cleanup of a dead transaction", &store.call(&ask(now))?.error)?;
+        expect_ok("a cleanup of an expired transaction", &store.call(&ask(now))?.error)?;
         expect_rows(&mut store, "after a cleanup", &[rolled_back(b"k", start)])?;
         store.anew()?;
     }
     store.load([committed(b"k", start, start + 9, b"v")])?;
     let response = store.call(&ask(0))?;
     if response.commit_version != start + 9 || response.error.is_some() {
-        return Err(wrong("it has committed", start + 9, format!("{response:?}")));
+        return Err(wrong("a cleanup of a committed one", start + 9, format!("{response:?}")));
     }
     store.anew()?;
     let lock =
@@ -286,6 +321,6 @@ fn a_cleanup_asks_for_the_time(run: &mut World) -> Outcome {
     let response = store.call(&ask(u64::MAX))?;
     match response.error {
         Some(error) if error.locked.is_some() => Ok(()),
-        error => Err(wrong("it is async commit", "locked", show_error(error.as_ref()))),
+        error => Err(wrong("cleanup of async commit", "locked", show_error(error.as_ref()))),
     }
 }

@@ -1,6 +1,6 @@
-//! KvScan.
+//! Tests of `KvScan`.
 
-use proto::kvrpcpb::{ScanRequest, ScanResponse};
+use proto::kvrpcpb::{Context, ScanRequest, ScanResponse};
 use sim::failure::{Failure, Outcome};
 use sim::harness::Test;
 
@@ -18,6 +18,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         a_deleted_key_is_left_out,
         a_scan_sees_through_rollbacks_and_locks_records,
         a_scan_reports_the_locks_that_it_meets,
+        a_scan_reads_the_locks_of_committed_transactions,
         a_reverse_scan_goes_down_from_its_upper_bound,
         keys_only_leaves_the_values_out,
         a_scan_does_not_read_what_it_skips,
@@ -50,7 +51,8 @@ fn expect(store: &mut Store, request: &ScanRequest, right: &[&str], why: &str) -
     Err(wrong(what, format!("[{}]", right.join(", ")), format!("[{}]", seen.join(", "))))
 }
 
-/// Keys that begin with each other, some committed before 100, some after.
+/// Loads keys, some of which are prefixes of others. Some versions were committed before 100, some
+/// after.
 fn fill(store: &mut Store) -> Outcome {
     store.load([
         committed(b"a", 80, 99, b"1"),
@@ -64,7 +66,8 @@ fn fill(store: &mut Store) -> Outcome {
     ])
 }
 
-/// A scan returns the keys that have a value at its timestamp, each with that value, in the order of keys.
+// graded: 4C after 4C.scan, chapter-4c.md#scans
+/// A scan returns all keys that have a value at its timestamp, in key order.
 fn a_scan_returns_what_its_time_sees_in_order(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     expect(&mut store, &scan(b"", 100, 100), &[], "the store is empty")?;
@@ -74,10 +77,35 @@ fn a_scan_returns_what_its_time_sees_in_order(run: &mut World) -> Outcome {
     let at_200 = ["a=1", "a\\x00=2", "b=new", "late=4", "long=300 bytes", "z="];
     expect(&mut store, &scan(b"", 100, 200), &at_200, "late came at 101, a new b at 116")?;
     expect(&mut store, &scan(b"", 100, 98), &[], "nothing was committed before 99")?;
-    expect(&mut store, &scan(b"zz", 100, 200), &[], "it starts behind the last key")
+    expect(&mut store, &scan(b"zz", 100, 200), &[], "it starts after the last key")
 }
 
-/// At most `limit` pairs, and none for a limit of 0. Keys that are passed over do not count.
+// graded: 4C after 4C.scan, since 0.1.1, chapter-4c.md#scans
+/// A scan returns the value in a lock if the client knows that its owner is committed.
+///
+/// The client names such transactions in `committed_locks`. If the lock deletes its key, the key is
+/// left out and does not count towards the limit.
+fn a_scan_reads_the_locks_of_committed_transactions(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([
+        committed(b"a", 80, 99, b"old"),
+        locked(b"a", b"p", 100, b"new"),
+        committed(b"b", 80, 99, b"old"),
+        Row::Lock(b"b".to_vec(), Lock::new(Kind::Delete, b"p", 100, TTL)),
+        Row::Lock(b"c".to_vec(), Lock::new(Kind::Put, b"p", 100, TTL)),
+        Row::Value(b"c".to_vec(), 100, vec![7; 300]),
+        locked(b"d", b"q", 101, b"other"),
+    ])?;
+    let context = Some(Context { committed_locks: vec![100], ..Default::default() });
+    let request = ScanRequest { context, ..scan(b"", 3, 200) };
+    let right = ["a=new", "c=300 bytes", "locked: d by 101"];
+    expect(&mut store, &request, &right, "the client knows that 100 committed, but not 101")
+}
+
+// graded: 4C after 4C.scan, chapter-4c.md#scans
+/// A scan returns at most `limit` pairs.
+///
+/// Keys without a visible value do not count. A limit of 0 returns no pairs.
 fn the_limit_is_kept_exactly(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     fill(&mut store)?;
@@ -90,7 +118,8 @@ fn the_limit_is_kept_exactly(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A scan begins with its start key, if that is there, and ends before its end key.
+// graded: 4C after 4C.scan, chapter-4c.md#scans
+/// A scan includes its start key and excludes its end key.
 fn the_start_is_in_and_the_end_is_out(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     fill(&mut store)?;
@@ -108,7 +137,10 @@ fn the_start_is_in_and_the_end_is_out(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A key that is deleted at the scan's timestamp is left out; before and after that it is there.
+// graded: 4C after 4C.scan, chapter-4c.md#scans
+/// A scan omits a key that is deleted at its timestamp.
+///
+/// Scans before the deletion and after the next version still return the key.
 fn a_deleted_key_is_left_out(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([
@@ -123,7 +155,8 @@ fn a_deleted_key_is_left_out(run: &mut World) -> Outcome {
     expect(&mut store, &scan(b"", 9, 120), &["a=x", "k=new", "z=y"], "k is there again at 116")
 }
 
-/// Records of rollbacks and of locks hide nothing, in a scan as in a single read.
+// graded: 4C after 4C.scan, chapter-4c.md#scans
+/// A scan looks past records of kind Rollback and Lock, as a single read does.
 fn a_scan_sees_through_rollbacks_and_locks_records(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([
@@ -135,12 +168,15 @@ fn a_scan_sees_through_rollbacks_and_locks_records(run: &mut World) -> Outcome {
         rolled_back(b"c", 20),
         committed(b"d", 5, 10, b"4"),
     ])?;
-    let why = "what is above 10 are rollbacks, and a lock's record";
+    let why = "above 10, there are only records of kind Rollback and Lock";
     expect(&mut store, &scan(b"", 9, 30), &["a=1", "b=2", "d=4"], why)
 }
 
-/// A key whose lock may become a version within the snapshot is a pair with `locked`, in its place among the others; also a
-/// key that has no version yet. It counts towards the limit. A lock that cannot matter is passed.
+// graded: 4C after 4C.scan, chapter-4c.md#scans
+/// A scan returns an error in the pair of a key whose lock may become visible in its snapshot.
+///
+/// The pair has its usual place in the key order and counts towards the limit. This includes a
+/// locked key that has no version yet. The scan ignores locks that cannot affect its snapshot.
 fn a_scan_reports_the_locks_that_it_meets(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([
@@ -157,14 +193,18 @@ fn a_scan_reports_the_locks_that_it_meets(run: &mut World) -> Outcome {
     let right = ["a=1", "locked: b by 20", "locked: c by 20", "d=4", "f=6"];
     expect(&mut store, &scan(b"", 9, 30), &right, "20 may commit up to 30, 40 may not")?;
     expect(&mut store, &scan(b"", 2, 30), &right[..2], "a locked key counts")?;
-    expect(&mut store, &scan(b"", 9, 19), &["a=1", "c=3", "d=4", "f=6"], "nobody had started")?;
+    expect(&mut store, &scan(b"", 9, 19), &["a=1", "c=3", "d=4", "f=6"], "20 starts later")?;
     let down = ScanRequest { reverse: true, ..scan(b"", 9, 30) };
     let mut backwards = right;
     backwards.reverse();
     expect(&mut store, &down, &backwards, "20 may commit up to 30, 40 may not")
 }
 
-/// In reverse, `start_key` is the upper bound and is out, `end_key` the lower and is in; an empty upper bound is none.
+// graded: 4C after 4C.scan, chapter-4c.md#scans
+/// A reverse scan starts below `start_key` and ends with `end_key`.
+///
+/// Here `start_key` is the upper bound, which is excluded, and `end_key` the lower one, which is
+/// included. An empty upper bound means no bound.
 fn a_reverse_scan_goes_down_from_its_upper_bound(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     fill(&mut store)?;
@@ -183,7 +223,8 @@ fn a_reverse_scan_goes_down_from_its_upper_bound(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// With `key_only` the keys are the same, and the values stay behind.
+// graded: 4C after 4C.scan, chapter-4c.md#scans
+/// A scan with `key_only` returns the same keys without their values.
 fn keys_only_leaves_the_values_out(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     fill(&mut store)?;
@@ -191,10 +232,13 @@ fn keys_only_leaves_the_values_out(run: &mut World) -> Outcome {
     expect(&mut store, &request, &["a=", "a\\x00=", "b=", "long=", "z="], "only keys are wanted")
 }
 
-/// A key that was written a thousand times costs a scan no more than one that was written once. A scan that walks over all
-/// versions is right, and as slow as the history is long.
+// graded: 4C after 4C.scan, chapter-4c.md#scans
+/// The cost of a scan does not depend on the number of versions that it skips.
 ///
-/// Hint: `seek` past the versions of a key.
+/// A key with a thousand versions must cost no more than a key with one. A scan that steps over
+/// every version has the right result, but becomes slower with each write.
+///
+/// Hint: use `seek` to move past the remaining versions of a key.
 fn a_scan_does_not_read_what_it_skips(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for key in [b"a", b"b", b"c"] {
@@ -205,24 +249,27 @@ fn a_scan_does_not_read_what_it_skips(run: &mut World) -> Outcome {
         let response = store.call(&ScanRequest { reverse, ..scan(b"", 10, at) })?;
         let operations = store.count_reads()?;
         if response.pairs.len() != 3 {
-            return Err(wrong("there are three keys", 3, response.pairs.len()));
+            return Err(wrong("a scan of three keys", 3, response.pairs.len()));
         }
         if operations > 60 {
             return Err(Failure::broke(
                 "a scan reads the versions that it skips",
                 "three keys with 500 versions each were scanned",
-                format!("that took {operations} steps in the storage; 60 are plenty"),
+                format!("that took {operations} reads of the storage; the limit is 60"),
             ));
         }
     }
     Ok(())
 }
 
-/// Random versions and locks under keys that begin with each other, random bounds, both directions: every scan has the answer
-/// that a plain map gives.
+// graded: 4C after 4C.scan, seeds 4, chapter-4c.md#scans
+/// Every scan returns the same result as a plain map of versions.
+///
+/// The test uses random versions, locks and bounds, in both directions. Some keys are prefixes of
+/// others.
 fn a_scan_sees_what_a_map_of_versions_would(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
-    // In order.
+    // Sorted, so that the expected pairs are in key order.
     let keys: [&[u8]; 8] =
         [b"", b"a", b"a\x00", b"aaaaaaaa", b"aaaaaaaa\x00", b"a\xff", b"b", b"\xff"];
     for _ in 0..8 {
@@ -263,7 +310,7 @@ fn a_scan_sees_what_a_map_of_versions_would(run: &mut World) -> Outcome {
             let end_key = to.to_vec().into();
             let request = ScanRequest { reverse, end_key, ..scan(from, limit, at) };
             let right: Vec<&str> = right.iter().map(String::as_str).collect();
-            expect(&mut store, &request, &right, "a map says otherwise")?;
+            expect(&mut store, &request, &right, "a map of versions has another result")?;
         }
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! KvCheckTxnStatus and KvCheckSecondaryLocks.
+//! Tests of `KvCheckTxnStatus` and `KvCheckSecondaryLocks`.
 
 use proto::kvrpcpb::{
     Action, CheckSecondaryLocksRequest, CheckTxnStatusRequest, CheckTxnStatusResponse,
@@ -24,7 +24,9 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         an_async_transaction_names_its_other_keys,
         a_pessimistic_lock_goes_without_a_record,
         a_promise_can_be_pushed,
+        a_reader_learns_that_it_may_pass,
         a_lock_of_another_primary_is_told,
+        an_outdated_pessimistic_lock_decides_nothing,
         secondary_locks_are_told_or_made_impossible,
     )
 }
@@ -50,8 +52,11 @@ pub(super) fn expect(
     Err(wrong(format!("KvCheckTxnStatus is wrong: {why}"), show(right), seen))
 }
 
-/// A committed transaction is told by its *commit* timestamp. Whoever asked will commit the other keys with it: with any other
-/// number, the transaction would become visible in parts.
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+/// The status of a committed transaction is its *commit* timestamp.
+///
+/// The caller will commit the other keys at this timestamp. At any other timestamp, the keys would
+/// become visible at different times.
 fn a_committed_transaction_is_told_by_its_commit(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for record in [
@@ -69,7 +74,10 @@ fn a_committed_transaction_is_told_by_its_commit(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A rolled-back transaction is told by an answer that is all empty.
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+/// The status of a rolled-back transaction is an empty answer.
+///
+/// All fields have their default values: no commit timestamp, no time to live and no lock.
 fn a_rolled_back_transaction_is_told(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let overlapped = Write { overlapped: true, ..Write::put(5, b"x") };
@@ -84,8 +92,11 @@ fn a_rolled_back_transaction_is_told(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// As long as its lock's time to live is not over, a transaction is alive, and nobody touches it. Time is compared in
-/// milliseconds: a timestamp is those, times 2^18, plus a counter.
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+/// A status check never rolls back a transaction whose time to live is not over.
+///
+/// Times are compared in milliseconds. A timestamp is the number of milliseconds times 2^18, plus a
+/// counter.
 fn a_live_transaction_is_left_alone(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there = locked(b"k", b"k", START, b"v");
@@ -96,15 +107,18 @@ fn a_live_transaction_is_left_alone(run: &mut World) -> Outcome {
         let response = expect(&mut store, &check(b"k", START, now), right, why)?;
         let info = response.lock_info.unwrap_or_default();
         if (info.lock_version, &info.primary_lock[..], &info.key[..]) != (START, b"k", b"k") {
-            return Err(wrong("the lock that is told", "that of k", format!("{info:?}")));
+            return Err(wrong("the lock in the answer", "that of k", format!("{info:?}")));
         }
         expect_rows(&mut store, "after the question", std::slice::from_ref(&there))?;
     }
     Ok(())
 }
 
-/// When its time is over, a transaction is rolled back *before* the answer, lock and value and all, with a record: its owner may
-/// only be slow, and its messages still on their way.
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+/// An expired transaction is rolled back *before* the store reports it as rolled back.
+///
+/// The lock and its long value are removed, and a rollback record is written. The record is
+/// necessary because the client may only be slow: its prewrite or commit may still arrive.
 fn a_transaction_whose_time_is_over_is_rolled_back_for_good(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for now in [ms(1_001 + TTL), u64::MAX] {
@@ -114,28 +128,32 @@ fn a_transaction_whose_time_is_over_is_rolled_back_for_good(run: &mut World) -> 
             Row::Value(b"k".to_vec(), START, vec![7; 300]),
         ])?;
         let right = (0, 0, Action::TtlExpireRollback);
-        expect(&mut store, &check(b"k", START, now), right, "its 3000 ms are over")?;
+        expect(&mut store, &check(b"k", START, now), right, "its time to live is over")?;
         expect_rows(&mut store, "after the question", &[rolled_back(b"k", START)])?;
         let response = store.call(&commit(START, START + 5, &[b"k"]))?;
         if response.error.is_none() {
-            return Err(wrong("it was rolled back", "its commit fails", "it was told yes"));
+            return Err(wrong("a commit after the rollback", "it fails", "it succeeded"));
         }
         let response = store.call(&prewrite(START, &[put(b"k", b"v")]))?;
         if response.errors.is_empty() {
-            return Err(wrong("it was rolled back", "its prewrite fails", "it was told yes"));
+            return Err(wrong("a prewrite after the rollback", "it fails", "it succeeded"));
         }
     }
     Ok(())
 }
 
-/// If there is no lock and no record, the primary has not come. Whoever asks will roll back the other keys; so the primary must
-/// not come any more, and a record sees to it.
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+/// If no prewrite of the primary has arrived, the store writes a rollback record before it reports
+/// a rollback.
+///
+/// The prewrite may still be on its way. The caller will roll back the other keys. So the record
+/// must make a late prewrite of the primary fail.
 fn a_transaction_that_never_came_is_rolled_back_for_good(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let other = [committed(b"k", 3, 5, b"old"), locked(b"k", b"k", START + 9, b"next")];
     store.load(other.clone())?;
     for action in [Action::LockNotExistRollback, Action::NoAction] {
-        let why = "nothing is there of it; then it was rolled back";
+        let why = "k had neither a lock nor a record of it";
         expect(&mut store, &check(b"k", START, ms(9_000)), (0, 0, action), why)?;
         let [a, b] = other.clone();
         expect_rows(&mut store, "after the question", &[a, b, rolled_back(b"k", START)])?;
@@ -145,36 +163,43 @@ fn a_transaction_that_never_came_is_rolled_back_for_good(run: &mut World) -> Out
         &mut store,
         &check(b"k", START, ms(9_000)),
         (0, 0, Action::LockNotExistRollback),
-        "it never came",
+        "its prewrite has not arrived",
     )?;
     let response = store.call(&prewrite(START, &[put(b"k", b"v")]))?;
     if response.errors.is_empty() {
         return Err(Failure::broke(
-            "a transaction that was declared dead has come to life",
-            "somebody asked for its primary, and was told that it is rolled back",
-            "then the prewrite of the primary came, and was told yes",
+            "a prewrite succeeded after its transaction was reported as rolled back",
+            "KvCheckTxnStatus of the primary answered that the transaction is rolled back",
+            "then the prewrite of the primary arrived, and succeeded",
         ));
     }
     Ok(())
 }
 
-/// Official clients prewrite in parallel, so that a reader may meet a secondary before the primary is there. For three seconds
-/// after its start, such a transaction counts as alive, unless the asker insists (`rollback_if_not_exist`).
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+/// Without `rollback_if_not_exist`, a transaction counts as alive for 3 s after its start.
+///
+/// Official clients prewrite in parallel, so a reader may find a secondary lock before the primary
+/// arrives. With `rollback_if_not_exist`, the caller asks for an immediate rollback instead.
 fn a_young_transaction_may_still_come(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let patient =
         |now| CheckTxnStatusRequest { rollback_if_not_exist: false, ..check(b"k", START, now) };
     for now in [START, ms(4_000)] {
-        expect(&mut store, &patient(now), (0, 3_000, Action::NoAction), "it started just now")?;
+        expect(&mut store, &patient(now), (0, 3_000, Action::NoAction), "it is at most 3 s old")?;
         expect_rows(&mut store, "after the question", &[])?;
     }
     let right = (0, 0, Action::LockNotExistRollback);
-    expect(&mut store, &patient(ms(4_001)), right, "three seconds are over")?;
+    expect(&mut store, &patient(ms(4_001)), right, "it started over 3 s ago")?;
     expect_rows(&mut store, "after the question", &[rolled_back(b"k", START)])
 }
 
-/// Whoever is told that an async-commit transaction is alive hears its other keys, too: it may have happened, and they know. An asker who has
-/// found out that it did not happen (`force_sync_commit`) has it rolled back when its time is over, like any other.
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+/// The status of a live async-commit transaction contains its secondary keys.
+///
+/// The transaction may already be committed. This depends on the locks on these keys. A caller that
+/// found out that it is not committed sets `force_sync_commit`. Then the transaction is rolled back
+/// when its time to live is over, like any other.
 fn an_async_transaction_names_its_other_keys(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let lock = Lock {
@@ -188,39 +213,45 @@ fn an_async_transaction_names_its_other_keys(run: &mut World) -> Outcome {
     let response = expect(&mut store, &request, (0, TTL, Action::NoAction), why)?;
     let info = response.lock_info.unwrap_or_default();
     if !info.use_async_commit || info.secondaries != [&b"s"[..]] {
-        return Err(wrong("the asker needs the other keys", "[s]", format!("{info:?}")));
+        return Err(wrong("the secondary keys in the answer", "[s]", format!("{info:?}")));
     }
     expect_rows(&mut store, "after the question", &[Row::Lock(b"k".to_vec(), lock)])?;
     let insisting =
         CheckTxnStatusRequest { force_sync_commit: true, ..check(b"k", START, u64::MAX) };
     let right = (0, 0, Action::TtlExpireRollback);
-    expect(&mut store, &insisting, right, "the asker knows better")?;
+    expect(&mut store, &insisting, right, "force_sync_commit is set")?;
     expect_rows(&mut store, "after the question", &[rolled_back(b"k", START)])
 }
 
-/// A pessimistic lock holds nothing yet. If that is all the asker is after, it goes without a record when its time is over, and
-/// nothing is written where there is none.
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+/// A check that resolves only a pessimistic lock writes no rollback record.
+///
+/// A pessimistic lock holds no value yet. With `resolving_pessimistic_lock`, an expired lock is
+/// removed without a record. If there is no lock, nothing is written.
 fn a_pessimistic_lock_goes_without_a_record(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let held = Row::Lock(b"k".to_vec(), Lock::new(Kind::Pessimistic, b"k", START, TTL));
     let asking =
         |now| CheckTxnStatusRequest { resolving_pessimistic_lock: true, ..check(b"k", START, now) };
     store.load([held.clone()])?;
-    expect(&mut store, &asking(ms(2_000)), (0, TTL, Action::NoAction), "it is alive")?;
+    expect(&mut store, &asking(ms(2_000)), (0, TTL, Action::NoAction), "its time is not over")?;
     let right = (0, 0, Action::TtlExpirePessimisticRollback);
     expect(&mut store, &asking(u64::MAX), right, "its time is over")?;
     expect_rows(&mut store, "after the question", &[])?;
     let right = (0, 0, Action::LockNotExistDoNothing);
-    expect(&mut store, &asking(u64::MAX), right, "there is nothing")?;
+    expect(&mut store, &asking(u64::MAX), right, "there is no lock")?;
     expect_rows(&mut store, "after the question", &[])?;
     store.load([held])?;
     let right = (0, 0, Action::TtlExpireRollback);
-    expect(&mut store, &check(b"k", START, u64::MAX), right, "the asker met a lock with a value")?;
+    expect(&mut store, &check(b"k", START, u64::MAX), right, "the caller met a prewritten lock")?;
     expect_rows(&mut store, "after the question", &[rolled_back(b"k", START)])
 }
 
-/// A lock that has a `min_commit_ts` belongs to a client that can deal with a later one. A reader may push it above itself, and
-/// then read past the lock. A lock without stays as it is.
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+/// A reader can push the `min_commit_ts` of a live lock above its own timestamp.
+///
+/// The reader may then ignore the lock. Only a lock with a `min_commit_ts` can be pushed, because
+/// its client can commit at a later timestamp. Other locks stay as they are.
 fn a_promise_can_be_pushed(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let lock = Lock { min_commit: START + 1, ..Lock::put(b"k", START, TTL, b"v") };
@@ -234,17 +265,54 @@ fn a_promise_can_be_pushed(run: &mut World) -> Outcome {
     )?;
     let got = store.call(&get(b"k", reader))?;
     if got.value != b"old"[..] {
-        return Err(wrong("the owner will commit above the reader", "old", format!("{got:?}")));
+        return Err(wrong("a read after it has pushed the lock", "old", format!("{got:?}")));
     }
     let response = store.call(&commit(START, reader, &[b"k"]))?;
     if response.error.is_none_or(|error| error.commit_ts_expired.is_none()) {
-        return Err(wrong("a reader has been there", "commit_ts_expired", "something else"));
+        return Err(wrong("a commit below a pushed lock", "commit_ts_expired", "another answer"));
     }
     Ok(())
 }
 
-/// With `verify_is_primary`: if the lock that is there names another primary, then the question came to the wrong key, and
-/// nothing is decided here. One that came to the right key is answered like any other.
+// graded: 4C after 4C.check_txn_status, since 0.1.1, chapter-4c.md#status
+/// The action is `MinCommitTSPushed` whenever the caller may ignore the lock.
+///
+/// The caller may do so if the lock's `min_commit_ts` is already above the caller's timestamp. So
+/// may a caller at the largest timestamp, which reads the newest committed version. Without this
+/// action, the caller would wait for a living writer. An async-commit lock is an exception, unless
+/// `force_sync_commit` is set: its transaction may be committed already.
+///
+/// Hint: `let_reader_pass` sets the action after your function has decided.
+fn a_reader_learns_that_it_may_pass(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let promising = Lock { min_commit: ms(1_600), ..Lock::put(b"k", START, TTL, b"v") };
+    let plain = Lock::put(b"k", START, TTL, b"v");
+    let asynchronous = Lock { secondaries: Some(Vec::new()), ..promising.clone() };
+    let (passes, waits) = (Action::MinCommitTsPushed, Action::NoAction);
+    for (lock, caller, action, why) in [
+        (&promising, ms(1_500), passes, "it can only commit after the caller"),
+        (&promising, u64::MAX, passes, "it is not committed yet"),
+        (&plain, u64::MAX, passes, "it is not committed yet"),
+        (&promising, 0, waits, "the caller is not a reader"),
+        (&plain, ms(1_500), waits, "it may commit before the caller"),
+        (&asynchronous, u64::MAX, waits, "it may be committed already"),
+    ] {
+        store.anew()?;
+        let there = Row::Lock(b"k".to_vec(), lock.clone());
+        store.load([there.clone()])?;
+        let now = ms(1_500);
+        let request = CheckTxnStatusRequest { caller_start_ts: caller, ..check(b"k", START, now) };
+        expect(&mut store, &request, (0, TTL, action), why)?;
+        expect_rows(&mut store, "after the question", &[there])?;
+    }
+    Ok(())
+}
+
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+/// With `verify_is_primary`, a check of a secondary key fails and changes nothing.
+///
+/// If the lock names another primary, the caller has checked the wrong key. The answer is
+/// `primary_mismatch`. A check of the right key has its usual answer.
 fn a_lock_of_another_primary_is_told(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let verify =
@@ -258,13 +326,50 @@ fn a_lock_of_another_primary_is_told(run: &mut World) -> Outcome {
     let response = store.call(&verify(b"s", u64::MAX))?;
     if response.error.as_ref().is_none_or(|error| error.primary_mismatch.is_none()) {
         let seen = show_error(response.error.as_ref());
-        return Err(wrong("s is a secondary", "primary_mismatch", seen));
+        return Err(wrong("a check of s, a secondary", "primary_mismatch", seen));
     }
     expect_rows(&mut store, "after the question", &[there])
 }
 
-/// KvCheckSecondaryLocks: if all keys are locked, their locks; if one is committed, that timestamp; if one is neither, it never
-/// will be: a record is written, and the answer is empty.
+// graded: 4C after 4C.check_txn_status, since 0.1.1, chapter-4c.md#status
+/// A pessimistic lock that names another primary is removed, and does not decide the status.
+///
+/// A pessimistic transaction can change its primary until it prewrites. The caller has found a
+/// prewritten lock that names this key, so the pessimistic lock here is a leftover. A caller that
+/// found a pessimistic lock (`resolving_pessimistic_lock`) cannot know this, and gets
+/// `primary_mismatch`.
+///
+/// Hint: `remove_outdated_lock` does this before the store calls your function.
+fn an_outdated_pessimistic_lock_decides_nothing(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let verify = CheckTxnStatusRequest { verify_is_primary: true, ..check(b"k", START, START) };
+    let outdated = Row::Lock(b"k".to_vec(), Lock::new(Kind::Pessimistic, b"old", START, TTL));
+    let committed = committed(b"k", START, START + 7, b"v");
+    store.load([outdated.clone(), committed.clone()])?;
+    expect(&mut store, &verify, (START + 7, 0, Action::NoAction), "k has its commit record")?;
+    expect_rows(&mut store, "after the question", &[committed])?;
+    store.anew()?;
+    store.load([outdated.clone()])?;
+    let right = (0, 0, Action::LockNotExistRollback);
+    expect(&mut store, &verify, right, "k has no lock that counts, and no record")?;
+    expect_rows(&mut store, "after the question", &[rolled_back(b"k", START)])?;
+    store.anew()?;
+    store.load([outdated.clone()])?;
+    let unsure = CheckTxnStatusRequest { resolving_pessimistic_lock: true, ..verify };
+    let response = store.call(&unsure)?;
+    if response.error.as_ref().is_none_or(|error| error.primary_mismatch.is_none()) {
+        let seen = show_error(response.error.as_ref());
+        return Err(wrong("a check for a pessimistic lock", "primary_mismatch", seen));
+    }
+    expect_rows(&mut store, "after the question", &[outdated])
+}
+
+// graded: 4C after 4C.rollback, chapter-4c.md#status
+/// `KvCheckSecondaryLocks` returns all locks, or a commit timestamp, or makes a commit impossible.
+///
+/// If all keys are locked, the answer has their locks. If one key is committed, it has the commit
+/// timestamp. If one key is neither, the store writes a rollback record for this key, and the
+/// answer is empty.
 fn secondary_locks_are_told_or_made_impossible(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let ask = CheckSecondaryLocksRequest {

@@ -1,5 +1,5 @@
-//! Money is moved between accounts in several regions. At each moment all accounts together hold nothing: what one has lost,
-//! another has got.
+//! Transfers of money between accounts in several regions. All accounts begin with 0, so their sum
+//! must always be 0.
 
 use multiraft_suite::stage3b::config::StoreConfig;
 use multiraft_suite::stage3b::pd::{Pd, Unrest};
@@ -15,7 +15,7 @@ use sim::scenario::Scenario;
 use sim::world::World;
 
 use super::chaos::dense;
-use super::config::Town;
+use super::config::ClusterConfig;
 use super::oracle::Oracle;
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
@@ -35,16 +35,16 @@ fn cutting() -> Box<dyn Dialect> {
 }
 
 fn scenario(dialect: fn() -> Box<dyn Dialect>) -> Scenario {
-    let town = Town { stores: StoreConfig::new(3, 3), ..Town::small() };
-    Scenario::new(town.setup(), dialect)
+    let cluster = ClusterConfig { stores: StoreConfig::new(3, 3), ..ClusterConfig::small() };
+    Scenario::new(cluster.setup(), dialect)
         .clients(3, 10)
         .mix(Mix::BANK)
         .length(5 * SECOND)
         .probe(sums)
 }
 
-/// In every audit, and at the end, the accounts' sum is 0; and each account holds what the transfers that were reported as
-/// committed leave, give or take those of which nobody knows.
+/// Checks that every audit, including the last one, reads a sum of 0. Then checks each account
+/// against the committed transfers.
 fn sums(world: &mut World<'_, '_>) -> Outcome {
     for operation in world.history().ops() {
         let (Op::Txn(steps), End::Returned(time, OpResult::Txn(values))) =
@@ -64,7 +64,7 @@ fn sums(world: &mut World<'_, '_>) -> Outcome {
                 .map(|(step, value)| pair(step.key(), value.as_deref()))
                 .collect();
             return Err(Failure::broke(
-                "money was made or lost",
+                "the total amount of money has changed",
                 "all accounts began with 0, and each transfer takes from one what it gives to another",
                 format!(
                     "client {} read a sum of {sum} at {}: {}",
@@ -78,7 +78,9 @@ fn sums(world: &mut World<'_, '_>) -> Outcome {
     nothing_is_lost(world)
 }
 
-// The last reader has read everything after all others: what committed transfers left is there.
+// Checks that each final balance fits the transfers that were reported as committed. Transfers with
+// an unknown outcome may or may not be included. The last operation of the history reads all
+// accounts.
 fn nothing_is_lost(world: &World<'_, '_>) -> Outcome {
     let ops = world.history().ops();
     let Some((Op::Txn(steps), End::Returned(_, OpResult::Txn(values)))) =
@@ -110,25 +112,32 @@ fn nothing_is_lost(world: &World<'_, '_>) -> Outcome {
         let there = value.as_deref().map_or(0, number);
         if there < sure + least || there > sure + most {
             return Err(Failure::broke(
-                "a transfer that was reported is lost, or one that was refused has happened",
+                "a committed transfer is lost, or an aborted one took effect",
                 format!(
-                    "the committed transfers leave {sure} on account {}; those of which nobody knows, {least} to {most} more",
+                    "committed transfers leave {sure} on {}; transfers of unknown outcome add {least} to {most}",
                     pair(key, None).trim_end_matches(" not found")
                 ),
-                format!("at the end it holds {there}"),
+                format!("its final balance is {there}"),
             ));
         }
     }
     Ok(())
 }
 
-/// Clients move money, others look at all accounts at once, in calm weather.
+// graded: 4D after 4D.rollback, chapter-4d.md#in-a-world
+/// The sum of all accounts is the same in every snapshot.
+///
+/// Some clients transfer money while others read all accounts at once. The network has no faults
+/// here.
 fn every_snapshot_has_all_the_money(run: &mut Run<'_, Cluster>) -> Outcome {
     scenario(quiet).length(4 * SECOND).run(run)
 }
 
-/// The same while regions are cut, leaders hand over, coordinators and stores crash, and the network is bad. Every transfer that
-/// was reported is there at the end, and none that was refused.
+// graded: 4D after 4D.rollback, seeds 3, chapter-4d.md#in-a-world
+/// Money neither appears nor disappears while regions split and nodes crash.
+///
+/// In addition, leaders change and the network is unreliable. At the end, the balances must include
+/// every transfer that was reported as committed, and none that was reported as aborted.
 fn money_survives_crashes_and_splits(run: &mut Run<'_, Cluster>) -> Outcome {
     scenario(cutting).chaos(dense(Chaos::ALL)).run(run)
 }

@@ -1,4 +1,4 @@
-//! Everything at once.
+//! Random transactions, with crashes, network faults, splits and membership changes.
 
 use multiraft_suite::stage3b::config::StoreConfig;
 use multiraft_suite::stage3b::pd::{Pd, Unrest};
@@ -12,7 +12,7 @@ use sim::harness::{Run, Test};
 use sim::scenario::Scenario;
 use sim::world::World;
 
-use super::config::Town;
+use super::config::ClusterConfig;
 use super::oracle::Oracle;
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
@@ -26,7 +26,7 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     )
 }
 
-/// Of four stores: regions are cut, leaders hand over, members come and go.
+/// The scheduler splits regions, transfers leaders and changes members, on four stores.
 const RESTLESS: Unrest =
     Unrest { stores: 4, percent: 25, splits: true, members: true, until: 4 * SECOND };
 
@@ -47,54 +47,74 @@ fn covers(world: &mut World<'_, '_>) -> Outcome {
     world.monitors().covers_all_keys()
 }
 
-fn scenario(town: &Town, dialect: fn() -> Box<dyn Dialect>) -> Scenario {
-    Scenario::new(town.setup(), dialect)
+fn scenario(cluster: &ClusterConfig, dialect: fn() -> Box<dyn Dialect>) -> Scenario {
+    Scenario::new(cluster.setup(), dialect)
         .clients(3, 10)
         .mix(Mix::LISTS)
         .length(5 * SECOND)
         .probe(covers)
 }
 
-/// Short, and dense.
+/// Makes faults short and frequent.
 pub(super) fn dense(chaos: Chaos) -> Chaos {
     Chaos { every: SECOND / 2, lasts: 2 * SECOND, ..chaos }
 }
 
-/// Three clients read lists and append to them, each in whole transactions, through two doors. What they were told can be
-/// explained by snapshots: nothing torn, nothing lost, nothing seen that never happened.
+// graded: 4D after 4D.rollback, chapter-4d.md#in-a-world
+/// The results of all transactions are consistent with snapshot isolation.
+///
+/// Three clients read lists and append to them in whole transactions, through two entry nodes. No
+/// snapshot may be torn, no append may be lost, and no client may see a value that was never
+/// written. The network has no faults here.
 fn lists_in_calm_weather(run: &mut Run<'_, Cluster>) -> Outcome {
-    scenario(&Town::small(), quiet).length(4 * SECOND).run(run)
+    scenario(&ClusterConfig::small(), quiet).length(4 * SECOND).run(run)
 }
 
-/// The same while regions are cut and members move: a transaction's keys are in other regions at its end than at its beginning.
+// graded: 4D after 4D.rollback, seeds 2, chapter-4d.md#in-a-world
+/// Transactions keep snapshot isolation while regions split and their members change.
+///
+/// At the end of a transaction, its keys may be in other regions than at its beginning.
 fn lists_over_regions_that_split_and_move(run: &mut Run<'_, Cluster>) -> Outcome {
-    let town = Town { stores: StoreConfig::new(4, 3), ..Town::small() };
-    scenario(&town, restless).chaos(dense(Chaos::NETWORK)).run(run)
+    let cluster = ClusterConfig { stores: StoreConfig::new(4, 3), ..ClusterConfig::small() };
+    scenario(&cluster, restless).chaos(dense(Chaos::NETWORK)).run(run)
 }
 
-/// Coordinators and stores crash at any point between two messages. Locks of the dead are cleared by whoever meets them, once
-/// their time is over, as their primaries say.
+// graded: 4D after 4D.rollback, seeds 3, chapter-4d.md#in-a-world
+/// Transactions keep snapshot isolation while coordinators and stores crash.
+///
+/// A node may crash between any two messages. Its locks stay behind. When their time to live is
+/// over, any transaction that meets them resolves them according to their primaries.
 fn lists_while_coordinators_and_stores_crash(run: &mut Run<'_, Cluster>) -> Outcome {
-    let town = Town { stores: StoreConfig::new(4, 3), ..Town::small() };
-    scenario(&town, restless).chaos(dense(Chaos::ALL)).run(run)
+    let cluster = ClusterConfig { stores: StoreConfig::new(4, 3), ..ClusterConfig::small() };
+    scenario(&cluster, restless).chaos(dense(Chaos::ALL)).run(run)
 }
 
-/// Commits in one phase, whose timestamps the stores choose, while leaders change: a new leader must not choose one that is in the
-/// past of a reader that the old one has served.
+// graded: 4D after 4D.rollback, seeds 2, chapter-4d.md#in-a-world
+/// A one-phase commit gets a timestamp above all earlier reads, even after a leader change.
+///
+/// The store chooses the commit timestamp of such a transaction. A new leader must not choose one
+/// below the timestamp of a read that the previous leader has served.
 fn lists_in_one_phase_while_leaders_change(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut town = Town::small();
-    town.door.one_pc = true;
-    scenario(&town, handing_over).chaos(dense(Chaos::NETWORK)).run(run)
+    let mut cluster = ClusterConfig::small();
+    cluster.coordinators.one_pc = true;
+    scenario(&cluster, handing_over).chaos(dense(Chaos::NETWORK)).run(run)
 }
 
-/// One power cut of a door or a store, at one point between two of its effects: before and after each sync, message and answer.
+// graded: 4D after 4D.rollback, chapter-4d.md#in-a-world
+/// Transactions keep snapshot isolation after a power cut at any point between two effects.
+///
+/// The test cuts the power of one entry node or store, between two of its effects. An effect is a
+/// sync, a message or an answer.
 fn a_power_cut_at_any_point_of_a_transaction(run: &mut Run<'_, Cluster>) -> Outcome {
-    scenario(&Town::small(), quiet).clients(2, 4).length(2 * SECOND).sweep(run, 6)
+    scenario(&ClusterConfig::small(), quiet).clients(2, 4).length(2 * SECOND).sweep(run, 6)
 }
 
-/// Coordinators, too, take their time and their luck from what they are given, and from nowhere else.
+// graded: 4D after 4D.rollback, chapter-4d.md#in-a-world
+/// A coordinator behaves in the same way if it has the same seed and the same inputs.
+///
+/// So it must take time and random numbers only from its environment in the test.
 fn the_same_seed_gives_the_same_transactions(run: &mut Run<'_, Cluster>) -> Outcome {
-    scenario(&Town::small(), handing_over)
+    scenario(&ClusterConfig::small(), handing_over)
         .clients(2, 5)
         .length(3 * SECOND)
         .expect_deterministic(run)

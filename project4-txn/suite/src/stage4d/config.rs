@@ -1,30 +1,30 @@
-//! How a test sets up a world.
+//! Configuration of the simulated worlds.
 
 use multiraft_suite::stage3b::config::StoreConfig;
 use serde::{Deserialize, Serialize};
 use sim::cluster::protocol::NodeId;
 use sim::cluster::setup::{ClientRules, SECOND, Setup};
 
-/// What a node is, and what it is told at its start.
+/// The kind of a node, with its configuration.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum NodeConfig {
-    /// A store: project 3's configuration, encoded.
+    /// A store. Has the encoded configuration of project 3.
     Store(Vec<u8>),
-    /// A door.
-    Door(DoorConfig),
+    /// An entry node, which runs coordinators.
+    Entry(CoordinatorConfig),
 }
 
-/// How the coordinators of a door behave. Times in milliseconds.
+/// The settings of the coordinators on an entry node. Times are in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DoorConfig {
-    /// How long a lock lives.
+pub struct CoordinatorConfig {
+    /// The time to live of a lock.
     pub lock_ttl: u64,
-    /// Whether one phase is tried.
+    /// True if the coordinator tries to commit in one phase.
     pub one_pc: bool,
-    /// How often a piece of work is sent.
+    /// The number of times that a request is sent.
     pub tries: u32,
-    /// After so long without an answer, none will come.
-    pub patience: u64,
+    /// The time after which the coordinator no longer waits for an answer.
+    pub timeout: u64,
 }
 
 impl NodeConfig {
@@ -32,54 +32,57 @@ impl NodeConfig {
         postcard::to_stdvec(self).expect("a plain enum has bytes")
     }
 
-    /// What a setup put there.
+    /// Decodes the configuration that a [`Setup`] contains for a node.
     ///
     /// # Errors
-    /// When it was somebody else.
+    /// If the bytes are not a `NodeConfig`.
     pub fn decode(bytes: &[u8]) -> Result<Self, postcard::Error> {
         postcard::from_bytes(bytes)
     }
 }
 
-/// A world of stores and doors.
+/// A world of stores and entry nodes.
 #[derive(Debug, Clone)]
-pub struct Town {
-    /// The stores.
+pub struct ClusterConfig {
+    /// The configuration of the stores.
     pub stores: StoreConfig,
-    /// How many doors there are.
-    pub doors: u64,
-    /// What each is told.
-    pub door: DoorConfig,
+    /// The number of entry nodes.
+    pub entry_nodes: u64,
+    /// The settings of each entry node.
+    pub coordinators: CoordinatorConfig,
 }
 
-/// The first door's number.
-pub const DOOR: NodeId = 11;
+/// The id of the first entry node.
+pub const ENTRY_NODE: NodeId = 11;
 
-/// How long a transaction may take until its user gives it up: garbage is collected only behind it.
-pub const PATIENCE: u64 = 4 * SECOND;
+/// The longest duration of a transaction, in microseconds; its client gives up after that. Garbage
+/// collection only removes versions that are older than this.
+pub const TIMEOUT: u64 = 4 * SECOND;
 
-impl Town {
-    /// Three stores with a replica each, and two doors.
+impl ClusterConfig {
+    /// Three stores with one replica each, and two entry nodes.
     pub fn small() -> Self {
-        let door = DoorConfig { lock_ttl: 1_000, one_pc: false, tries: 12, patience: 700 };
-        Town { stores: StoreConfig::new(3, 3), doors: 2, door }
+        let coordinators =
+            CoordinatorConfig { lock_ttl: 1_000, one_pc: false, tries: 12, timeout: 700 };
+        ClusterConfig { stores: StoreConfig::new(3, 3), entry_nodes: 2, coordinators }
     }
 
-    /// As a setup.
+    /// Returns the setup of the world.
     pub fn setup(&self) -> Setup {
         let mut setup = self.stores.setup();
         for config in setup.nodes.values_mut() {
             *config = NodeConfig::Store(std::mem::take(config)).encode();
         }
-        let door = NodeConfig::Door(self.door).encode();
-        for id in (DOOR..).take(usize::try_from(self.doors).unwrap_or_default()) {
-            setup.nodes.insert(id, door.clone());
-            setup.doors.push(id);
+        let node = NodeConfig::Entry(self.coordinators).encode();
+        for id in (ENTRY_NODE..).take(usize::try_from(self.entry_nodes).unwrap_or_default()) {
+            setup.nodes.insert(id, node.clone());
+            setup.entry_nodes.push(id);
         }
-        // An element is appended once: nothing that may have happened is tried again.
+        // Each element may be appended only once, so clients never repeat a transaction whose
+        // outcome is unknown.
         setup.clients = ClientRules {
-            timeout: PATIENCE + SECOND,
-            deadline: PATIENCE,
+            timeout: TIMEOUT + SECOND,
+            deadline: TIMEOUT,
             retry_unknown: 0,
             ..ClientRules::default()
         };

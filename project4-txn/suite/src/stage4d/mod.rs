@@ -1,14 +1,17 @@
-//! Stage 4D in a world: clients that are nodes, stores of many regions, a scheduler; and all of them can die at any moment.
+//! Stage 4D in a simulated world: coordinators, stores with many regions, and a scheduler. Any node
+//! can crash at any moment.
 //!
-//! A client of the world (one that the judge plays) asks a *door*, a node that runs the coordinator of stage 4D, for a whole
-//! transaction: steps that read and write. The door finds regions, sends its messages to stores over the same bad network
-//! as theirs, and tells what the transaction came to. What it told is checked: no snapshot that is torn, no update that is lost
-//! (`sim::isolation`), no money made.
+//! The judge plays the clients. A client sends a whole transaction, a list of reads and writes, to
+//! an *entry node*. The entry node runs the coordinator of stage 4D. It finds the regions,
+//! exchanges messages with the stores over the same unreliable network that the stores use, and
+//! reports the outcome of the transaction. The tests check these reports: no snapshot is torn, no
+//! update is lost (`sim::isolation`), and no money appears or disappears.
 //!
-//! - [`config`], [`talk`]: how nodes are set up, and what doors, stores and the oracle say to each other.
-//! - `oracle`: the scheduler that the world plays, of project 3, and the timestamps.
-//! - `spans`: what of all this a trace can tell.
-//! - the others: the tests.
+//! - [`config`], [`talk`]: the configuration of nodes, and the messages between entry nodes, stores
+//!   and the timestamp oracle.
+//! - `oracle`: the scheduler of project 3 and the timestamp oracle. The world plays both.
+//! - `spans`: the events that a trace reports about transactions.
+//! - the other modules: the tests.
 
 mod bank;
 mod chaos;
@@ -21,7 +24,7 @@ pub mod talk;
 use sim::cluster::protocol::Cluster;
 use sim::harness::Test;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Cluster>> {
     [scenes::tests(), bank::tests(), chaos::tests()].into_iter().flatten().collect()
 }

@@ -1,4 +1,5 @@
-//! The dialect of these worlds: whole transactions for doors; and the scheduler and the oracle, which the judge plays.
+//! The judge's part in these worlds ([`Dialect`]): it sends whole transactions to entry nodes, and
+//! plays the scheduler and the timestamp oracle.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -13,40 +14,40 @@ use sim::cluster::setup::SECOND;
 use sim::history::{Op, OpResult};
 use sim::trace::Event;
 
-use super::config::{DOOR, PATIENCE};
+use super::config::{ENTRY_NODE, TIMEOUT};
 use super::spans::Spans;
-use super::talk::{FromOracle, FromStore, ORACLE, ToOracle, ToStore, Told, decode, encode};
-use crate::parts4d::desk::position;
+use super::talk::{FromOracle, FromStore, ORACLE, ToOracle, ToStore, TxnReport, decode, encode};
+use crate::parts4d::client::position;
 
-/// The client whose operations are commands: see [`Order`].
+/// The client whose operations are single commands: see [`Order`].
 pub const COMMANDER: u64 = 999;
 
-/// A command that goes to a store as it is, and what came back.
+/// A command that goes to a store unchanged, and its response.
 #[derive(Debug, Default)]
 pub struct Order {
-    /// The RPC, and the encoded request.
+    /// The name of the RPC and the encoded request. The next operation of [`COMMANDER`] takes them.
     pub command: Option<(String, Vec<u8>)>,
     /// The encoded response.
     pub answered: Option<Vec<u8>>,
 }
 
-/// Transactions, many regions, and time.
+/// The scheduler, the timestamp oracle and the trace of transactions.
 pub struct Oracle {
     regions: ManyRegions,
     last_ts: u64,
-    /// Whether garbage is collected.
+    /// True if the safe point advances, so that stores collect garbage.
     collects: bool,
     order: Rc<RefCell<Order>>,
     spans: Spans,
 }
 
 impl Oracle {
-    /// Beside this scheduler.
+    /// Creates an oracle with this scheduler.
     pub fn new(pd: Pd) -> Self {
         Self::beside(Rc::new(RefCell::new(pd)))
     }
 
-    /// Beside a scheduler that the test keeps.
+    /// Creates an oracle with a scheduler that the test shares.
     pub fn beside(pd: Rc<RefCell<Pd>>) -> Self {
         let order = Rc::default();
         Oracle {
@@ -58,13 +59,13 @@ impl Oracle {
         }
     }
 
-    /// The commander's operations are what is put there.
+    /// Takes the commands of [`COMMANDER`] from `order`, and puts the responses there.
     #[must_use]
     pub fn commanded_by(self, order: Rc<RefCell<Order>>) -> Self {
         Oracle { order, ..self }
     }
 
-    /// Everything that no transaction can see any more is collected.
+    /// Lets the safe point advance, so that stores collect garbage.
     #[must_use]
     pub fn collecting(self) -> Self {
         Oracle { collects: true, ..self }
@@ -83,9 +84,10 @@ impl Oracle {
                 });
                 FromOracle::Region(id, found)
             }
-            // Whatever began earlier has been given up by its user, or by the door at its next tick.
+            // The client, or the entry node at its next tick, has given up all transactions that
+            // began before this time.
             ToOracle::SafePoint => {
-                let over = if self.collects { now.saturating_sub(PATIENCE + SECOND) } else { 0 };
+                let over = if self.collects { now.saturating_sub(TIMEOUT + SECOND) } else { 0 };
                 FromOracle::SafePoint((over / 1_000) << 18)
             }
         }
@@ -107,9 +109,9 @@ impl Dialect for Oracle {
             return Answer::Refused("answered".into());
         }
         match decode(response) {
-            Some(Told::Committed(values)) => Answer::Result(OpResult::Txn(values)),
-            Some(Told::Aborted(why)) => Answer::Refused(why),
-            Some(Told::Unknown(why)) => Answer::Unknown(why),
+            Some(TxnReport::Committed(values)) => Answer::Result(OpResult::Txn(values)),
+            Some(TxnReport::Aborted(why)) => Answer::Refused(why),
+            Some(TxnReport::Unknown(why)) => Answer::Unknown(why),
             None => Answer::Nonsense("a door's answer does not decode".into()),
         }
     }
@@ -139,8 +141,8 @@ impl Dialect for Oracle {
             ..MessageInfo::default()
         };
         match channel {
-            Channel::Client if from >= DOOR => match decode::<ToStore>(bytes) {
-                Some(asked) => said(&asked.method, format!("question {}", asked.id)),
+            Channel::Client if from >= ENTRY_NODE => match decode::<ToStore>(bytes) {
+                Some(asked) => said(&asked.method, format!("request {}", asked.id)),
                 None => said("nonsense", String::new()),
             },
             Channel::Client => match decode::<FromStore>(bytes) {
@@ -163,7 +165,7 @@ impl Dialect for Oracle {
         if channel != Channel::Client {
             return Vec::new();
         }
-        if from >= DOOR {
+        if from >= ENTRY_NODE {
             if let Some(question) = decode::<ToStore>(bytes) {
                 info.text = self.spans.asks(from, question);
             }

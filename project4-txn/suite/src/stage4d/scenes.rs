@@ -1,4 +1,4 @@
-//! Directed scenes: a few transactions, and one thing that goes wrong.
+//! Directed scenarios: a few transactions and one fault.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -6,13 +6,13 @@ use std::rc::Rc;
 use multiraft_suite::stage3b::pd::{Pd, Wish};
 use sim::cluster::faults::{Cut, Fault, Point, Who};
 use sim::cluster::protocol::{Cluster, NodeId, Role};
-use sim::cluster::setup::{MS, SECOND, Setup, Weather};
+use sim::cluster::setup::{MS, NetworkModel, SECOND, Setup};
 use sim::failure::{Failure, Outcome};
 use sim::harness::{Run, Test};
 use sim::history::{Bytes, Micro, Op, OpResult, number};
 use sim::world::{CallEnd, World};
 
-use super::config::{DOOR, Town};
+use super::config::{ClusterConfig, ENTRY_NODE};
 use super::oracle::Oracle;
 use crate::world::wrong;
 
@@ -26,12 +26,15 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     )
 }
 
-/// The other door.
-const OTHER: NodeId = DOOR + 1;
+/// The second entry node.
+const OTHER: NodeId = ENTRY_NODE + 1;
 
-/// A world in which the keys below `m` are in one region, and the others in another.
-fn two_regions<'w, 'a>(run: &'w mut Run<'a, Cluster>, town: &Town) -> Outcome<World<'w, 'a>> {
-    cut_in_two(run, town.setup(), &Rc::new(RefCell::new(Pd::new())))
+/// Creates a world with two regions, split at the key `m`.
+fn two_regions<'w, 'a>(
+    run: &'w mut Run<'a, Cluster>,
+    cluster: &ClusterConfig,
+) -> Outcome<World<'w, 'a>> {
+    cut_in_two(run, cluster.setup(), &Rc::new(RefCell::new(Pd::new())))
 }
 
 fn cut_in_two<'w, 'a>(
@@ -51,8 +54,8 @@ fn cut_in_two<'w, 'a>(
         |world: &World<'_, '_>| pd.borrow().regions() == 2 && led(world, b"") && led(world, b"z");
     if !world.run_until(20 * SECOND, cut)? {
         return Err(Failure::broke(
-            "a region is not cut in a calm world",
-            "twenty seconds are enough",
+            "a region was not split in a world without faults",
+            "there are 20 s for a split and the election of both leaders",
             format!("the scheduler knows {} regions", pd.borrow().regions()),
         ));
     }
@@ -74,7 +77,7 @@ fn committed(end: &CallEnd) -> Option<&[Option<Bytes>]> {
     }
 }
 
-/// What keys hold, as numbers, in one moment; asked until there is an answer.
+/// Reads the numbers of these keys in one transaction. Tries up to five times.
 fn look(world: &mut World<'_, '_>, keys: &[&[u8]]) -> Outcome<Vec<i64>> {
     let mut last = None;
     for _ in 0..5 {
@@ -85,19 +88,22 @@ fn look(world: &mut World<'_, '_>, keys: &[&[u8]]) -> Outcome<Vec<i64>> {
         last = Some(end);
     }
     Err(wrong(
-        "a read in a world that is well again",
-        "an answer in five tries of seconds each",
+        "a read after the fault is over",
+        "an answer after at most five tries",
         format!("{last:?}"),
     ))
 }
 
-/// A transfer between two regions, in a calm world: it commits, and a reader sees it as a whole.
+// graded: 4D after 4D.rollback, chapter-4d.md#in-a-world
+/// A transaction over two regions is visible completely or not at all.
+///
+/// The test transfers an amount between two regions. There are no faults.
 fn a_transaction_over_two_regions_is_seen_as_a_whole(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut world = two_regions(run, &Town::small())?;
+    let mut world = two_regions(run, &ClusterConfig::small())?;
     for round in 1..=3 {
-        let end = world.call(1, Op::Txn(vec![add(b"a", -1), add(b"z", 1)]), DOOR)?;
+        let end = world.call(1, Op::Txn(vec![add(b"a", -1), add(b"z", 1)]), ENTRY_NODE)?;
         if committed(&end).is_none() {
-            return Err(wrong("a transfer in a calm world", "it commits", format!("{end:?}")));
+            return Err(wrong("a transfer without faults", "it commits", format!("{end:?}")));
         }
         let seen = look(&mut world, &[b"a", b"z"])?;
         if seen != [-round, round] {
@@ -111,23 +117,27 @@ fn a_transaction_over_two_regions_is_seen_as_a_whole(run: &mut Run<'_, Cluster>)
     world.finish()
 }
 
-/// The coordinator dies right after its first message, after its second, and so on up to the last: between two prewrites, between the
-/// prewrites and the commit of the primary, between that and the secondary's. Whoever comes later sees the whole transfer or
-/// nothing of it, and is not held up for longer than a lock lives. A transfer that was reported is there.
+// graded: 4D after 4D.rollback, chapter-4d.md#in-a-world
+/// A transaction is visible completely or not at all, even if its coordinator crashes.
+///
+/// The coordinator crashes after a given number of messages, between 1 and 14. So it may crash
+/// between two prewrites, before the commit of the primary, or before the commit of the secondary
+/// key. A later reader must see the whole transfer or nothing, and must not wait longer than a
+/// lock's time to live. A transfer that was reported as committed must be visible.
 fn a_coordinator_may_die_after_any_message(run: &mut Run<'_, Cluster>) -> Outcome {
     let offset = run.rng.below(2) as u64;
     for nth in (1 + offset..=14).step_by(2) {
-        let mut world = two_regions(run, &Town::small())?;
-        let crash = Fault::CrashAt(Who::Node(DOOR), Point::AfterSend, nth, Cut::Kill);
+        let mut world = two_regions(run, &ClusterConfig::small())?;
+        let crash = Fault::CrashAt(Who::Node(ENTRY_NODE), Point::AfterSend, nth, Cut::Kill);
         world.fault(crash, Some(SECOND))?;
-        let end = world.call(1, Op::Txn(vec![add(b"a", -1), add(b"z", 1)]), DOOR)?;
+        let end = world.call(1, Op::Txn(vec![add(b"a", -1), add(b"z", 1)]), ENTRY_NODE)?;
         let seen = look(&mut world, &[b"a", b"z"])?;
         let whole = seen == [-1, 1] || (seen == [0, 0] && committed(&end).is_none());
         if !whole || (end.never_happened() && seen != [0, 0]) {
             return Err(Failure::broke(
-                "half a transaction, or one that was reported wrongly",
+                "a transfer is visible only in part, or does not have its reported outcome",
                 format!(
-                    "the coordinator died after its message number {nth}; its user heard {end:?}"
+                    "the coordinator crashed after its message number {nth}; its client got {end:?}"
                 ),
                 format!("a reader sees a={} and z={}", seen[0], seen[1]),
             ));
@@ -137,13 +147,18 @@ fn a_coordinator_may_die_after_any_message(run: &mut Run<'_, Cluster>) -> Outcom
     Ok(())
 }
 
-/// Two clients add 1 to the same number again and again, at the same time, through two doors. What commits is counted: the number is
-/// the count. If it is less, one of two that read the same number has written over the other.
+// graded: 4D after 4D.rollback, seeds 2, chapter-4d.md#in-a-world
+/// No update of a committed transaction is lost.
+///
+/// Two clients repeatedly add 1 to the same number, at the same time and through two entry nodes.
+/// If the number is too small, two transactions have read the same value, and one has overwritten
+/// the other.
 fn no_update_is_lost_over_raft(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut world = two_regions(run, &Town::small())?;
+    let mut world = two_regions(run, &ClusterConfig::small())?;
     let mut done = 0;
     for _ in 0..6 {
-        let calls = [DOOR, OTHER].map(|door| world.begin(door, Op::Txn(vec![add(b"a", 1)]), door));
+        let calls =
+            [ENTRY_NODE, OTHER].map(|node| world.begin(node, Op::Txn(vec![add(b"a", 1)]), node));
         let over = |world: &World<'_, '_>| calls.iter().all(|call| world.ended(*call).is_some());
         world.run_until(10 * SECOND, over)?;
         for call in calls {
@@ -154,18 +169,22 @@ fn no_update_is_lost_over_raft(run: &mut Run<'_, Cluster>) -> Outcome {
     if seen != done || done == 0 {
         return Err(Failure::broke(
             "an update is lost",
-            format!("{done} transactions added 1 to 0, and were told that they have committed"),
+            format!("{done} transactions added 1 to 0, and were reported as committed"),
             format!("the number is {seen}"),
         ));
     }
     world.finish()
 }
 
-/// Two transactions each read two numbers and write one of them, not the same. Neither sees the other's write, and both commit:
-/// each has its snapshot, and they have no key in common that both write. In no order one after the other would both have seen
-/// nothing. Snapshot isolation allows it; who needs more writes what it has read.
+// graded: 4D after 4D.rollback, chapter-4d.md#in-a-world
+/// Two concurrent transactions that write different keys both commit, even if each reads the
+/// other's key.
+///
+/// Each transaction reads two numbers and writes one of them. Neither sees the write of the other.
+/// No serial order of the two gives this result, but snapshot isolation allows it: this is write
+/// skew. A client that must prevent it also writes the keys that it has read.
 fn write_skew_is_allowed_over_raft(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut world = two_regions(run, &Town::small())?;
+    let mut world = two_regions(run, &ClusterConfig::small())?;
     let mut skewed = false;
     for round in 0..6_u8 {
         let keys: [Bytes; 2] = [vec![b'a', round], vec![b'z', round]];
@@ -173,8 +192,8 @@ fn write_skew_is_allowed_over_raft(run: &mut Run<'_, Cluster>) -> Outcome {
             let reads = keys.iter().cloned().map(Micro::Read);
             Op::Txn(reads.chain([add(mine, 1)]).collect())
         };
-        let calls = [(DOOR, &keys[0]), (OTHER, &keys[1])];
-        let calls = calls.map(|(door, mine)| world.begin(door, both(mine), door));
+        let calls = [(ENTRY_NODE, &keys[0]), (OTHER, &keys[1])];
+        let calls = calls.map(|(node, mine)| world.begin(node, both(mine), node));
         let over = |world: &World<'_, '_>| calls.iter().all(|call| world.ended(*call).is_some());
         world.run_until(10 * SECOND, over)?;
         let mut blind = 0;
@@ -197,23 +216,27 @@ fn write_skew_is_allowed_over_raft(run: &mut Run<'_, Cluster>) -> Outcome {
         return world.finish();
     }
     Err(wrong(
-        "six pairs of transactions that begin at one moment, each reading what the other writes",
+        "six pairs of concurrent transactions, each of which reads the key that the other writes",
         "some pair in which neither saw the other: write skew",
-        "one of the two always waits for the other, as if keys that are read were locked",
+        "in each pair, one has seen the other's write, as if reads took locks",
     ))
 }
 
-/// A reader has seen that `a` is empty, at its own time, on the leader of that moment. Then the region has another leader, and a
-/// transaction that is older than the reader appends to `a` and `b` in one phase: its timestamp is chosen by the new leader, which
-/// does not know of the reader. It must lie above the reader's all the same, or the reader sees the new `b` beside the old `a`.
+// graded: 4D after 4D.rollback, seeds 3, chapter-4d.md#in-a-world
+/// A new leader never chooses a commit timestamp below an earlier read.
 ///
-/// Hint: a store that begins to lead asks the oracle for a timestamp first, and chooses above that.
+/// A reader finds `a` empty on the region's current leader. Then the leader changes. An older
+/// transaction appends to `a` and `b` in one phase, and the new leader chooses its timestamp. This
+/// leader does not know of the read. If it chooses a timestamp below the reader's, the reader sees
+/// the new `b` together with the old `a`.
+///
+/// Hint: a new leader must first get a timestamp from the oracle, and choose its own above that.
 fn a_new_leader_commits_nothing_in_the_past(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut town = Town::small();
-    town.door.one_pc = true;
-    let mut setup = town.setup();
-    // Messages take long, so that leaders change in the middle of transactions.
-    setup.weather = Weather { latency: (5 * MS, 15 * MS), ..Weather::CALM };
+    let mut cluster = ClusterConfig::small();
+    cluster.coordinators.one_pc = true;
+    let mut setup = cluster.setup();
+    // Slow messages, so that leaders change during transactions.
+    setup.network = NetworkModel { latency: (5 * MS, 15 * MS), ..NetworkModel::CALM };
     let pd = Rc::new(RefCell::new(Pd::new()));
     let mut world = cut_in_two(run, setup, &pd)?;
     let leads = |key: &[u8]| pd.borrow().find(key).map_or(0, |(_, leader)| leader.store_id);
@@ -221,17 +244,19 @@ fn a_new_leader_commits_nothing_in_the_past(run: &mut Run<'_, Cluster>) -> Outco
         let append = |key: &[u8], who: &str| {
             Micro::Append(key.to_vec(), format!("{who}{round}").into_bytes())
         };
-        // Steps in the other region take time, one key after the other, and write nothing there: all writes are in the first.
+        // The reads in the other region take time, one key after the other. All writes are in the
+        // first region, so that one phase is possible.
         let slow = |steps: u8| (0..steps).map(|step| Micro::Read(vec![b'z', step]));
         let writer = slow(25).chain([append(b"a", "w"), append(b"b", "w")]).collect();
         let first = [Micro::Read(b"a".to_vec())].into_iter();
         let last = [Micro::Read(b"b".to_vec()), append(b"c", "r")];
         let reader = first.chain(slow(50)).chain(last).collect();
-        let older = world.begin(1, Op::Txn(writer), DOOR);
+        let older = world.begin(1, Op::Txn(writer), ENTRY_NODE);
         world.run_for(20 * MS)?;
         let younger = world.begin(2, Op::Txn(reader), OTHER);
         world.run_for(200 * MS)?;
-        // Nor does the next leader serve the reader's other steps: it knows nothing of its timestamp.
+        // The new leader must not be the leader of the other region. That store also serves the
+        // reader's other reads, so it would know the reader's timestamp.
         let (now, other) = (leads(b""), leads(b"z"));
         let next = (1..=3).find(|store| *store != now && *store != other).unwrap_or(1);
         pd.borrow_mut().wish(b"", Wish::Lead(next));

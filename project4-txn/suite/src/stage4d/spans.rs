@@ -1,9 +1,11 @@
-//! What of a transaction can be seen from the street, for the viewer: questions and answers in words, and which keys were locked
-//! for how long, and what came of it.
+//! Derives transaction events for the viewer from the messages between entry nodes and stores:
+//! requests in words, locks with their duration, and commit records.
 //!
-//! A store of these worlds shows nobody its locks. But what it answers says what it did: a prewrite that it confirms has
-//! locked, a commit has replaced the lock with a record. So a lock begins here when the store *answers*, and a store that dies before
-//! it answers has a lock that is not drawn. Nothing here judges; it is called only when a trace is kept.
+//! The stores of these worlds do not report their locks. But their answers show their actions: a
+//! confirmed prewrite has locked its keys, and a confirmed commit has replaced the lock with a
+//! record. So a lock begins here when the store *answers*. If a store dies before it answers, its
+//! lock is missing from the trace. This module checks nothing, and is called only when a trace is
+//! recorded.
 
 use std::collections::BTreeMap;
 
@@ -23,34 +25,36 @@ struct Lock {
     kind: String,
 }
 
-/// Who holds which key, as far as answers have told.
+/// The known locks and records, as far as the stores' answers show them.
 #[derive(Debug, Default)]
 pub struct Spans {
-    /// Questions that are under way, by who asked and their number.
+    /// Open requests, by entry node and request number.
     open: BTreeMap<(NodeId, u64), ToStore>,
     locks: BTreeMap<Vec<u8>, Lock>,
     records: BTreeMap<Vec<u8>, Vec<u64>>,
 }
 
 impl Spans {
-    /// A door asks: in words.
-    pub fn asks(&mut self, door: NodeId, question: ToStore) -> String {
+    /// Registers a request of an entry node, and returns its description.
+    pub fn asks(&mut self, entry_node: NodeId, question: ToStore) -> String {
         let asked = asked(&question.method, &question.bytes);
         let by = if asked.by > 0 { format!("txn {} ", asked.by) } else { String::new() };
         let words = format!("{by}{}", asked.text);
-        self.open.insert((door, question.id), question);
+        self.open.insert((entry_node, question.id), question);
         words
     }
 
-    /// A store answers a door: what that tells. `inside` says whether a key is in a region.
+    /// Returns the events that a store's answer to an entry node implies. `inside` returns true if
+    /// a region contains a key.
     pub fn answers(
         &mut self,
         store: NodeId,
-        door: NodeId,
+        entry_node: NodeId,
         answer: &FromStore,
         inside: impl Fn(u64, &[u8]) -> bool,
     ) -> Vec<Event> {
-        let (Some(asked), Some(bytes)) = (self.open.get(&(door, answer.id)), &answer.response)
+        let (Some(asked), Some(bytes)) =
+            (self.open.get(&(entry_node, answer.id)), &answer.response)
         else {
             return Vec::new();
         };
@@ -103,7 +107,7 @@ impl Spans {
         let txn = r.start_version;
         for change in &r.mutations {
             let kind = format!("{:?}", change.op());
-            // It may have been told before, and it may be over.
+            // The store may repeat an answer, even after the transaction has ended on this key.
             let known = self.locks.get(&change.key[..]).is_some_and(|lock| lock.txn == txn);
             let over = self.records.get(&change.key[..]).is_some_and(|txns| txns.contains(&txn));
             if a.one_pc_commit_ts == 0 && !known && !over {
@@ -116,7 +120,7 @@ impl Spans {
         }
     }
 
-    /// The transaction is over at these keys; `commit` 0: it was rolled back.
+    /// Ends the transaction's locks on these keys. A `commit` of 0 means that it was rolled back.
     fn end(&mut self, keys: &[impl AsRef<[u8]>], txn: u64, commit: u64, out: &mut Out) {
         for key in keys.iter().map(AsRef::as_ref) {
             let mut kind = None;
@@ -141,7 +145,7 @@ impl Spans {
     }
 }
 
-/// What a store did.
+/// The events of one answer, all for store `n`.
 struct Out {
     n: NodeId,
     events: Vec<Event>,
@@ -153,7 +157,7 @@ impl Out {
     }
 }
 
-// What does not decode is found where it matters.
+// A message that does not decode is reported by the code that uses it, not here.
 fn read<M: Message + Default>(bytes: &[u8]) -> M {
     M::decode(bytes).unwrap_or_default()
 }

@@ -1,75 +1,78 @@
-//! What doors, stores and the oracle say to each other: `kvrpcpb`'s messages, and around them what gRPC would know (which
-//! method, which question an answer belongs to).
+//! The messages between stores, the timestamp oracle, and *entry nodes*, which run the
+//! coordinators. They carry encoded `kvrpcpb` messages, and add what gRPC would provide: the
+//! method's name and the number of the request.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use sim::history::Bytes;
 
-/// The oracle's place in a world. Beside it stands project 3's scheduler, to whom stores speak as they always did.
+/// The node id of the timestamp oracle. Project 3's scheduler is a separate node, and stores speak
+/// to it as before.
 pub const ORACLE: u64 = 1_001;
 
-/// A door asks a store.
+/// A request of an entry node to a store.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ToStore {
-    /// The question's number.
+    /// The number of the request.
     pub id: u64,
-    /// The RPC.
+    /// The name of the RPC.
     pub method: String,
     /// The encoded request.
     pub bytes: ByteBuf,
 }
 
-/// A store answers a door.
+/// A store's answer to an entry node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FromStore {
-    /// The question's number.
+    /// The number of the request.
     pub id: u64,
-    /// The RPC.
+    /// The name of the RPC.
     pub method: String,
-    /// The encoded response; none: a gRPC status, which says nothing about what was done.
+    /// The encoded response. `None` stands for a gRPC error status, which leaves open whether the
+    /// request took effect.
     pub response: Option<ByteBuf>,
 }
 
-/// A door or a store asks the oracle.
+/// A request of an entry node or a store to the timestamp oracle.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum ToOracle {
-    /// For a timestamp.
+    /// Asks for a timestamp. Has the number of the request.
     Timestamp(u64),
-    /// Which region has this position, and who leads it?
+    /// Asks for the region that contains a position, and for its leader.
     Region(u64, Vec<u8>),
-    /// Up to when may garbage be collected?
+    /// Asks for the safe point of the garbage collection.
     SafePoint,
 }
 
-/// The oracle answers.
+/// An answer of the timestamp oracle.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum FromOracle {
-    /// To a question for a timestamp.
+    /// The number of the request, and the timestamp.
     Timestamp(u64, u64),
-    /// `metapb.Region` and its leader, `metapb.Peer`, if they are known.
+    /// The encoded `metapb.Region` and its leader, a `metapb.Peer`, or `None` if they are unknown.
     Region(u64, Option<(ByteBuf, ByteBuf)>),
-    /// All that nobody can see at or after this timestamp.
+    /// The safe point. Versions that no read at or after this timestamp can see may be removed.
     SafePoint(u64),
 }
 
-/// What a door tells of a transaction.
+/// The outcome of a transaction, as an entry node reports it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Told {
-    /// It has committed; what each of its steps left.
+pub enum TxnReport {
+    /// The transaction has committed. Has the value of each step's key after that step.
     Committed(Vec<Option<Bytes>>),
-    /// It has not, and never will.
+    /// The transaction has not committed, and never will. Has the reason.
     Aborted(String),
-    /// Nobody knows.
+    /// It is unknown whether the transaction has committed. Has the reason.
     Unknown(String),
 }
 
-/// As bytes.
+/// Encodes a message.
 pub fn encode(message: &impl Serialize) -> ByteBuf {
     postcard::to_stdvec(message).unwrap_or_default().into()
 }
 
-/// From bytes.
+/// Decodes a message, or returns `None` if the bytes are not one.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     postcard::from_bytes(bytes).ok()
 }

@@ -1,4 +1,4 @@
-//! Calls: which request is answered by what.
+//! The RPCs of a store: each request type with its method name and response type.
 
 use std::marker::PhantomData;
 
@@ -10,25 +10,25 @@ use sim::rng::Rng;
 use super::{Store, nonsense};
 use crate::protocol::Trouble;
 
-/// A call that can be made: a request with its type forgotten.
+/// A request in encoded form, without its type.
 #[derive(Debug, Clone)]
 pub struct Call {
     /// The RPC's name.
     pub method: &'static str,
     /// The encoded request.
     pub request: Vec<u8>,
-    /// For people.
+    /// The text form of the request.
     pub text: String,
 }
 
-/// A request, and its response.
+/// A request with its RPC and its response type.
 pub trait Responds: Message + std::fmt::Debug + Clone {
     /// The RPC's name.
     const METHOD: &'static str;
-    /// Its response.
+    /// The type of the response.
     type Response: Message + Default + std::fmt::Debug + Clone + PartialEq;
 
-    /// As a call.
+    /// Encodes the request.
     fn call(&self) -> Call {
         Call {
             method: Self::METHOD,
@@ -67,19 +67,20 @@ calls! {
     "UnsafeDestroyRange" UnsafeDestroyRangeRequest -> UnsafeDestroyRangeResponse,
 }
 
-/// Whoever answers calls: a store in the judge's hands, or a replicated one in a world.
+/// A store that answers calls: a single one that the judge drives, or a replicated one in a
+/// simulated world.
 pub trait Answers {
-    /// One call, which must be answered with a response.
+    /// Makes one call and returns its response.
     ///
     /// # Errors
-    /// When it is not.
+    /// If there is no response.
     fn answered<Q: Responds>(&mut self, request: &Q) -> Outcome<Q::Response>;
-    /// The generator of this run.
+    /// The random number generator of this run.
     fn luck(&mut self) -> &mut Rng;
-    /// What it holds, for failure texts.
+    /// Describes the store's content, for failure messages.
     ///
     /// # Errors
-    /// When it cannot be looked into.
+    /// If the store cannot be inspected.
     fn holds(&mut self) -> Outcome<String>;
 }
 
@@ -97,7 +98,7 @@ impl Answers for Store<'_, '_> {
     }
 }
 
-/// A call that was begun.
+/// A call that has started.
 #[derive(Debug)]
 pub struct Pending<R> {
     number: u64,
@@ -105,24 +106,24 @@ pub struct Pending<R> {
 }
 
 impl Store<'_, '_> {
-    /// One call, with the gRPC status if that is its answer.
+    /// Makes one call. The inner result is the response or a gRPC status.
     ///
     /// # Errors
-    /// As [`Store::in_memory`](super::Store::in_memory), and when the call waits.
+    /// As [`Store::in_memory`](super::Store::in_memory), and if the call waits.
     pub fn try_call<Q: Responds>(&mut self, request: &Q) -> Outcome<Result<Q::Response, Trouble>> {
         let number = self.begin(vec![request.call()])?[0];
         self.answer(number)?.ok_or_else(|| stuck(&request.call()))
     }
 
-    /// One call, which must be answered with a response.
+    /// Makes one call and returns its response.
     ///
     /// # Errors
-    /// As [`Store::try_call`], and when the answer is a gRPC status.
+    /// As [`Store::try_call`], and if the answer is a gRPC status.
     pub fn call<Q: Responds>(&mut self, request: &Q) -> Outcome<Q::Response> {
         self.try_call(request)?.map_err(|status| status_instead(&request.call(), &status))
     }
 
-    /// Begins one call.
+    /// Starts one call.
     ///
     /// # Errors
     /// As [`Store::in_memory`](super::Store::in_memory).
@@ -131,24 +132,24 @@ impl Store<'_, '_> {
         Ok(Pending { number, response: PhantomData })
     }
 
-    /// The response to a call that was begun, if there is one yet.
+    /// Returns the response of a call that has started, or `None` if it still waits.
     ///
     /// # Errors
-    /// As [`Store::in_memory`](super::Store::in_memory), and when the answer is a gRPC status.
+    /// As [`Store::in_memory`](super::Store::in_memory), and if the answer is a gRPC status.
     pub fn poll<R: Message + Default>(&mut self, pending: &Pending<R>) -> Outcome<Option<R>> {
         match self.answer(pending.number)? {
             None => Ok(None),
             Some(Ok(response)) => Ok(Some(response)),
             Some(Err(status)) => Err(Failure::broke(
-                "a call ended in a gRPC status instead of a response",
-                "the storage was well",
+                "a call returned a gRPC status instead of a response",
+                "the storage had no fault",
                 format!("status: {}", status.text),
             )),
         }
     }
 
-    /// Calls in one instant, in whatever order the seed says; all must be answered. The answers are bytes, in the
-    /// order of the calls.
+    /// Starts several calls at the same instant, in an order that follows from the seed. Returns
+    /// their encoded responses in the order of `calls`. Every call must be answered.
     ///
     /// # Errors
     /// As [`Store::call`].
@@ -166,14 +167,14 @@ impl Store<'_, '_> {
     }
 }
 
-/// An answer of a race.
+/// The encoded response to a call of a race.
 pub struct Raced(Vec<u8>);
 
 impl Raced {
-    /// As the response that it is.
+    /// Decodes the response.
     ///
     /// # Errors
-    /// When it is none.
+    /// If the bytes are not a message of this type.
     pub fn to<R: Message + Default>(&self) -> Outcome<R> {
         R::decode(&self.0[..]).map_err(|_| nonsense(None))
     }
@@ -183,13 +184,13 @@ fn stuck(call: &Call) -> Failure {
     Failure::broke(
         format!("a {} never ends", call.method),
         format!("asked: {}", short(&call.text)),
-        "it waits, and nobody is left who could wake it",
+        "it waits, and no other call is left that could wake it",
     )
 }
 
 fn status_instead(call: &Call, status: &Trouble) -> Failure {
     Failure::broke(
-        format!("{} ended in a gRPC status instead of a response", call.method),
+        format!("{} returned a gRPC status instead of a response", call.method),
         format!("asked:  {}", short(&call.text)),
         format!("status: {}", status.text),
     )

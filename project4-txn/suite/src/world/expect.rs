@@ -1,4 +1,4 @@
-//! Comparing what is with what must be.
+//! Comparisons of the actual with the expected result.
 
 use proto::kvrpcpb::KeyError;
 use sim::failure::{Failure, Outcome};
@@ -6,16 +6,16 @@ use sim::failure::{Failure, Outcome};
 use super::Store;
 use crate::rows::{Row, show_rows, text, without_marks};
 
-/// A failure: what is wrong, what right would be, what is.
+/// A failure with the broken rule, the expected result and the actual one.
 pub fn wrong(
     what: impl Into<String>,
     right: impl std::fmt::Display,
     is: impl std::fmt::Display,
 ) -> Failure {
-    Failure::broke(what, format!("right would be: {right}"), format!("it is:          {is}"))
+    Failure::broke(what, format!("expected: {right}"), format!("seen:     {is}"))
 }
 
-/// A key error for people; nothing: "no error".
+/// The text form of a key error; "no error" for `None`.
 pub fn show_error(error: Option<&KeyError>) -> String {
     let Some(error) = error else { return "no error".into() };
     if let Some(lock) = &error.locked {
@@ -36,10 +36,10 @@ pub fn show_error(error: Option<&KeyError>) -> String {
     plain
 }
 
-/// Passes when there is no key error.
+/// Passes if there is no key error.
 ///
 /// # Errors
-/// `what` must succeed, and did not.
+/// If the operation `what` has failed.
 pub fn expect_ok<'e>(what: &str, errors: impl IntoIterator<Item = &'e KeyError>) -> Outcome {
     match errors.into_iter().next() {
         None => Ok(()),
@@ -49,10 +49,10 @@ pub fn expect_ok<'e>(what: &str, errors: impl IntoIterator<Item = &'e KeyError>)
     }
 }
 
-/// Passes when the store holds exactly these rows, in any order.
+/// Passes if the store holds exactly these rows, in any order.
 ///
 /// # Errors
-/// `what` has led to other rows.
+/// If the store holds other rows. `what` describes the last operation.
 pub fn expect_rows(store: &mut Store, what: &str, expected: &[Row]) -> Outcome {
     let seen = store.rows()?;
     let order = |rows: &[Row]| {
@@ -65,8 +65,8 @@ pub fn expect_rows(store: &mut Store, what: &str, expected: &[Row]) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        format!("{what}: the storage holds something else than it should"),
-        format!("right would be: {}", show_rows(expected)),
-        format!("it holds:       {}", show_rows(&seen)),
+        format!("{what}: the storage holds the wrong rows"),
+        format!("expected: {}", show_rows(expected)),
+        format!("it holds: {}", show_rows(&seen)),
     ))
 }

@@ -1,7 +1,7 @@
-//! What a test holds in its hands: a store with transactions.
+//! The store under test, as the tests of stages 4A to 4C see it.
 //!
-//! [`Store`] says everything through the seam and answers in plain values. When the store panics or dies, or
-//! answers nonsense, the methods return the failure, and `?` ends the test.
+//! The methods of [`Store`] send inputs through the seam and return plain values. If the store
+//! panics, dies or sends an unexpected answer, they return a failure, and `?` ends the test.
 
 mod calls;
 mod expect;
@@ -36,7 +36,7 @@ pub struct Store<'w, 'a> {
     run: &'w mut World<'a>,
     link: Box<dyn Link<Txn>>,
     backend: Backend,
-    /// What the judge knows about the store's disk.
+    /// The state of the store's disk, as the judge has recorded it.
     disk: DiskImage,
     next_call: u64,
     answers: BTreeMap<u64, Result<ByteBuf, Trouble>>,
@@ -45,18 +45,16 @@ pub struct Store<'w, 'a> {
 }
 
 impl<'w, 'a> Store<'w, 'a> {
-    /// A store in memory.
+    /// Starts a store in memory.
     ///
     /// # Errors
-    /// When the store fails to start; the same holds for everything below.
+    /// If the store does not start, panics or sends an unexpected answer. The same holds for
+    /// all methods of this type.
     pub fn in_memory(run: &'w mut World<'a>) -> Outcome<Self> {
         Self::start(run, Backend::Memory)
     }
 
-    /// A store on an empty simulated disk.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
+    /// Starts a store on an empty simulated disk.
     pub fn on_disk(run: &'w mut World<'a>) -> Outcome<Self> {
         Self::start(run, Backend::Disk)
     }
@@ -85,25 +83,19 @@ impl<'w, 'a> Store<'w, 'a> {
         self.done(Input::Open { backend: self.backend, disk, seed })
     }
 
-    /// The generator of this run.
+    /// The random number generator of this run.
     pub fn rng(&mut self) -> &mut Rng {
         &mut self.run.rng
     }
 
-    /// An empty store, and another seed for who goes first.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
+    /// Replaces the store by an empty one, with another order of concurrent handlers.
     pub fn anew(&mut self) -> Outcome {
         self.disk = DiskImage::default();
         self.recorder.begins();
         self.open(Vec::new())
     }
 
-    /// A power cut that loses any part of what was not synced, and a restart.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
+    /// Cuts the power and restarts the store. Any part of the unsynced data may be lost.
     pub fn crash(&mut self) -> Outcome {
         let disk = self.disk.crash(&mut self.run.rng);
         self.recorder.crashes();
@@ -113,7 +105,7 @@ impl<'w, 'a> Store<'w, 'a> {
         self.open(disk)
     }
 
-    /// Says something, notes disk and answers, and returns the other effects.
+    /// Sends an input, records disk operations and answers, and returns the other effects.
     fn say(&mut self, input: Input) -> Outcome<Vec<Effect>> {
         self.run.count_input();
         if let Input::Calls(calls) = &input {
@@ -138,14 +130,15 @@ impl<'w, 'a> Store<'w, 'a> {
         if changes && self.recorder.on() {
             self.show();
         }
-        // What was done comes before the word of it.
+        // Record the changes of an input before its answers.
         for (call, answer) in &told {
             self.recorder.is_told(*call, answer);
         }
         Ok(effects)
     }
 
-    // For the trace alone: no input of the test, and whatever is wrong with the answer is found where it matters.
+    // Adds the storage's content to the trace. This does not count as an input of the test. It
+    // ignores a wrong answer, because the test itself will report one.
     fn show(&mut self) {
         if let Ok(effects) = self.link.exchange(Input::Look)
             && let Some(Effect::Rows(rows)) = effects.first()
@@ -160,66 +153,45 @@ impl<'w, 'a> Store<'w, 'a> {
             Some(Effect::Done(Ok(()))) => Ok(()),
             Some(Effect::Done(Err(trouble))) => Err(Failure::broke(
                 "the store under the handlers failed",
-                "the disk was well",
+                "the disk had no fault",
                 format!("it said: {}", trouble.text),
             )),
             other => Err(nonsense(other.as_ref())),
         }
     }
 
-    /// The storage's term from now on.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
+    /// Sets the storage's term.
     pub fn set_term(&mut self, term: u64) -> Outcome {
         self.done(Input::SetTerm(term))
     }
 
     /// Makes the storage fail once.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
     pub fn fail_once(&mut self, fault: Fault) -> Outcome {
         self.done(Input::Fail(fault))
     }
 
-    /// Lets time pass, in milliseconds.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
+    /// Advances the clock.
     pub fn pass(&mut self, millis: u64) -> Outcome {
         self.done(Input::Pass(millis))
     }
 
-    /// This store has begun to lead `region`.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
+    /// Tells the store that it has begun to lead `region`.
     pub fn unsync(&mut self, region: u64, leadership: u64) -> Outcome {
         self.done(Input::Unsync { region, leadership })
     }
 
-    /// The oracle has handed out `ts` since that leadership began.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
+    /// Tells the store that the timestamp oracle has handed out `ts` since `leadership` began.
     pub fn sync(&mut self, region: u64, leadership: u64, ts: u64) -> Outcome {
         self.done(Input::Sync { region, leadership, ts })
     }
 
-    /// Puts rows into the storage, behind the handlers' back.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
+    /// Writes rows directly to the storage, without the handlers.
     pub fn load(&mut self, rows: impl IntoIterator<Item = Row>) -> Outcome {
         let changes = rows.into_iter().map(|row| row.change()).collect();
         self.done(Input::Load(changes))
     }
 
-    /// All transactional rows: locks, then records, then values, each in key order.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
+    /// Returns all transactional rows: locks, then records, then values, each in key order.
     pub fn rows(&mut self) -> Outcome<Vec<Row>> {
         match self.say(Input::Look)?.pop() {
             Some(Effect::Rows(rows)) => {
@@ -229,10 +201,7 @@ impl<'w, 'a> Store<'w, 'a> {
         }
     }
 
-    /// The engine keys of a lock and of a version, and what the latter decodes to.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
+    /// Returns the engine keys of a lock and of a version, and the decoded form of the latter.
     pub fn keys(&mut self, key: &[u8], ts: u64) -> Outcome<EngineKeys> {
         match self.say(Input::Key(key.to_vec(), ts))?.pop() {
             Some(Effect::Key(lock, version, decoded)) => {
@@ -242,10 +211,7 @@ impl<'w, 'a> Store<'w, 'a> {
         }
     }
 
-    /// What a transaction's steps write.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
+    /// Returns the changes that a transaction writes for these steps.
     pub fn steps(&mut self, start: u64, steps: Vec<Step>) -> Outcome<Vec<Change>> {
         match self.say(Input::Steps(start, steps))?.pop() {
             Some(Effect::Changes(changes)) => Ok(changes),
@@ -253,10 +219,10 @@ impl<'w, 'a> Store<'w, 'a> {
         }
     }
 
-    /// Asks about a key.
+    /// Asks a question about a key.
     ///
     /// # Errors
-    /// As [`Store::in_memory`], and when the reader fails.
+    /// As [`Store::in_memory`], and if the reader fails.
     pub fn ask(&mut self, key: &[u8], question: Question) -> Outcome<Fact> {
         match self.say(Input::Ask(key.to_vec(), vec![question]))?.pop() {
             Some(Effect::Facts(mut facts)) if facts.len() == 1 => {
@@ -272,10 +238,7 @@ impl<'w, 'a> Store<'w, 'a> {
         }
     }
 
-    /// Operations of the storage's readers since the last time that this was asked.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
+    /// Returns the number of storage reads since the last call of this method.
     pub fn count_reads(&mut self) -> Outcome<u64> {
         match self.say(Input::Count)?.pop() {
             Some(Effect::Operations(count)) => Ok(count),
@@ -283,15 +246,12 @@ impl<'w, 'a> Store<'w, 'a> {
         }
     }
 
-    /// How many calls wait.
+    /// The number of calls that wait.
     pub fn waiting(&self) -> u32 {
         self.waiting
     }
 
-    /// Begins calls in one instant.
-    ///
-    /// # Errors
-    /// As [`Store::in_memory`].
+    /// Starts several calls at the same instant, and returns their numbers.
     pub fn begin(&mut self, calls: Vec<Call>) -> Outcome<Vec<u64>> {
         let numbers: Vec<u64> = (self.next_call..).take(calls.len()).collect();
         self.next_call += calls.len() as u64;
@@ -304,10 +264,10 @@ impl<'w, 'a> Store<'w, 'a> {
         Ok(numbers)
     }
 
-    /// The answer to a call, if there is one yet.
+    /// Returns the answer to a call, or `None` if it still waits.
     ///
     /// # Errors
-    /// When the answer is no message.
+    /// If the answer cannot be decoded.
     pub fn answer<R: Message + Default>(
         &mut self,
         call: u64,
@@ -327,16 +287,16 @@ impl Drop for Store<'_, '_> {
     }
 }
 
-/// The engine keys of a key.
+/// The engine keys of a user key.
 pub struct EngineKeys {
-    /// Of its lock.
+    /// The engine key of its lock.
     pub lock: Vec<u8>,
-    /// Of a version.
+    /// The engine key of a version.
     pub version: Vec<u8>,
-    /// What the version's key decodes to.
+    /// The key and timestamp that the version's engine key decodes to.
     pub decoded: Result<(Vec<u8>, u64), String>,
 }
 
 fn nonsense(effect: Option<&Effect>) -> Failure {
-    Failure::Ended { how: format!("the subject answered something that was not asked: {effect:?}") }
+    Failure::Ended { how: format!("the subject's answer does not fit the input: {effect:?}") }
 }

@@ -1,9 +1,11 @@
-//! The trace of a store with transactions, for the viewer: who asked for what and was told what, and which keys were locked, by
-//! whom, and what that came to.
+//! Records the trace of a store with transactions for the viewer: calls, answers, locks and commit
+//! records.
 //!
-//! A client is known by the transaction that it runs; who cleans up for others (client 0) often does not say which. Time stands still: each thing that happens is a step, and what was
-//! begun in one instant stands in a row. Locks and records are what the storage holds after an input, compared with
-//! before; that look is no input of the test.
+//! A client is identified by the start timestamp of its transaction. Requests that clean up for
+//! other transactions often do not name their own; they belong to client 0. The trace has no clock:
+//! each event is a step, and calls that start together are consecutive steps. Locks and records
+//! come from comparing the storage before and after an input. Reading the storage for this purpose
+//! does not count as an input of the test.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +17,7 @@ use super::show_error;
 use crate::protocol::Trouble;
 use crate::rows::{Kind, Row, text};
 
-/// A trace that is being made.
+/// A trace under construction.
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
     on: bool,
@@ -23,7 +25,7 @@ pub(super) struct Recorder {
     trace: Trace,
     step: u64,
     life: u64,
-    /// Open calls: the method and the attempt's number in the trace.
+    /// The methods of open calls, by call number.
     calls: BTreeMap<u64, String>,
     locks: BTreeMap<Vec<u8>, (u64, Kind)>,
     records: BTreeMap<(Vec<u8>, u64), (u64, Kind)>,
@@ -49,10 +51,10 @@ impl Recorder {
         }
     }
 
-    /// An empty store: what was before is another story.
+    /// Starts a new trace for an empty store.
     pub fn begins(&mut self) {
         let mut trace = Trace::new(self.on);
-        // The hash goes on: it is about the whole run.
+        // The hash covers the whole run, so it continues.
         trace.mix(&[self.trace.hash()], &[]);
         *self = Recorder { trace, ..Recorder::new(self.on, self.seed) };
         let clock = Some("step".to_owned());
@@ -75,7 +77,7 @@ impl Recorder {
         if !self.on {
             return;
         }
-        let Asked { by: client, text, key } = asked(method, request);
+        let RequestSummary { by: client, text, key } = asked(method, request);
         self.calls.insert(number, method.to_owned());
         let op = usize::try_from(number).unwrap_or_default();
         let txn = (client > 0).then_some(client);
@@ -94,7 +96,7 @@ impl Recorder {
         self.line(Event::Return { op, how: how.to_owned(), text });
     }
 
-    /// What the storage holds now.
+    /// Compares the storage's content with the previous one, and records the differences.
     pub fn holds(&mut self, rows: &[Row]) {
         let (mut locks, mut records) = (BTreeMap::new(), BTreeMap::new());
         let mut primaries = BTreeMap::new();
@@ -133,23 +135,23 @@ impl Recorder {
     }
 }
 
-/// A request in a few words.
-pub struct Asked {
-    /// The transaction of whoever asks; 0: the request does not say.
+/// A short description of a request.
+pub struct RequestSummary {
+    /// The start timestamp of the caller's transaction, or 0 if the request does not name it.
     pub by: u64,
-    /// What it asks for.
+    /// The request in words.
     pub text: String,
     key: String,
 }
 
-/// Puts a request in words.
-pub fn asked(method: &str, bytes: &[u8]) -> Asked {
-    // The test itself encoded it.
+/// Describes a request.
+pub fn asked(method: &str, bytes: &[u8]) -> RequestSummary {
+    // The test itself encoded the request, so it can be decoded.
     fn read<M: Message + Default>(bytes: &[u8]) -> M {
         M::decode(bytes).unwrap_or_default()
     }
     let list = |keys: &[&[u8]]| keys.iter().map(|key| text(key)).collect::<Vec<_>>().join(" ");
-    let say = |by, words: String, key: &[u8]| Asked { by, text: words, key: text(key) };
+    let say = |by, words: String, key: &[u8]| RequestSummary { by, text: words, key: text(key) };
     match method {
         "KvGet" => {
             let r: pb::GetRequest = read(bytes);
@@ -185,7 +187,7 @@ pub fn asked(method: &str, bytes: &[u8]) -> Asked {
             let r: pb::CheckTxnStatusRequest = read(bytes);
             let words =
                 format!("what of txn {}? asked at its primary {}", r.lock_ts, text(&r.primary_key));
-            // The largest one means: at any rate.
+            // The maximum means that the caller is not a transaction.
             let by = if r.caller_start_ts == u64::MAX { 0 } else { r.caller_start_ts };
             say(by, words, &r.primary_key)
         }
@@ -201,7 +203,7 @@ pub fn asked(method: &str, bytes: &[u8]) -> Asked {
     }
 }
 
-/// A response in a few words.
+/// Describes a response.
 fn told(method: &str, bytes: &[u8]) -> (&'static str, String) {
     fn read<M: Message + Default>(bytes: &[u8]) -> M {
         M::decode(bytes).unwrap_or_default()

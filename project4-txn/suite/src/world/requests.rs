@@ -1,4 +1,4 @@
-//! Requests, in the words of the tests.
+//! Builders for requests and rows.
 
 use proto::kvrpcpb::{
     BatchRollbackRequest, CheckTxnStatusRequest, CommitRequest, GetRequest, Mutation, Op,
@@ -7,20 +7,20 @@ use proto::kvrpcpb::{
 
 use crate::rows::{Kind, Lock, Row, Ts, Write};
 
-/// Milliseconds that a lock of these tests lives.
+/// The time to live of the locks in these tests, in milliseconds.
 pub const TTL: u64 = 3_000;
 
-/// The timestamp of a millisecond.
+/// Returns the timestamp of a millisecond.
 pub const fn ms(millis: u64) -> Ts {
     millis << 18
 }
 
-/// A mutation that puts.
+/// A mutation that sets a value.
 pub fn put(key: &[u8], value: &[u8]) -> Mutation {
     mutation(Op::Put, key, value)
 }
 
-/// A mutation that deletes.
+/// A mutation that deletes a key.
 pub fn delete(key: &[u8]) -> Mutation {
     mutation(Op::Del, key, b"")
 }
@@ -81,7 +81,8 @@ pub fn scan(from: &[u8], limit: u32, at: Ts) -> ScanRequest {
     ScanRequest { start_key: from.to_vec().into(), limit, version: at, ..Default::default() }
 }
 
-/// The question what became of a transaction, by somebody who will not take "unknown" for an answer.
+/// Asks for the status of a transaction. If the primary has neither a lock nor a record, the store
+/// must roll the transaction back.
 pub fn check(primary: &[u8], start: Ts, now: Ts) -> CheckTxnStatusRequest {
     CheckTxnStatusRequest {
         primary_key: primary.to_vec().into(),
@@ -93,12 +94,13 @@ pub fn check(primary: &[u8], start: Ts, now: Ts) -> CheckTxnStatusRequest {
     }
 }
 
-/// Finish a transaction's locks; a commit of 0 is a rollback.
+/// Resolves the locks of a transaction. A `commit` of 0 rolls them back.
 pub fn resolve(start: Ts, commit: Ts) -> ResolveLockRequest {
     ResolveLockRequest { start_version: start, commit_version: commit, ..Default::default() }
 }
 
-/// A pessimistic lock on keys, the first of which is the primary, with the server's default patience.
+/// A pessimistic lock request. The first key is the primary, and the server's default timeout
+/// applies.
 pub fn lock(start: Ts, for_update: Ts, keys: &[&[u8]]) -> PessimisticLockRequest {
     PessimisticLockRequest {
         mutations: keys.iter().map(|key| mutation(Op::PessimisticLock, key, b"")).collect(),

@@ -1,6 +1,8 @@
-//! A toy replicated store: a small Raft without snapshots, and a list of mistakes that can be switched on.
+//! A toy replicated store: a small Raft without snapshots, and a list of mistakes that can be
+//! switched on.
 //!
-//! It exists to be judged: correct, it must pass everything; with a mistake, the simulator must name it.
+//! It is a subject for tests of the simulator. Without a mistake, it must pass everything. With a
+//! mistake, the simulator must find and name it.
 
 pub mod raft;
 mod store;
@@ -14,47 +16,47 @@ use sim::history::{Op, OpResult};
 
 pub use store::Toy;
 
-/// What is wrong with a toy.
+/// The mistake of a toy store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Bug {
     None,
-    /// Grants every vote it is asked for.
+    /// A node grants several votes in one term.
     VotesTwice,
-    /// Votes are never written.
+    /// Votes are never written to disk.
     ForgetsVotes,
-    /// A leader replaces its last entry, if it is not committed, by the next proposal.
+    /// A leader replaces its last entry with the next proposal, if the entry is not committed.
     LeaderRewrites,
-    /// A follower takes entries whatever stands before them.
+    /// A follower accepts entries without a check of the previous entry.
     NoPrevCheck,
     /// A voter does not compare logs.
     NoUpToDateCheck,
-    /// A leader counts copies of older terms' entries.
+    /// A leader counts copies of entries of older terms.
     Figure8,
-    /// Store 2 leaves out every fifth command when it applies.
+    /// Store 2 skips every fifth command when it applies the log.
     SkipsCommands,
-    /// A leader takes for committed what only it has.
+    /// A leader commits entries that only its own disk has.
     CommitsAlone,
-    /// A client is answered when its command is in the leader's log.
+    /// A client gets its answer when its command is in the leader's log.
     AnswersEarly,
     /// A follower acknowledges entries before its log writer has written them.
     AcksBeforeSync,
-    /// Whoever thinks it leads answers reads from its own state.
+    /// A node that considers itself the leader answers reads from its own state.
     LocalReads,
-    /// Each request is answered twice.
+    /// A leader answers each request twice.
     AnswersTwice,
-    /// A deposed leader forgets what it owes.
+    /// A deposed leader does not answer its open requests.
     NeverAnswers,
-    /// Messages leave in the order of a std `HashSet`.
+    /// Messages are sent in the order of a std `HashSet`.
     HashOrder,
-    /// After the first leader nobody ever campaigns again.
+    /// From term 2 on, a node starts no election.
     NoSecondElection,
-    /// Goes on when its disk fails.
+    /// A store continues after its disk has failed.
     IgnoresDiskErrors,
-    /// What is late is called refused.
+    /// A late request gets a definite error.
     LiesAboutLateness,
 }
 
-/// What a toy is told at the start.
+/// The configuration of a toy store.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Config {
     pub members: Vec<NodeId>,
@@ -63,19 +65,19 @@ pub struct Config {
     pub inline: bool,
 }
 
-/// A world of toys.
+/// The setup of a world of toy stores.
 pub fn setup(count: u64, bug: Bug) -> Setup {
     let config = Config { members: (1..=count).collect(), bug, inline: false };
     Setup::new(count, |_| postcard::to_stdvec(&config).unwrap())
 }
 
-/// The same, without a log writer.
+/// Like [`setup`], but the stores have no log writer.
 pub fn inline_setup(count: u64, bug: Bug) -> Setup {
     let config = Config { members: (1..=count).collect(), bug, inline: true };
     Setup::new(count, |_| postcard::to_stdvec(&config).unwrap())
 }
 
-/// An entry of the log: nothing (a leader's first), or a command.
+/// An entry of the log: a command, or nothing for the first entry of a leader.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     pub term: u64,
@@ -96,14 +98,15 @@ pub enum Response {
     NotLeader(Option<NodeId>),
 }
 
-/// Speaks toy. `true`: tells the monitors what messages promise.
+/// The dialect of the toy store. With `true`, it tells the monitors about promises in messages.
 pub struct ToyDialect(pub bool);
 
 pub fn dialect() -> Box<dyn Dialect> {
     Box::new(ToyDialect(true))
 }
 
-/// So that what follows from a broken promise is found, not the broken promise.
+/// Returns a dialect that hides promises from the monitors. They must find the consequences of a
+/// broken promise instead.
 pub fn tight_lipped() -> Box<dyn Dialect> {
     Box::new(ToyDialect(false))
 }

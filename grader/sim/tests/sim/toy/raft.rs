@@ -1,4 +1,5 @@
-//! The consensus of the toy: elections and replication, no snapshots. Decides only; the store does.
+//! The consensus of the toy store: elections and replication, without snapshots. It only makes
+//! decisions; the store executes them.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -14,7 +15,7 @@ pub struct Raft {
     pub term: u64,
     pub vote: NodeId,
     pub leader: NodeId,
-    /// Index 0 is a sentinel.
+    /// The entry at index 0 is a sentinel.
     pub log: Vec<Entry>,
     pub commit: u64,
     pub persisted: u64,
@@ -25,7 +26,7 @@ pub struct Raft {
     elapsed: u32,
     timeout: u32,
     rng: Rng,
-    /// To be written, in this order, before what is in `after` may leave.
+    /// Records to write, in this order, before the messages in `after` may be sent.
     pub unwritten: Vec<Record>,
     pub now: Vec<(NodeId, Message)>,
     pub after: Vec<(NodeId, Message)>,
@@ -149,7 +150,7 @@ impl Raft {
         self.unwritten.push(Record::Entry { index: self.last(), entry });
     }
 
-    /// Only on a leader: the entry's index and term.
+    /// Appends an entry, and returns its index and term. Only a leader may call this.
     pub fn propose(&mut self, entry: Entry) -> (u64, u64) {
         if self.bug() == Bug::LeaderRewrites && self.last() > self.commit + 1 {
             self.log.pop();
@@ -181,7 +182,7 @@ impl Raft {
         let prev = (next - 1, self.term_of(next - 1).unwrap());
         let from = usize::try_from(next).unwrap();
         let entries: Vec<Entry> = self.log[from..].iter().take(64).cloned().collect();
-        // At once: a follower may be faster than our own disk.
+        // Sent at once, because a follower may be faster than the leader's own disk.
         self.now
             .push((to, Message::Append { term: self.term, prev, entries, commit: self.commit }));
     }
@@ -267,7 +268,8 @@ impl Raft {
         if self.bug() == Bug::AcksBeforeSync { self.now.push(ack) } else { self.after.push(ack) }
     }
 
-    /// Everything up to here is durable, as it stood when the write was begun.
+    /// Marks the log as durable up to the entry with this index and term, which was the last one
+    /// when the write began.
     pub fn written(&mut self, upto: Option<(u64, u64)>) {
         let Some((index, term)) = upto.filter(|(index, term)| self.term_of(*index) == Some(*term))
         else {

@@ -1,4 +1,5 @@
-//! The toy as a subject: requests, the log writer, applying, and the views that monitors ask for.
+//! The toy store as a subject: requests, the log writer, the application of entries, and the views
+//! for the monitors.
 
 use std::collections::BTreeMap;
 
@@ -115,7 +116,7 @@ impl Store {
     }
 
     fn ready(&mut self) {
-        // Leaders' appends, before anything is on our own disk.
+        // The leader sends appends before its own disk has the entries.
         let at_once = std::mem::take(&mut self.raft.now);
         self.send(at_once);
         let records = std::mem::take(&mut self.raft.unwritten);
@@ -125,7 +126,7 @@ impl Store {
         if self.inline {
             self.write(write);
         } else if !write.records.is_empty() || !write.after.is_empty() {
-            // Also what needs no write waits for the writes before it.
+            // Messages that need no write also wait for the writes before them.
             self.next_job += 1;
             self.jobs.insert(self.next_job, write);
             self.recorder.note(Effect::Job { id: self.next_job, lane: Lane::LogWrite });
@@ -176,7 +177,8 @@ impl Store {
         }
     }
 
-    // Another entry stands where it was proposed: it never happens. Or nobody knows.
+    // A definite error means that another entry has replaced the proposal, so it never takes
+    // effect. Otherwise, the outcome is unknown.
     fn owe_nothing(&self, owed: &Owed, definite: bool) {
         if self.raft.bug() == Bug::NeverAnswers {
             return;
@@ -198,7 +200,7 @@ impl Store {
     }
 
     fn apply(&mut self) {
-        // R1: only what is durable here.
+        // R1: apply only entries that are durable on this store.
         while self.applied < self.raft.commit.min(self.raft.persisted) {
             self.applied += 1;
             let entry = self.raft.log[usize::try_from(self.applied).unwrap()].clone();

@@ -1,4 +1,5 @@
-//! A log file of records, each chained to the one before by a hash: what a crash tore is cut off when it is read.
+//! A log file of records. Each record has a hash that includes the previous record's hash. Reading
+//! stops at the first damaged record.
 
 use redb::StorageBackend;
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,7 @@ pub enum Record {
         term: u64,
         vote: u64,
     },
-    /// The entry at this index, and nothing after it.
+    /// Sets the entry at this index, and removes all entries after it.
     Entry {
         index: u64,
         entry: Entry,
@@ -52,7 +53,7 @@ impl Wal {
         (Wal { disk, end: at as u64, chain }, records)
     }
 
-    /// Writes and syncs.
+    /// Writes the records and syncs.
     pub fn append(&mut self, records: &[Record]) -> std::io::Result<()> {
         let mut out = Vec::new();
         for record in records {

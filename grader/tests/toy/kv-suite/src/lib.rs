@@ -4,13 +4,13 @@
 pub struct Test {
     /// Its name.
     pub name: &'static str,
-    /// Its long form.
+    /// Its doc comment.
     pub doc: &'static str,
 }
 
-/// All of them.
+/// All tests.
 pub const TESTS: &[Test] = &[
-    Test { name: "stage1::put::a_put_is_counted", doc: "Whoever puts a pair finds it counted." },
+    Test { name: "stage1::put::a_put_is_counted", doc: "A pair that was put is counted." },
     Test { name: "stage1::get::an_absent_key_has_no_value", doc: "Nothing was put, so nothing is there." },
     Test {
         name: "stage1::get::the_last_put_wins",

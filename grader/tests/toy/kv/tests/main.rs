@@ -1,4 +1,5 @@
-//! The test program of the toy course, by hand: the grader's tests must not depend on `sim`.
+//! The test program of the toy course. It is written by hand, because the grader's tests must not
+//! depend on `sim`.
 
 use std::process::ExitCode;
 
@@ -58,7 +59,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// The judge's other end: a line a question, a line an answer.
+/// Answers the judge's questions: one line per question, one line per answer.
 fn subject() -> ExitCode {
     let mut store = Store::default();
     for question in std::io::stdin().lines().map_while(Result::ok) {

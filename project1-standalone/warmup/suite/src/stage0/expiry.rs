@@ -1,10 +1,10 @@
-//! `Board::tick`.
+//! Tests of `Board::tick`.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use super::{Asked, World, pin, read, to};
-use crate::protocol::{Input, NoticeBoard, Said};
+use super::{BoardUnderTest, World, pin, read, to};
+use crate::protocol::{Content, Input, NoticeBoard};
 
 pub(super) fn tests() -> Vec<Test<NoticeBoard>> {
     sim::tests!("expiry.rs":
@@ -14,29 +14,38 @@ pub(super) fn tests() -> Vec<Test<NoticeBoard>> {
 }
 
 fn expired(client: u64, name: &str) -> crate::protocol::Letter {
-    to(client, Said::Expired { name: name.to_owned() })
+    to(client, Content::Expired { name: name.to_owned() })
 }
 
-/// A notice that is over at second 10 is there at 9 and gone at 10.
+// graded: 0 after 0.borrow, seeds 2, chapter-0.md#time
+/// A notice can be read until it expires, and not afterwards.
 ///
-/// Hint: a loop over the map holds it borrowed, so collect the names first, and remove afterwards.
+/// A notice with `until` 10 can be read at second 9 and is gone at second 10.
+///
+/// Hint: a loop over the map keeps it borrowed. Collect the names first, and remove the notices
+/// after the loop.
 fn a_notice_is_taken_down_when_its_time_is_over(run: &mut World) -> Outcome {
-    let mut board = Asked::start(run)?;
+    let mut board = BoardUnderTest::start(run)?;
     board.say([pin(1, "bike", "for sale", 10), pin(2, "flat", "to let", 11), Input::TakeOutbox])?;
     board.say([Input::Tick(9), read(3, "bike")])?;
-    let text = Said::Text(Some("for sale".to_owned()));
-    board.expect("at second 9 a notice until 10 is not there any more", &[to(3, text)])?;
+    let text = Content::Text(Some("for sale".to_owned()));
+    board.expect("at second 9, a notice until second 10 is gone", &[to(3, text)])?;
     board.say([Input::Tick(10)])?;
-    board.expect("at second 10 a notice until 10 is not over", &[expired(1, "bike")])?;
+    board
+        .expect("at second 10, a notice until second 10 has not expired", &[expired(1, "bike")])?;
     board.say([read(3, "bike"), read(3, "flat")])?;
-    let right = [to(3, Said::Text(None)), to(3, Said::Text(Some("to let".to_owned())))];
-    board.expect("what is over can still be read, or what is not over cannot", &right)
+    let right = [to(3, Content::Text(None)), to(3, Content::Text(Some("to let".to_owned())))];
+    board.expect("an expired notice can be read, or a valid one cannot", &right)
 }
 
-/// Each author is told once, and several at one tick in the order of the names: the order of a `BTreeMap`, the same
-/// in each run.
+// graded: 0 after 0.borrow, seeds 2, chapter-0.md#time
+/// Each author is told once about each expired notice, in the order of the notices' names.
+///
+/// The names are the keys of a `BTreeMap`, so this order is the same in every run.
+///
+/// Hint: remove a notice when you report it, or the next tick reports it again.
 fn authors_are_told_in_the_order_of_the_names(run: &mut World) -> Outcome {
-    let mut board = Asked::start(run)?;
+    let mut board = BoardUnderTest::start(run)?;
     let (mut right, mut later) = (Vec::new(), 0);
     for number in 0..20 {
         let (author, until) = (board.draw(9), 1 + board.draw(20));
@@ -50,11 +59,11 @@ fn authors_are_told_in_the_order_of_the_names(run: &mut World) -> Outcome {
     }
     board.say([Input::Tick(10)])?;
     board.expect(
-        "not everybody whose notice was over was told, in the order of the names",
+        "the reports of expired notices are wrong, or not in the order of their names",
         &right,
     )?;
     board.say([Input::Tick(10)])?;
-    board.expect("somebody was told twice", &[])?;
+    board.expect("an expired notice was reported twice", &[])?;
     board.say([Input::Tick(20)])?;
     let told = board.ask(Input::TakeOutbox)?.len();
     sim::failure::expect_eq(|| "a later tick does not take the rest down".into(), &later, &told)

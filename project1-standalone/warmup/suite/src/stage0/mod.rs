@@ -1,4 +1,5 @@
-//! Stage 0: the outbox first, since nothing can be seen without it; then requests; then time.
+//! The tests of stage 0. The outbox comes first, because all other tests read their results from
+//! it. Requests and expiry follow.
 
 mod expiry;
 mod outbox;
@@ -8,29 +9,29 @@ use sim::failure::{Failure, Outcome};
 use sim::harness::{Run, Test};
 use sim::link::Link;
 
-use crate::protocol::{Input, Letter, NoticeBoard, Said};
+use crate::protocol::{Content, Input, Letter, NoticeBoard};
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<NoticeBoard>> {
     [outbox::tests(), requests::tests(), expiry::tests()].into_iter().flatten().collect()
 }
 
-/// What a test gets.
+/// The environment of a test.
 type World<'a> = Run<'a, NoticeBoard>;
 
-/// A board that can be asked, and the run that counts what it was asked.
-struct Asked<'r, 'l> {
+/// A board under test, and the run that counts the inputs sent to it.
+struct BoardUnderTest<'r, 'l> {
     run: &'r mut World<'l>,
     link: Box<dyn Link<NoticeBoard>>,
 }
 
-impl<'r, 'l> Asked<'r, 'l> {
+impl<'r, 'l> BoardUnderTest<'r, 'l> {
     fn start(run: &'r mut World<'l>) -> Outcome<Self> {
         let link = run.start()?;
-        Ok(Asked { run, link })
+        Ok(BoardUnderTest { run, link })
     }
 
-    /// A number below `bound`.
+    /// Draws a random number below `bound`.
     fn draw(&mut self, bound: u64) -> u64 {
         self.run.rng.next_u64() % bound
     }
@@ -40,12 +41,12 @@ impl<'r, 'l> Asked<'r, 'l> {
         self.link.exchange(input)
     }
 
-    /// Says all of these to the board, in order.
+    /// Sends all inputs to the board, in order, and ignores the answers.
     fn say(&mut self, inputs: impl IntoIterator<Item = Input>) -> Outcome {
         inputs.into_iter().try_for_each(|input| self.ask(input).map(drop))
     }
 
-    /// Takes the outbox, and compares.
+    /// Takes the outbox and compares it with the expected letters.
     fn expect(&mut self, why: &str, right: &[Letter]) -> Outcome {
         let seen = self.ask(Input::TakeOutbox)?;
         if seen == right {
@@ -53,22 +54,22 @@ impl<'r, 'l> Asked<'r, 'l> {
         }
         Err(Failure::broke(
             why,
-            format!("right would be {}", show(right)),
+            format!("the outbox should have {}", show(right)),
             format!("the outbox has {}", show(&seen)),
         ))
     }
 }
 
 fn show(letters: &[Letter]) -> String {
-    let one = |letter: &Letter| format!("to {}: {:?}", letter.to, letter.said);
+    let one = |letter: &Letter| format!("to {}: {:?}", letter.to, letter.content);
     match letters {
         [] => "nothing".to_owned(),
         all => all.iter().map(one).collect::<Vec<_>>().join(", "),
     }
 }
 
-fn to(client: u64, said: Said) -> Letter {
-    Letter { to: client, said }
+fn to(client: u64, content: Content) -> Letter {
+    Letter { to: client, content }
 }
 
 fn pin(from: u64, name: &str, text: &str, until: u64) -> Input {

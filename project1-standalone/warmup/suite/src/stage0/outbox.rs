@@ -1,35 +1,39 @@
-//! `Board::take_outbox`.
+//! Tests of `Board::take_outbox`.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use super::{Asked, World, to};
-use crate::protocol::{Input, NoticeBoard, Said};
+use super::{BoardUnderTest, World, to};
+use crate::protocol::{Content, Input, NoticeBoard};
 
 pub(super) fn tests() -> Vec<Test<NoticeBoard>> {
     sim::tests!("outbox.rs": letters_leave_in_the_order_of_sending, a_letter_leaves_once)
 }
 
-/// `take_outbox` returns every letter, the oldest first.
+// graded: 0 after 0.outbox, seeds 2, chapter-0.md#the-outbox
+/// Letters leave the outbox in the order in which they were sent.
 ///
-/// Hint: the letters lie in the right order already; the question is how to get the vector out of `&mut self`.
+/// Hint: the vector has the right order already. The question is how to move it out of `&mut self`.
 fn letters_leave_in_the_order_of_sending(run: &mut World) -> Outcome {
-    let mut board = Asked::start(run)?;
-    board.expect("an outbox in which nothing was put has letters", &[])?;
+    let mut board = BoardUnderTest::start(run)?;
+    board.expect("a new outbox has letters", &[])?;
     board.say([7, 3, 5].map(Input::Join))?;
-    let right = [7, 3, 5].map(|client| to(client, Said::Welcome));
-    board.expect("the letters are not those that were sent, in their order", &right)
+    let right = [7, 3, 5].map(|client| to(client, Content::Welcome));
+    board.expect("the letters are not those that were sent, in that order", &right)
 }
 
-/// What was taken is gone: whoever takes the outbox again finds only what was sent since. A letter that leaves twice
-/// is a message that is delivered twice, and the course is about what happens then.
+// graded: 0 after 0.outbox, seeds 2, chapter-0.md#the-outbox
+/// A letter leaves the outbox once.
 ///
-/// Hint: a clone leaves the letters where they are.
+/// After `take_outbox`, the outbox holds only letters that were sent later. A letter that leaves
+/// twice is a message that is delivered twice, and later projects have to deal with those.
+///
+/// Hint: a clone leaves the letters in the outbox.
 fn a_letter_leaves_once(run: &mut World) -> Outcome {
-    let mut board = Asked::start(run)?;
+    let mut board = BoardUnderTest::start(run)?;
     board.say([Input::Join(1)])?;
-    board.expect("the first letter is not there", &[to(1, Said::Welcome)])?;
-    board.expect("a letter was taken, and it is still there", &[])?;
+    board.expect("the first letter is missing", &[to(1, Content::Welcome)])?;
+    board.expect("a letter is still there after it was taken", &[])?;
     board.say([Input::Join(2)])?;
-    board.expect("the outbox has not what was sent since", &[to(2, Said::Welcome)])
+    board.expect("a letter that was sent later is missing", &[to(2, Content::Welcome)])
 }

@@ -1,10 +1,10 @@
-//! `Board::step`.
+//! Tests of `Board::step`.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use super::{Asked, World, pin, read, remove, to};
-use crate::protocol::{NoticeBoard, Said};
+use super::{BoardUnderTest, World, pin, read, remove, to};
+use crate::protocol::{Content, NoticeBoard};
 
 pub(super) fn tests() -> Vec<Test<NoticeBoard>> {
     sim::tests!("requests.rs":
@@ -15,39 +15,51 @@ pub(super) fn tests() -> Vec<Test<NoticeBoard>> {
     )
 }
 
-fn text(text: &str) -> Said {
-    Said::Text(Some(text.to_owned()))
+fn text(text: &str) -> Content {
+    Content::Text(Some(text.to_owned()))
 }
 
-/// After a `Pin` everybody reads the text, as often as they like; a name that nobody pinned has none.
+// graded: 0 after 0.match, seeds 2, chapter-0.md#requests
+/// Every client can read a pinned notice, as often as it likes.
 ///
-/// Hint: `get` lends you the notice; the reply needs a text of its own.
+/// A name without a notice answers `None`.
+///
+/// Hint: `get` returns a reference to the notice. The reply needs its own copy of the text.
 fn a_pinned_notice_can_be_read(run: &mut World) -> Outcome {
-    let mut board = Asked::start(run)?;
+    let mut board = BoardUnderTest::start(run)?;
     board.say([pin(1, "bike", "for sale", 99)])?;
-    board.expect("a pin is not answered rightly", &[to(1, Said::Pinned { replaced: false })])?;
+    board.expect("the reply to a `Pin` is wrong", &[to(1, Content::Pinned { replaced: false })])?;
     board.say([read(2, "bike"), read(3, "bike"), read(2, "bik")])?;
-    let right = [to(2, text("for sale")), to(3, text("for sale")), to(2, Said::Text(None))];
-    board.expect("a notice cannot be read as it was pinned", &right)
+    let right = [to(2, text("for sale")), to(3, text("for sale")), to(2, Content::Text(None))];
+    board.expect("a `Read` does not return the pinned text", &right)
 }
 
-/// One name has one notice. A `Pin` of a name that is there replaces the old text, and says so.
+// graded: 0 after 0.match, seeds 2, chapter-0.md#requests
+/// A name has one notice: the last one that was pinned.
 ///
-/// Hint: what does `insert` return?
+/// The reply to a `Pin` says whether it replaced a notice.
+///
+/// Hint: look at the return value of `insert`.
 fn a_second_pin_takes_the_place_of_the_first(run: &mut World) -> Outcome {
-    let mut board = Asked::start(run)?;
+    let mut board = BoardUnderTest::start(run)?;
     board.say([pin(1, "bike", "for sale", 99), pin(2, "bike", "stolen", 99), read(3, "bike")])?;
     let right = [
-        to(1, Said::Pinned { replaced: false }),
-        to(2, Said::Pinned { replaced: true }),
+        to(1, Content::Pinned { replaced: false }),
+        to(2, Content::Pinned { replaced: true }),
         to(3, text("stolen")),
     ];
-    board.expect("the second notice of a name is not the one that counts", &right)
+    board.expect("a second `Pin` does not replace the notice", &right)
 }
 
-/// `Remove` answers what the notice said, and afterwards there is none. Removing what is not there is no error.
+// graded: 0 after 0.match, seeds 2, chapter-0.md#requests
+/// A removed notice is gone.
+///
+/// `Remove` answers the text that the notice had. Removing an absent notice is not an error: the
+/// answer is `None`.
+///
+/// Hint: look at the return value of `remove`.
 fn a_removed_notice_is_gone(run: &mut World) -> Outcome {
-    let mut board = Asked::start(run)?;
+    let mut board = BoardUnderTest::start(run)?;
     board.say([
         pin(1, "bike", "for sale", 99),
         remove(2, "bike"),
@@ -55,29 +67,33 @@ fn a_removed_notice_is_gone(run: &mut World) -> Outcome {
         remove(2, "bike"),
     ])?;
     let right = [
-        to(1, Said::Pinned { replaced: false }),
-        to(2, Said::Removed(Some("for sale".to_owned()))),
-        to(1, Said::Text(None)),
-        to(2, Said::Removed(None)),
+        to(1, Content::Pinned { replaced: false }),
+        to(2, Content::Removed(Some("for sale".to_owned()))),
+        to(1, Content::Text(None)),
+        to(2, Content::Removed(None)),
     ];
-    board.expect("a notice that was taken down is still there", &right)
+    board.expect("a removed notice is still there", &right)
 }
 
-/// Exactly one reply for each request, to the client that asked, in the order of asking. A request that is forgotten
-/// leaves somebody waiting for ever.
+// graded: 0 after 0.match, seeds 2, chapter-0.md#requests
+/// Each request gets exactly one reply, sent to the client that asked.
+///
+/// The replies have the order of the requests. Without a reply, the client would wait forever.
+///
+/// Hint: send the reply once, after the `match`, so that no branch can forget it.
 fn each_request_gets_one_reply(run: &mut World) -> Outcome {
-    let mut board = Asked::start(run)?;
+    let mut board = BoardUnderTest::start(run)?;
     let mut right = Vec::new();
     for _ in 0..40 {
         let client = board.draw(5);
         let name = format!("nobody pinned {}", board.draw(9));
         if board.draw(2) == 0 {
             board.say([read(client, &name)])?;
-            right.push(to(client, Said::Text(None)));
+            right.push(to(client, Content::Text(None)));
         } else {
             board.say([remove(client, &name)])?;
-            right.push(to(client, Said::Removed(None)));
+            right.push(to(client, Content::Removed(None)));
         }
     }
-    board.expect("the replies are not one for each request, to who asked", &right)
+    board.expect("there is not one reply per request, to its client", &right)
 }

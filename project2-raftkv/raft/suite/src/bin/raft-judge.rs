@@ -1,4 +1,4 @@
-//! The judge of Raft: `raft-judge grade TEST --subject PATH`.
+//! The test program of Raft: `raft-judge grade TEST --subject PATH`.
 
 use std::process::ExitCode;
 

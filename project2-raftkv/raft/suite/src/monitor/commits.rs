@@ -1,5 +1,5 @@
-//! Leader Completeness and State Machine Safety (figure 3), and what "committed" means: at the moment
-//! when a node takes an entry for committed, a majority has it on disk.
+//! Leader Completeness and State Machine Safety (figure 3), and the definition of "committed": when
+//! a node considers an entry committed, a majority has it on disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,28 +12,28 @@ use crate::notation::{self, at};
 use crate::protocol::Status;
 use crate::world::{Taken, When};
 
-/// The history of all commits of all nodes.
+/// All commits of all nodes.
 #[derive(Debug, Default)]
 pub struct Commits {
-    // index -> the entry's term, who took it for committed first, in which term.
+    // index -> the entry's term, the first node that considered it committed, and that node's term.
     history: BTreeMap<u64, (u64, u64, u64)>,
-    // index -> what was applied there first, and by whom.
+    // index -> the first entry that was applied there, and the node that applied it.
     applied: BTreeMap<u64, (Entry, u64)>,
-    // How far a node's commit index was checked.
+    // node -> the commit index up to which it was checked.
     seen: BTreeMap<u64, u64>,
-    // (node, term) that were seen to lead.
+    // The (node, term) of every leader so far.
     leaders: BTreeSet<(u64, u64)>,
-    /// How many committed entries were handed out, over all nodes.
+    /// The number of committed entries that were handed out, over all nodes.
     pub handed_out: u64,
 }
 
 impl Commits {
-    /// The highest index that any node knows to be committed.
+    /// Returns the highest index that any node knows to be committed.
     pub fn highest(&self) -> u64 {
         self.history.last_key_value().map_or(0, |(index, _)| *index)
     }
 
-    /// The entry that was applied at this index, if any was.
+    /// Returns the entry that was applied at this index, if there was one.
     pub fn entry(&self, index: u64) -> Option<&Entry> {
         self.applied.get(&index).map(|(entry, _)| entry)
     }
@@ -78,8 +78,8 @@ impl Commits {
             let there = log.term(index).map_or("nothing".into(), |t| at(index, t));
             return Err(Failure::broke(
                 "a leader lacks an entry that was committed in an earlier term: Leader Completeness is broken",
-                format!("n{who}, in term {by}, took {} for committed", at(index, entry_term)),
-                format!("{when}n{id} leads term {term}, and its log has {there} there"),
+                format!("n{who}, in term {by}, considered {} committed", at(index, entry_term)),
+                format!("{when}n{id} leads term {term}, and its log has {there} at that index"),
             ));
         }
         Ok(())
@@ -93,7 +93,8 @@ impl Commits {
         status: &Status,
     ) -> Outcome {
         let log = nodes[&id].disk.written();
-        // What has not come in a Ready yet cannot be held against the disk; it will be.
+        // Entries that have not come in a Ready yet are checked later, because they cannot be on
+        // disk.
         let upto = status.committed.min(log.last().0);
         let from = self.seen.insert(id, upto).unwrap_or(0).max(log.truncated.0) + 1;
         for index in from..=upto {
@@ -102,10 +103,10 @@ impl Commits {
                 Some(&(known, _, _)) if known == term => {}
                 Some(&(known, who, by)) => {
                     return Err(Failure::broke(
-                        "two nodes take different entries at one index for committed: State Machine Safety is broken",
-                        format!("n{who}, in term {by}, took {} for committed", at(index, known)),
+                        "two nodes consider different entries at one index committed: State Machine Safety is broken",
+                        format!("n{who}, in term {by}, considered {} committed", at(index, known)),
                         format!(
-                            "{when}{} takes {} for committed",
+                            "{when}{} considers {} committed",
                             notation::status(id, status),
                             at(index, term)
                         ),
@@ -128,7 +129,7 @@ fn has_majority(
     (index, term): (u64, u64),
 ) -> Outcome {
     let conf = nodes[&id].conf();
-    // The old half of a joint configuration has to agree as well.
+    // Both halves of a joint configuration must agree.
     let halves = [&conf.voters, &conf.voters_outgoing].into_iter().filter(|half| !half.is_empty());
     for voters in halves {
         let has_it =
@@ -139,17 +140,17 @@ fn has_majority(
             continue;
         }
         return Err(Failure::broke(
-            "an entry counts as committed that no majority has on disk",
+            "a node considers an entry committed, but no majority has it on disk",
             format!(
-                "{when}{} takes {} for committed",
+                "{when}{} considers {} committed",
                 notation::status(id, status),
                 at(index, term)
             ),
             format!(
-                "of {} voters{} only these have it durably: {}",
+                "of {} voters{}, only these have it on disk: {}",
                 voters.len(),
                 if members::is_joint(conf) { " of one half" } else { "" },
-                if holders.is_empty() { "nobody".into() } else { holders.join(", ") }
+                if holders.is_empty() { "none".into() } else { holders.join(", ") }
             ),
         ));
     }

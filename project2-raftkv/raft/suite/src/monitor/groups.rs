@@ -1,8 +1,9 @@
-//! Members change step by step, everywhere in the same order (thesis, chapter 4).
+//! Membership changes happen one at a time, and everywhere in the same order (thesis, chapter 4).
 //!
-//! Two groups that differ in one voter have no two majorities without a common node, nor have a joint configuration and
-//! one of its halves; two that are further apart may have. So whoever leads, or takes something for committed, must count
-//! by a group that is at most one change away from every group that anybody counts by.
+//! If two groups differ in one voter, any two of their majorities share a node. The same is true of
+//! a joint configuration and one of its halves. Groups that differ more may have majorities without
+//! a common node. So all configurations in use must be at most one change apart. A configuration is
+//! in use if a node leads with it, or considers an entry committed with it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,18 +15,18 @@ use crate::notation;
 use crate::protocol::Status;
 use crate::world::{Node, When};
 
-/// Who the members were, when.
+/// The history of the members.
 #[derive(Debug, Default)]
 pub struct Groups {
-    // Who was a member at the start.
+    // The members at the start.
     first: BTreeSet<u64>,
-    // index of a change -> the members from there on, and who said so first.
+    // index of a change -> the members from there on, and the first node that reported them.
     history: BTreeMap<u64, (ConfState, u64)>,
-    // How much of a node's list was looked at.
+    // node -> the number of its changes that were checked.
     seen: BTreeMap<u64, usize>,
-    // (node, term, index of its last change) that were seen to lead.
+    // The (node, term, index of its last change) of every leader so far.
     leaders: BTreeSet<(u64, u64, u64)>,
-    /// How many changes were applied by somebody.
+    /// The number of changes that at least one node has applied.
     pub changes: u64,
 }
 
@@ -36,7 +37,8 @@ impl Groups {
         self.first.extend(&node.conf().voters_outgoing);
     }
 
-    /// Whether this node was a member, and is none any more after the change at `index`.
+    /// Returns whether this node was a member earlier and is not a member after the change at
+    /// `index`.
     pub fn removed(&self, id: u64, index: u64) -> bool {
         let mut until = self.history.range(..=index).map(|(_, (conf, _))| conf).rev();
         let Some(last) = until.next() else { return false };
@@ -44,17 +46,17 @@ impl Groups {
         was && !members::has(last, id)
     }
 
-    /// Where the last change stands that anybody has applied; 0: there was none.
+    /// Returns the index of the last change that any node has applied, or 0.
     pub fn last_change(&self) -> u64 {
         self.history.keys().next_back().copied().unwrap_or(0)
     }
 
-    /// The members after the last change up to `index`, if there was one.
+    /// Returns the members after the last change up to `index`, if there was one.
     pub fn members_at(&self, index: u64) -> Option<&ConfState> {
         self.history.range(..=index).next_back().map(|(_, (conf, _))| conf)
     }
 
-    // A new life starts a new list.
+    // A restarted node starts a new list.
     pub(super) fn on_crash(&mut self, id: u64) {
         self.seen.remove(&id);
     }
@@ -71,7 +73,10 @@ impl Groups {
             if first != conf {
                 return Err(Failure::broke(
                     "two nodes have different members after the same change",
-                    format!("on n{who} they are {} after index {index}", members::show(first)),
+                    format!(
+                        "on n{who}, the members after index {index} are {}",
+                        members::show(first)
+                    ),
                     format!("{when}on n{}: {}", node.id, members::show(conf)),
                 ));
             }
@@ -85,19 +90,20 @@ impl Groups {
             return Ok(());
         }
         let newer: Vec<_> = self.history.range(mine + 1..).collect();
-        // Whoever led before has applied at most one change that this one has not.
+        // A leader may lack one change that another node has applied. A deposed leader may lack
+        // more.
         if newer.len() < 2 || self.leaders.iter().any(|&(_, term, _)| term > status.term) {
             return Ok(());
         }
         let (index, (conf, who)) = newer[newer.len() - 1];
         Err(Failure::broke(
-            "a node leads a group that is two changes behind: two majorities may have no common node",
+            "a leader uses a configuration that is two changes old: two majorities may have no common node",
             format!(
                 "n{who} has applied the change at {index}; the members are {}",
                 members::show(conf)
             ),
             format!(
-                "{when}{} leads, and has applied changes up to {mine}; it counts by {}",
+                "{when}{} leads, and has applied changes up to {mine}; its members are {}",
                 notation::status(node.id, status),
                 members::show(node.conf())
             ),

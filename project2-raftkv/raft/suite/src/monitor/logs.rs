@@ -1,28 +1,29 @@
-//! Leader Append-Only and Log Matching (figure 3), and what an acknowledgement promises: the entries are
-//! durable, they are the leader's, and only a leader of a higher term can take them away.
+//! Leader Append-Only and Log Matching (figure 3), and the promise of an acknowledgement: the
+//! entries are durable, they are the leader's, and only a leader of a higher term can remove them.
 
 use std::collections::BTreeMap;
 
 use proto::eraftpb::{Entry, MessageType};
 use sim::failure::{Failure, Outcome, show};
 
-use crate::mail::Mail;
+use crate::messages::Packet;
 use crate::notation::{self, at};
 use crate::protocol::{Role, Status};
 use crate::world::{Node, Taken, When};
 
-/// What the logs of all nodes hold and held.
+/// The logs of all nodes, now and earlier.
 #[derive(Debug, Default)]
 pub struct Logs {
-    // (index, term) -> the one entry that may be there, the term before it, who had it first.
+    // (index, term) -> the only valid entry there, the term of the entry before it, and the first
+    // node that had it.
     known: BTreeMap<(u64, u64), (Entry, u64, u64)>,
-    // Each node's log as last written: its base, then the terms.
+    // node -> its log as last written: its base and the terms after it.
     views: BTreeMap<u64, View>,
-    // The leader's log in each term.
+    // term -> the leader and its log.
     leaders: BTreeMap<u64, (u64, View)>,
-    // What a node acknowledged last: (term, index).
+    // node -> its last acknowledgement: (term, index).
     acked: BTreeMap<u64, (u64, u64)>,
-    /// How often a node dropped entries that were not committed.
+    /// The number of times that a node dropped uncommitted entries.
     pub truncations: u64,
 }
 
@@ -66,8 +67,8 @@ impl Logs {
         self.views.insert(node.id, View::of(node.disk.durable()));
     }
 
-    // Log Matching: the same index and term means the same entry, and the same entry before it; by
-    // induction, the same prefix.
+    // Log Matching: if two entries have the same index and term, they are equal, and so are the
+    // entries before them. By induction, the logs have the same prefix.
     fn matches(&mut self, when: When, id: u64, entry: &Entry, before: u64) -> Outcome {
         let key = (entry.index, entry.term);
         let (known, known_before, who) =
@@ -120,7 +121,8 @@ impl Logs {
                 view.terms.push(entry.term);
             }
         }
-        // The Ready's entries are the end of the log; a longer old tail of the same terms is gone, too.
+        // The entries of a Ready end the log. Older entries after them are gone, even if their
+        // terms match.
         if let Some(last) = taken.entries.last()
             && view.last() > last.index
         {
@@ -142,7 +144,7 @@ impl Logs {
         entry: &Entry,
     ) -> Outcome {
         let was = at(entry.index, view.term(entry.index).unwrap_or(0));
-        let now = format!("{when}its log is cut there: {}", notation::status(id, status));
+        let now = format!("{when}its log is cut at that index: {}", notation::status(id, status));
         if status.role == Role::Leader {
             return Err(Failure::broke(
                 "a leader overwrites or deletes entries of its own log: Leader Append-Only is broken",
@@ -155,7 +157,7 @@ impl Logs {
                 Err(Failure::broke(
                     "an acknowledged entry is dropped within the term of its acknowledgement",
                     format!(
-                        "n{id} told the leader of term {term} that it has everything up to {index}"
+                        "n{id} told the leader of term {term} that it has all entries up to {index}"
                     ),
                     format!("{now}; its log had {was}"),
                 ))
@@ -164,7 +166,7 @@ impl Logs {
         }
     }
 
-    /// Remembers the log of a leader: what an acknowledgement in its term is about.
+    /// Stores the log of a leader. Acknowledgements in its term refer to this log.
     pub(super) fn on_leader(&mut self, node: &Node<'_>, term: u64) {
         let Some(view) = self.views.get(&node.id) else { return };
         match self.leaders.get_mut(&term) {
@@ -179,33 +181,35 @@ impl Logs {
         }
     }
 
-    pub(super) fn on_leave(&mut self, when: When, node: &Node<'_>, mail: &Mail) -> Outcome {
-        let m = &mail.msg;
+    pub(super) fn on_leave(&mut self, when: When, node: &Node<'_>, packet: &Packet) -> Outcome {
+        let m = &packet.msg;
         if m.msg_type() != MessageType::MsgAppendResponse || m.reject || m.index == 0 {
             return Ok(());
         }
         let disk = node.disk.durable();
-        let sent = format!("{when}sent: {}", mail.show());
+        let sent = format!("{when}sent: {}", packet.show());
         let there = disk.term(m.index);
         if m.index > disk.last().0 {
             return Err(Failure::broke(
-                "an acknowledgement leaves a node before the entries are durable there",
+                "a node acknowledged entries that are not durable there",
                 sent,
-                format!("the log on n{}'s disk ends, for certain, at {}", node.id, disk.last().0),
+                format!("the durable log on n{} ends at {}", node.id, disk.last().0),
             ));
         }
         if let (Some((leader, view)), Some(there)) = (self.leaders.get(&m.term), there)
             && let Some(meant) = view.term(m.index)
             && meant != there
-            // Else it had the entry when it accepted it, in that term, and a later leader's has replaced it since, perhaps before
-            // either was written: what waited for the disk leaves all the same. It is harmless. Who accepted and then voted in
-            // the later term voted for nobody that lacks the entry.
+            // If the entry on disk has a higher term, this is harmless. The node had the right
+            // entry when it accepted it, in the term of the message. A later leader has replaced it
+            // since, perhaps before either was written, and the waiting message still leaves. The
+            // node had that entry when it voted in the later term, so it voted for no candidate
+            // that lacks it.
             && there <= m.term
         {
             return Err(Failure::broke(
-                "an acknowledgement is not about what is on the disk",
-                format!("{sent}; the leader n{leader} has {} there", at(m.index, meant)),
-                format!("n{}'s disk holds, for certain, {}", node.id, at(m.index, there)),
+                "an acknowledgement does not match the entries on the disk",
+                format!("{sent}; the leader n{leader} has {} at that index", at(m.index, meant)),
+                format!("the durable log on n{} has {}", node.id, at(m.index, there)),
             ));
         }
         let acked = self.acked.entry(node.id).or_default();

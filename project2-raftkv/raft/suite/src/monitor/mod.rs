@@ -1,18 +1,19 @@
-//! What must hold over all nodes, checked after every event.
+//! The rules that must hold across all nodes, checked after every event.
 //!
-//! These are the five properties of figure 3 of the paper, and what an implementation must add so that
-//! they survive crashes. A monitor sees what a network sees (messages that leave), what a disk sees
-//! (Readys), and what a node says of itself; it never looks inside.
+//! These are the five properties of figure 3 of the paper, and the additional rules that an
+//! implementation needs to keep them after crashes. A monitor sees the messages that leave a node,
+//! the Readys that go to its disk, and the state that the node reports. It never looks inside the
+//! node.
 //!
-//! | property | where |
+//! | rule | module |
 //! |---|---|
-//! | Election Safety; one vote a term and node, over restarts too; votes durable before they leave | [`votes`] |
-//! | Leader Append-Only; Log Matching; an acknowledgement is durable, and stays | [`logs`] |
-//! | Leader Completeness; State Machine Safety; a commit has a durable majority | [`commits`] |
-//! | the members that two nodes decide by are at most one change apart | [`groups`] |
-//! | a read is never older than what was committed when it was asked | [`reads`] |
+//! | Election Safety; one vote per term and node; a vote is durable before it leaves | [`votes`] |
+//! | Leader Append-Only; Log Matching; an acknowledged entry is durable and stays | [`logs`] |
+//! | Leader Completeness; State Machine Safety; committed entries have a majority | [`commits`] |
+//! | the configurations that any two nodes use are at most one change apart | [`groups`] |
+//! | a read sees every write that was committed when the read was requested | [`reads`] |
 //!
-//! What one node must keep by itself is in [`Discipline`](crate::world::node::Discipline).
+//! The rules for a single node are in [`Discipline`](crate::world::node::Discipline).
 
 pub mod commits;
 pub mod groups;
@@ -24,7 +25,7 @@ use std::collections::BTreeMap;
 
 use sim::failure::Outcome;
 
-use crate::mail::Mail;
+use crate::messages::Packet;
 use crate::protocol::{Role, Status};
 use crate::world::{Node, Taken, When};
 
@@ -34,48 +35,48 @@ pub type Nodes<'l> = BTreeMap<u64, Node<'l>>;
 /// All monitors of one run.
 #[derive(Debug, Default)]
 pub struct Monitors {
-    /// Who voted for whom, who led when.
+    /// The votes and the leaders of each term.
     pub votes: votes::Votes,
-    /// What the logs hold.
+    /// The logs of all nodes.
     pub logs: logs::Logs,
-    /// What is committed, what was applied.
+    /// The committed and the applied entries.
     pub commits: commits::Commits,
-    /// Who the members were, when.
+    /// The history of the members.
     pub groups: groups::Groups,
-    /// Which reads are under way.
+    /// The reads that are not finished.
     pub reads: reads::Reads,
 }
 
 impl Monitors {
-    /// Takes note of what is on the disks at the start.
+    /// Records the state on the disks at the start.
     ///
     /// # Errors
-    /// When two disks contradict each other; then the test is wrong.
+    /// Two disks contradict each other. Then the test itself is wrong.
     pub fn start(&mut self, nodes: &Nodes<'_>) -> Outcome {
         nodes.values().try_for_each(|node| self.join(node))
     }
 
-    /// One more node was started.
+    /// Records the start of another node.
     ///
     /// # Errors
-    /// As [`Monitors::start`].
+    /// See [`Monitors::start`].
     pub fn join(&mut self, node: &Node<'_>) -> Outcome {
         self.groups.start(node);
         self.logs.start(node)
     }
 
-    /// A node says this of itself, after an event and before its Readys are taken.
+    /// Checks the state that a node reports after an event, before its Readys are taken.
     ///
     /// # Errors
-    /// When a property is broken; the same holds for everything below.
+    /// A rule is broken. This also applies to the functions below.
     pub fn on_status(&mut self, when: When, id: u64, status: &Status) -> Outcome {
         self.votes.on_status(when, id, status)
     }
 
-    /// A Ready was taken from a node. Its disk's queue already has it.
+    /// Checks a Ready that was taken from a node. The queue of the node's disk already has it.
     ///
     /// # Errors
-    /// As [`Monitors::on_status`].
+    /// See [`Monitors::on_status`].
     pub fn on_ready(
         &mut self,
         when: When,
@@ -92,10 +93,10 @@ impl Monitors {
         self.reads.on_ready(when, id, taken)
     }
 
-    /// The Readys of a node were taken; now everything that it knows can be held against the disks.
+    /// Checks a node after all its Readys were taken. Its state can now be compared with the disks.
     ///
     /// # Errors
-    /// As [`Monitors::on_status`].
+    /// See [`Monitors::on_status`].
     pub fn on_rest(&mut self, when: When, nodes: &Nodes<'_>, id: u64, status: &Status) -> Outcome {
         if status.role == Role::Leader {
             self.commits.on_leader(when, nodes, id, status.term)?;
@@ -104,25 +105,25 @@ impl Monitors {
         self.commits.on_commit(when, nodes, id, status)
     }
 
-    /// A node has applied entries; there may be changes of members among them.
+    /// Checks a node after it has applied entries, which may contain membership changes.
     ///
     /// # Errors
-    /// As [`Monitors::on_status`].
+    /// See [`Monitors::on_status`].
     pub fn on_applied(&mut self, when: When, node: &Node<'_>) -> Outcome {
         self.groups.on_applied(when, node)
     }
 
-    /// A message leaves a node.
+    /// Checks a message that leaves a node.
     ///
     /// # Errors
-    /// As [`Monitors::on_status`].
-    pub fn on_leave(&mut self, when: When, nodes: &Nodes<'_>, mail: &Mail) -> Outcome {
-        let Some(node) = nodes.get(&mail.msg.from) else { return Ok(()) };
-        self.votes.on_leave(when, node, mail)?;
-        self.logs.on_leave(when, node, mail)
+    /// See [`Monitors::on_status`].
+    pub fn on_leave(&mut self, when: When, nodes: &Nodes<'_>, packet: &Packet) -> Outcome {
+        let Some(node) = nodes.get(&packet.msg.from) else { return Ok(()) };
+        self.votes.on_leave(when, node, packet)?;
+        self.logs.on_leave(when, node, packet)
     }
 
-    /// A node died, and lost what was not durable.
+    /// Records that a node crashed and lost the data that was not durable.
     pub fn on_crash(&mut self, node: &Node<'_>) {
         self.logs.on_crash(node);
         self.commits.on_crash(node.id);

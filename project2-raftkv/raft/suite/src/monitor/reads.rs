@@ -1,5 +1,5 @@
-//! Reads by ReadIndex (section 8, thesis 6.4): a read sees everything that was committed when it was asked
-//! for, at whatever node.
+//! Reads with ReadIndex (section 8, thesis 6.4): a read sees every entry that any node considered
+//! committed when the read was requested.
 
 use std::collections::BTreeMap;
 
@@ -7,17 +7,19 @@ use sim::failure::{Failure, Outcome, show};
 
 use crate::world::{Taken, When};
 
-/// The reads under way.
+/// The reads that are not finished.
 #[derive(Debug, Default)]
 pub struct Reads {
-    // context -> who was asked, and what was committed anywhere then.
+    // context -> the node that received the request, and the highest commit index of all nodes at
+    // that time.
     asked: BTreeMap<Vec<u8>, (u64, u64)>,
-    /// How many were released.
+    /// The number of reads that were released.
     pub released: u64,
 }
 
 impl Reads {
-    /// Node `id` is asked to read; `committed` is the highest index that any node takes for committed.
+    /// Records a read request to node `id`. `committed` is the highest index that any node
+    /// considers committed.
     pub fn ask(&mut self, id: u64, context: &[u8], committed: u64) {
         self.asked.insert(context.to_vec(), (id, committed));
     }
@@ -26,16 +28,16 @@ impl Reads {
         for (index, context) in &taken.reads {
             let Some((asked, floor)) = self.asked.get(context) else {
                 return Err(Failure::broke(
-                    "a read is released that nobody asked for",
+                    "a node releases a read that was never requested",
                     format!("{when}n{id} releases a read with context {}", show(context)),
-                    "no node was given this context",
+                    "no read request had this context",
                 ));
             };
             if index < floor {
                 return Err(Failure::broke(
                     "a read would see the past",
                     format!(
-                        "n{asked} was asked to read when everything up to {floor} was committed"
+                        "n{asked} received the read request when index {floor} was already committed"
                     ),
                     format!("{when}n{id} releases the read at index {index}"),
                 ));

@@ -1,28 +1,29 @@
-//! Election Safety: at most one leader a term (figure 3), because each node votes once a term
-//! (section 5.2), and remembers it over a crash (figure 2: persistent state).
+//! Election Safety (figure 3): a term has at most one leader. For that, each node votes once per
+//! term (section 5.2) and remembers its vote after a crash (figure 2: persistent state).
 
 use std::collections::BTreeMap;
 
 use proto::eraftpb::MessageType;
 use sim::failure::{Failure, Outcome};
 
-use crate::mail::Mail;
+use crate::messages::Packet;
 use crate::notation;
 use crate::protocol::{Role, Status};
 use crate::world::{Node, When};
 
-/// Who voted for whom, and who led when.
+/// The votes and the leaders of each term.
 #[derive(Debug, Default)]
 pub struct Votes {
-    // (voter, term) -> candidate, as told to others; a candidate tells its own vote by asking.
+    // (voter, term) -> the candidate, taken from messages that were sent. A candidate's vote
+    // request shows its own vote.
     told: BTreeMap<(u64, u64), u64>,
     leaders: BTreeMap<u64, u64>,
-    /// How many terms had a leader.
+    /// The number of terms that had a leader.
     pub elections: u64,
 }
 
 impl Votes {
-    /// Who led this term, if anybody did.
+    /// Returns the leader of this term, if there was one.
     pub fn leader(&self, term: u64) -> Option<u64> {
         self.leaders.get(&term).copied()
     }
@@ -42,7 +43,7 @@ impl Votes {
                         .filter(|((_, t), candidate)| *t == term && **candidate == of)
                         .map(|((voter, _), _)| notation::node(*voter))
                         .collect();
-                    if all.is_empty() { "none, it did not even ask".into() } else { all.join(", ") }
+                    if all.is_empty() { "none, not even its own".into() } else { all.join(", ") }
                 };
                 return Err(Failure::broke(
                     format!("two leaders in term {term}: Election Safety is broken"),
@@ -61,12 +62,12 @@ impl Votes {
         Ok(())
     }
 
-    pub(super) fn on_leave(&mut self, when: When, node: &Node<'_>, mail: &Mail) -> Outcome {
-        let m = &mail.msg;
+    pub(super) fn on_leave(&mut self, when: When, node: &Node<'_>, packet: &Packet) -> Outcome {
+        let m = &packet.msg;
         match m.msg_type() {
-            MessageType::MsgRequestVote => self.votes(when, node, m.term, m.from, mail),
+            MessageType::MsgRequestVote => self.votes(when, node, m.term, m.from, packet),
             MessageType::MsgRequestVoteResponse if !m.reject => {
-                self.votes(when, node, m.term, m.to, mail)
+                self.votes(when, node, m.term, m.to, packet)
             }
             MessageType::MsgAppend | MessageType::MsgHeartbeat | MessageType::MsgSnapshot => {
                 self.leads(when, m.from, m.term)
@@ -81,24 +82,24 @@ impl Votes {
         node: &Node<'_>,
         term: u64,
         candidate: u64,
-        mail: &Mail,
+        packet: &Packet,
     ) -> Outcome {
         let voter = node.id;
         let before = self.told.insert((voter, term), candidate);
         if let Some(other) = before.filter(|other| *other != candidate) {
             return Err(Failure::broke(
                 format!("n{voter} voted twice in term {term}"),
-                format!("it has told that it votes for n{other}"),
-                format!("{when}it votes for n{candidate}: {}", mail.show()),
+                format!("an earlier message shows its vote for n{other}"),
+                format!("{when}it votes for n{candidate}: {}", packet.show()),
             ));
         }
         let hard = &node.disk.durable().hard;
         if hard.term < term || (hard.term == term && hard.vote != candidate) {
             return Err(Failure::broke(
-                "a vote leaves a node before it is durable there",
-                format!("{when}sent: {}", mail.show()),
+                "a node sent a vote that is not durable there",
+                format!("{when}sent: {}", packet.show()),
                 format!(
-                    "on n{voter}'s disk for certain: {}; after a crash now it could vote again",
+                    "n{voter}'s durable state: {}; after a crash now it could vote again",
                     notation::hard_state(hard)
                 ),
             ));

@@ -1,9 +1,10 @@
-//! Counting votes (section 5.2): a majority of the voters, each once, of this term.
+//! Counting votes (section 5.2): a candidate needs a majority of the voters. Each voter counts
+//! once, and only votes of the current term count.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{heartbeat, vote};
+use crate::messages::{heartbeat, vote};
 use crate::notation;
 use crate::protocol::{RaftNode, Role};
 use crate::world::{Lab, Node, Setup, World, expect};
@@ -21,7 +22,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-// The size of the group, who answered what, who wins.
+// The size of the group, the answers (node, granted), and whether n1 wins.
 type Row = (u64, &'static [(u64, bool)], bool);
 
 fn leads(node: &mut Node, expected: bool, why: &str) -> Outcome {
@@ -29,7 +30,7 @@ fn leads(node: &mut Node, expected: bool, why: &str) -> Outcome {
     expect::that(
         (status.role == Role::Leader) == expected,
         if expected {
-            "a candidate with a majority does not lead"
+            "a candidate with a majority is not the leader"
         } else {
             "a node leads without a majority"
         },
@@ -38,14 +39,15 @@ fn leads(node: &mut Node, expected: bool, why: &str) -> Outcome {
     )
 }
 
-/// A group of one has its majority at once.
+// graded: 2AA after 2AA.become_leader, chapter-2aa.md#votes
+/// In a group of one, the node's own vote is a majority, so it becomes leader at once.
 ///
-/// Hint: count your own vote as any other, then look whether you have won already.
+/// Hint: record your own vote like any other, then check whether you have won.
 fn a_lone_node_elects_itself(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1))?;
     node.campaign()?;
-    expect::role(&mut node, Role::Leader, 1, "it is the only voter, and campaigned")?;
+    expect::role(&mut node, Role::Leader, 1, "it is the only voter and started a campaign")?;
     let mut node = lab.node(Setup::new(1, 1).term(6))?;
     node.ticks(2 * node.config().election_tick)?;
     expect::role(
@@ -56,10 +58,12 @@ fn a_lone_node_elects_itself(run: &mut World) -> Outcome {
     )
 }
 
-/// A candidate wins an election if it receives votes from a majority of the servers for its term (section
-/// 5.2). With fewer it waits, or gives up when it cannot win any more; it does not lead.
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+/// A candidate becomes leader when a majority of all voters has granted its vote (section 5.2).
 ///
-/// Hint: more than half of *all* voters, not of those who answered.
+/// With fewer votes, it waits. When it can no longer win, it gives up.
+///
+/// Hint: more than half of *all* voters, not of those that answered.
 fn a_majority_of_votes_makes_a_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [Row; 14] = [
@@ -91,17 +95,20 @@ fn a_majority_of_votes_makes_a_leader(run: &mut World) -> Outcome {
             })
             .collect();
         let why =
-            format!("of {size} voters, n1 campaigned, and these answered: [{}]", told.join(", "));
+            format!("n1 of {size} voters campaigned and got these answers: [{}]", told.join(", "));
         leads(&mut node, wins, &why)?;
         expect::status(&mut node, "in term 1", &why, |s| s.term == 1)?;
     }
     Ok(())
 }
 
-/// A vote that arrives twice is one vote: networks double messages. Counted twice, a candidate of five
-/// would lead with two votes, and so could another one.
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+/// A vote that arrives twice counts once.
 ///
-/// Hint: remember who granted, not how many.
+/// Networks duplicate messages. If duplicates counted, a candidate in a group of five could lead
+/// with two votes, and so could another one.
+///
+/// Hint: store which nodes granted their vote, not how many.
 fn a_vote_counts_once_a_voter(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 5))?;
@@ -112,15 +119,16 @@ fn a_vote_counts_once_a_voter(run: &mut World) -> Outcome {
     leads(
         &mut node,
         false,
-        "of five voters only n2 granted its vote; its answer arrived five times",
+        "only n2 of five voters granted its vote; its answer arrived five times",
     )?;
     node.tell(vote(3, 1, 1, true))?;
     leads(&mut node, true, "of five voters n2 and n3 granted their votes")
 }
 
-/// Votes are for one campaign: who starts a new one starts with its own vote only.
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+/// Each new campaign of a candidate starts with only its own vote.
 ///
-/// Hint: `become_candidate` empties the record of votes.
+/// Hint: `reset` clears `votes`.
 fn votes_of_an_earlier_campaign_do_not_count(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 5))?;
@@ -129,7 +137,7 @@ fn votes_of_an_earlier_campaign_do_not_count(run: &mut World) -> Outcome {
     node.campaign()?;
     node.tell(vote(3, 1, 2, true))?;
     leads(&mut node, false, "n2 granted its vote in term 1, n3 in term 2: two of five in term 2")?;
-    // A refusal of the last campaign is over, too.
+    // Refusals of the last campaign do not count either.
     let mut node = lab.node(Setup::new(1, 3))?;
     node.campaign()?;
     node.tell(vote(2, 1, 1, false))?;
@@ -138,10 +146,12 @@ fn votes_of_an_earlier_campaign_do_not_count(run: &mut World) -> Outcome {
     leads(&mut node, true, "n2 refused in term 1, and granted its vote in term 2: two of three")
 }
 
-/// A late answer to an earlier campaign is no vote for this one. With it, two nodes could lead the same
-/// term.
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+/// A vote for an older term does not count in the current campaign.
 ///
-/// Hint: drop answers of older terms as you drop requests of older terms.
+/// If it did, two nodes could lead the same term.
+///
+/// Hint: `meet_term` returns false for answers of older terms, as it does for requests.
 fn a_vote_answer_of_an_older_term_does_not_count(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(2))?;
@@ -155,9 +165,12 @@ fn a_vote_answer_of_an_older_term_does_not_count(run: &mut World) -> Outcome {
     leads(&mut node, true, "n3 granted its vote for term 4")
 }
 
-/// Only voters of the configuration count: a learner, or a node that was removed, may answer, too.
+// graded: 2AA after 2AA.vote_response, chapter-2aa.md#votes
+/// Only votes of voters in the candidate's configuration count.
 ///
-/// Hint: look the sender up before you count.
+/// Learners and removed nodes may answer, too.
+///
+/// Hint: `record_vote` ignores nodes that are not members, and `Quorum::won` counts only voters.
 fn votes_of_strangers_do_not_count(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 5).learners(&[6]))?;
@@ -169,18 +182,22 @@ fn votes_of_strangers_do_not_count(run: &mut World) -> Outcome {
     leads(&mut node, false, why)
 }
 
-/// A candidate that hears from a leader of its own term, or a later one, recognises it and returns to
-/// follower (section 5.2). If it went on, it would throw the elected leader down with its next term.
+// graded: 2AA after 2AA.campaign, chapter-2aa.md#votes
+/// A candidate that hears from the leader of its own term or a later one becomes its follower
+/// (section 5.2).
 ///
-/// Hint: an append, a heartbeat or a snapshot of the own term comes from the winner.
+/// If it continued its campaign, its next term would depose the elected leader.
+///
+/// Hint: an append, a heartbeat or a snapshot of the current term comes from the winner of the
+/// election.
 fn a_candidate_yields_to_the_leader_of_its_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for term in [1, 2] {
         let word = heartbeat(2, 1, term, 0);
         let mut node = lab.node(Setup::new(1, 3))?;
         node.campaign()?;
-        expect::role(&mut node, Role::Candidate, 1, "it campaigned, and nobody answered")?;
-        let why = format!("it was a candidate in term 1, and heard {}", notation::message(&word));
+        expect::role(&mut node, Role::Candidate, 1, "it campaigned and got no answer")?;
+        let why = format!("it was a candidate in term 1 and received {}", notation::message(&word));
         node.tell(word)?;
         expect::role(&mut node, Role::Follower, term, &why)?;
         expect::status(&mut node, "following n2", &why, |s| s.leader == 2)?;
@@ -188,9 +205,12 @@ fn a_candidate_yields_to_the_leader_of_its_term(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A leader that is told to campaign (a late timer, an impatient operator) leads on, in its term.
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+/// A leader that is told to campaign stays the leader of its term.
 ///
-/// Hint: `MsgHup` is nothing to a leader.
+/// A late timer or an operator may ask for a campaign.
+///
+/// Hint: `hup` does nothing on a leader.
 fn campaigning_again_does_not_depose_a_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for size in [1, 3] {
@@ -198,7 +218,7 @@ fn campaigning_again_does_not_depose_a_leader(run: &mut World) -> Outcome {
         node.campaign()?;
         node.tell(vote(2, 1, 1, true))?;
         node.campaign()?;
-        expect::role(&mut node, Role::Leader, 1, "it led term 1, and was told to campaign")?;
+        expect::role(&mut node, Role::Leader, 1, "it led term 1 and was told to campaign")?;
     }
     Ok(())
 }

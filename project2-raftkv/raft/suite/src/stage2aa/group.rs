@@ -1,9 +1,9 @@
-//! Elections of a whole group, told step by step.
+//! Elections of a whole group, step by step.
 
 use sim::failure::{Failure, Outcome};
 use sim::harness::Test;
 
-use crate::mail::heartbeat;
+use crate::messages::heartbeat;
 use crate::notation;
 use crate::protocol::{RaftNode, Role};
 use crate::world::{Lab, Setup, World};
@@ -19,9 +19,11 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A leader needs the votes of a majority of the group, whoever of it is up (section 5.2).
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
+/// A leader needs the votes of a majority of the whole group, even if some nodes are down (section
+/// 5.2).
 ///
-/// Hint: a group's size is its configuration, not the number of those who answer.
+/// Hint: the size of a group comes from its configuration, not from the number of answers.
 fn a_leader_needs_a_majority_of_the_group(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [(u64, &[u64], bool); 6] = [
@@ -35,20 +37,22 @@ fn a_leader_needs_a_majority_of_the_group(run: &mut World) -> Outcome {
     for (size, up, wins) in rows {
         let mut net = lab.net(up.iter().map(|id| Setup::new(*id, size)).collect())?;
         net.campaign(1)?;
-        let why = format!("of {size} voters these are up: {up:?}; n1 campaigned in term 1");
+        let why = format!("only these of {size} voters are up: {up:?}; n1 campaigned in term 1");
         net.expect_role(1, if wins { Role::Leader } else { Role::Candidate }, &why)?;
         if net.status(1)?.term != 1 {
             let seen = notation::status(1, &net.status(1)?);
-            return Err(Failure::broke("one campaign is one term", why, seen));
+            return Err(Failure::broke("one campaign did not raise the term by one", why, seen));
         }
     }
     Ok(())
 }
 
-/// Each node can be elected in turn, and each time the others follow: elections work from any state, not
-/// only from a clean slate.
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
+/// Every node can be elected in turn, and each time the others follow it.
 ///
-/// Hint: what of the last term must be forgotten when a new one begins?
+/// Elections must work from any state, not only at the start.
+///
+/// Hint: which state of the last term must be cleared when a new one begins?
 fn leadership_can_go_round(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(3)?;
@@ -58,7 +62,7 @@ fn leadership_can_go_round(run: &mut World) -> Outcome {
             for id in 1..=3 {
                 let role = if id == candidate { Role::Leader } else { Role::Follower };
                 let why =
-                    format!("n{candidate} campaigned (round {round}), and all have equal logs");
+                    format!("n{candidate} campaigned (round {round}), and all logs are equal");
                 net.expect_role(id, role, &why)?;
             }
         }
@@ -66,10 +70,12 @@ fn leadership_can_go_round(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Two candidates split the vote: nobody leads that term. When one of them times out and campaigns again,
-/// in a new term, it wins (section 5.2).
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
+/// After a split vote, a candidate that campaigns again in a new term can win (section 5.2).
 ///
-/// Hint: a refused candidate waits for its timeout, and raises the term.
+/// The term of the split vote has no leader.
+///
+/// Hint: a refused candidate waits for its timeout and raises its term.
 fn a_split_vote_is_resolved_in_a_later_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.net(vec![Setup::new(2, 3), Setup::new(3, 3)])?;
@@ -99,10 +105,14 @@ fn a_split_vote_is_resolved_in_a_later_term(run: &mut World) -> Outcome {
     ))
 }
 
-/// A node that does not hear its leader campaigns in a higher term. When its request gets through, the
-/// leader steps down, although it did nothing wrong (section 5.1). PreVote, later, prevents that.
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
+/// A vote request of a higher term makes a leader step down, even if the leader did nothing wrong
+/// (section 5.1).
 ///
-/// Hint: a vote request of a higher term makes a leader a follower, even if the vote is refused.
+/// A node that does not hear its leader campaigns in higher and higher terms. When its request gets
+/// through, the leader becomes a follower. PreVote, which comes later, prevents that.
+///
+/// Hint: the higher term makes the leader a follower, even if the vote is refused.
 fn a_candidate_of_a_higher_term_deposes_the_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(3)?;
@@ -112,27 +122,29 @@ fn a_candidate_of_a_higher_term_deposes_the_leader(run: &mut World) -> Outcome {
     for _ in 0..40 {
         net.tick(3)?;
     }
-    net.expect_role(3, Role::Candidate, "it heard nothing for four election timeouts")?;
+    net.expect_role(3, Role::Candidate, "it received nothing for four election timeouts")?;
     net.expect_role(1, Role::Leader, "no message of n3 reached it")?;
     let before = net.status(3)?.term;
     net.heal();
     net.campaign(3)?;
-    let why =
-        format!("n3, cut off, campaigned up to term {before}; it is back, and campaigns once more");
+    let why = format!(
+        "n3 was cut off and campaigned up to term {before}; now it is back and campaigns again"
+    );
     for id in 1..=3 {
         let status = net.status(id)?;
         if status.term <= before || (id == 1 && status.role == Role::Leader) {
             let seen = notation::status(id, &status);
-            return Err(Failure::broke("a leader of an older term goes on leading", why, seen));
+            return Err(Failure::broke("a leader of an older term did not step down", why, seen));
         }
     }
     Ok(())
 }
 
-/// A candidate that was cut off hears the leader of a later term again, and follows it in that term
-/// (section 5.2).
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
+/// A candidate that was cut off follows the leader of a later term as soon as it hears from that
+/// leader (section 5.2).
 ///
-/// Hint: a leader's word of a higher term sets the term, the role and the leader.
+/// Hint: a leader's message of a higher term sets the term, the role and the leader.
 fn a_stray_candidate_comes_back_as_a_follower(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(3)?;
@@ -147,7 +159,7 @@ fn a_stray_candidate_comes_back_as_a_follower(run: &mut World) -> Outcome {
     net.heal();
     net.send(heartbeat(1, 3, term, 0))?;
     let why = format!(
-        "n3 was a candidate of an old term, and heard a heartbeat of n1, which leads term {term}"
+        "n3 was a candidate of an old term and received a heartbeat of n1, which leads term {term}"
     );
     net.expect_role(3, Role::Follower, &why)?;
     let status = net.status(3)?;
@@ -155,15 +167,16 @@ fn a_stray_candidate_comes_back_as_a_follower(run: &mut World) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        "a stray candidate does not follow the leader",
+        "a candidate of an old term does not follow the leader",
         why,
         notation::status(3, &status),
     ))
 }
 
-/// Left alone, a group has a leader soon, and keeps it: in a calm network there is no second election.
+// graded: 2AA after 2AA.heartbeat, seeds 4, chapter-2aa.md#elections
+/// Without faults, a group soon elects a leader and keeps it.
 ///
-/// Hint: a leader's heartbeats must start the others' timeouts anew.
+/// Hint: a leader's heartbeats must restart the election timers of its followers.
 fn a_group_elects_a_leader_by_itself(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(5)?;
@@ -183,9 +196,9 @@ fn a_group_elects_a_leader_by_itself(run: &mut World) -> Outcome {
                 return Err(Failure::broke(
                     "a leader is lost in a calm network",
                     format!(
-                        "n{id} leads term {term} since tick {then}; no message was lost or late"
+                        "n{id} has led term {term} since tick {then}; no message was lost or late"
                     ),
-                    format!("at tick {tick} these lead (node, term): {leaders:?}"),
+                    format!("the leaders at tick {tick} are (node, term): {leaders:?}"),
                 ));
             }
             _ => {}
@@ -197,6 +210,6 @@ fn a_group_elects_a_leader_by_itself(run: &mut World) -> Outcome {
     Err(Failure::broke(
         "a group never elects a leader",
         "five nodes, election timeouts of 10 to 20 ticks, no message lost",
-        "after 400 ticks nobody leads",
+        "after 400 ticks there is no leader",
     ))
 }

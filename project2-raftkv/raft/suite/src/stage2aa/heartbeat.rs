@@ -1,4 +1,5 @@
-//! Heartbeats (section 5.2): a leader's word to all, at each interval, and nobody else's.
+//! Heartbeats (section 5.2): the leader, and only the leader, sends them to all followers at each
+//! interval.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +7,10 @@ use proto::eraftpb::{Message, MessageType};
 use sim::failure::{Outcome, show};
 use sim::harness::Test;
 
-use crate::mail::{Mail, heartbeat, show_all};
+use crate::messages::{Packet, heartbeat, show_all};
 use crate::notation;
 use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Puppets, Setup, World, expect};
+use crate::world::{Lab, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("heartbeat.rs":
@@ -25,55 +26,65 @@ fn is_a_leaders(m: &Message) -> bool {
     matches!(m.msg_type(), MessageType::MsgHeartbeat | MessageType::MsgAppend)
 }
 
-fn spoken_to(sent: &[Mail], term: u64) -> BTreeSet<u64> {
+fn spoken_to(sent: &[Packet], term: u64) -> BTreeSet<u64> {
     sent.iter()
-        .filter(|mail| is_a_leaders(&mail.msg) && mail.msg.term == term)
-        .map(|mail| mail.msg.to)
+        .filter(|packet| is_a_leaders(&packet.msg) && packet.msg.term == term)
+        .map(|packet| packet.msg.to)
         .collect()
 }
 
-/// Leaders send periodic heartbeats to all followers in order to maintain their authority (section 5.2).
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#heartbeats
+/// A leader sends a message to each follower in every heartbeat interval (section 5.2).
 ///
-/// Hint: count ticks; at `heartbeat_tick` send each peer a heartbeat and begin anew.
+/// That maintains its authority and prevents new elections.
+///
+/// Hint: count ticks. At `heartbeat_tick`, send each peer a heartbeat and start again at 0.
 fn a_leader_speaks_to_all_at_each_interval(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).with(|c| c.heartbeat_tick = 3))?;
-    Puppets::new(&[2, 3]).elect(&mut node)?;
+    ScriptedPeers::new(&[2, 3]).elect(&mut node)?;
     for interval in 1..=5 {
         let sent = node.ticks(3)?;
         let seen = spoken_to(&sent, 1);
         expect::that(
             seen == BTreeSet::from([2, 3]),
-            "a leader does not speak to each follower once in a heartbeat interval",
-            format!("it leads n2 and n3 in term 1; interval {interval} of 3 ticks went by"),
+            "a leader did not send a message to each follower in a heartbeat interval",
+            format!(
+                "n1 leads n2 and n3 in term 1; heartbeat interval {interval} of 3 ticks has passed"
+            ),
             format!("sent: {}", show_all(&sent)),
         )?;
     }
     Ok(())
 }
 
-/// "Once a candidate wins an election, it sends heartbeat messages to all of the other servers to
-/// establish its authority and prevent new elections" (section 5.2): at once, not at the next interval.
-/// An append, with the first entry of its term, does as well.
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#heartbeats
+/// A new leader sends a message to all other nodes at once, without waiting for the next interval
+/// (section 5.2).
 ///
-/// Hint: `become_leader`, then `bcast_append`.
+/// It does so "to establish its authority and prevent new elections". An append with the first
+/// entry of its term is enough, too.
+///
+/// Hint: call `bcast_heartbeat` in `become_leader`.
 fn a_new_leader_speaks_at_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(3))?;
-    let sent = Puppets::new(&[2, 3]).elect(&mut node)?;
+    let sent = ScriptedPeers::new(&[2, 3]).elect(&mut node)?;
     let seen = spoken_to(&sent, 4);
     expect::that(
         seen == BTreeSet::from([2, 3]),
-        "a new leader does not tell all others that it leads",
-        "n1 was elected in term 4, by n2 and n3, and no tick went by",
+        "a new leader did not send a message to all other nodes",
+        "n2 and n3 elected n1 in term 4, and no tick has passed since",
         format!("sent: {}", show_all(&sent)),
     )
 }
 
-/// Followers and candidates send neither heartbeats nor appends: those speak for a leader, and make
-/// others follow.
+// graded: 2AA after 2AA.tick, chapter-2aa.md#heartbeats
+/// Only a leader sends heartbeats and appends.
 ///
-/// Hint: the heartbeat timer runs on leaders only.
+/// Other nodes follow the sender of such a message.
+///
+/// Hint: the heartbeat timer runs only on leaders.
 fn only_a_leader_speaks_as_one(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for role in [Role::Follower, Role::Candidate] {
@@ -83,26 +94,29 @@ fn only_a_leader_speaks_as_one(run: &mut World) -> Outcome {
             _ => node.settle()?,
         };
         sent.extend(node.ticks(node.config().election_tick - 1)?);
-        let word = sent.iter().find(|mail| is_a_leaders(&mail.msg));
+        let word = sent.iter().find(|packet| is_a_leaders(&packet.msg));
         expect::that(
             word.is_none(),
-            "a node that does not lead speaks as a leader",
-            format!("it was {}, and ticks went by", notation::role(role)),
-            word.map_or_else(String::new, Mail::show),
+            "a node that is not the leader sent a leader's message",
+            format!("n1 was a {}, and some ticks passed", notation::role(role)),
+            word.map_or_else(String::new, Packet::show),
         )?;
     }
     Ok(())
 }
 
-/// A follower knows its leader from the leader's word: clients that come to it are sent there.
+// graded: 2AA after 2AA.follow, chapter-2aa.md#heartbeats
+/// A follower learns its leader from that leader's messages.
 ///
-/// Hint: set the leader in the handlers of append, heartbeat and snapshot.
+/// It needs this to tell clients which node is the leader.
+///
+/// Hint: set `leader_id` in `follow`, which handles appends, heartbeats and snapshots.
 fn a_heartbeat_tells_who_leads(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
     for (leader, term) in [(2, 1), (3, 2), (2, 4)] {
         node.tell(heartbeat(leader, 1, term, 0))?;
-        let why = format!("n{leader} told it that it leads term {term}");
+        let why = format!("n{leader}, the leader of term {term}, sent it a heartbeat");
         expect::status(&mut node, &format!("following n{leader}"), &why, |s| {
             s.leader == leader && s.term == term && s.role == Role::Follower
         })?;
@@ -110,10 +124,13 @@ fn a_heartbeat_tells_who_leads(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A heartbeat is answered, with the context that it carried: the answer tells the leader that this
-/// follower is alive and, for reads, that it still leads.
+// graded: 2AA after 2AA.follow, chapter-2aa.md#heartbeats
+/// A follower answers each heartbeat and returns its context.
 ///
-/// Hint: `MsgHeartbeatResponse`, to the sender, in your term.
+/// The answer tells the leader that the follower is alive. For reads, it also confirms that the
+/// leader still leads.
+///
+/// Hint: send a `MsgHeartbeatResponse` to the sender, in your term.
 fn a_heartbeat_is_answered(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -123,7 +140,7 @@ fn a_heartbeat_is_answered(run: &mut World) -> Outcome {
         let answer = expect::one(&sent, MessageType::MsgHeartbeatResponse, why)?;
         expect::that(
             answer.to == 2 && answer.term == 3 && answer.context == context,
-            "the answer to a heartbeat goes astray, or without its context",
+            "the answer to a heartbeat has the wrong receiver, term or context",
             format!("{why} with context {}", show(context)),
             format!("{}, context {}", notation::message(answer), show(&answer.context)),
         )?;

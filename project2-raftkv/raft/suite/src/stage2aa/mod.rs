@@ -3,6 +3,7 @@
 mod campaign;
 mod group;
 mod heartbeat;
+mod late;
 mod proposals;
 mod restriction;
 mod steps;
@@ -15,7 +16,7 @@ use sim::harness::Test;
 
 use crate::protocol::RaftNode;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<RaftNode>> {
     [
         steps::tests(),
@@ -25,6 +26,7 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         restriction::tests(),
         proposals::tests(),
         campaign::tests(),
+        late::tests(),
         heartbeat::tests(),
         group::tests(),
         storm::tests(),

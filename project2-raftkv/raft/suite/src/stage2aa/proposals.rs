@@ -1,10 +1,10 @@
-//! Who may append: the leader, and nobody else.
+//! Proposals: only the leader appends them.
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail;
+use crate::messages;
 use crate::notation;
 use crate::protocol::{RaftNode, Role};
 use crate::world::{Lab, Setup, World, expect};
@@ -15,17 +15,19 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// Commands go to the leader (section 8). A follower passes a proposal on or refuses it, a candidate
-/// refuses it; neither appends it to its own log.
+// graded: 2AA after 2AA.campaign, chapter-2ab.md#the-log
+/// A node that is not the leader never appends a proposal to its own log (section 8).
 ///
-/// Hint: `MsgPropose` means "append" on a leader only.
+/// A follower forwards the proposal to the leader or refuses it. A candidate refuses it.
+///
+/// Hint: only a leader handles `MsgPropose` by appending.
 fn a_node_that_does_not_lead_appends_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for role in [Role::Follower, Role::Candidate] {
         for leader in [0, 2] {
             let mut node = lab.node(Setup::new(1, 3).log(&[1]))?;
             if leader > 0 {
-                node.tell(mail::heartbeat(leader, 1, 1, 0))?;
+                node.tell(messages::heartbeat(leader, 1, 1, 0))?;
             }
             if role == Role::Candidate {
                 node.campaign()?;
@@ -36,16 +38,16 @@ fn a_node_that_does_not_lead_appends_nothing(run: &mut World) -> Outcome {
                 m.kind() == MessageType::MsgPropose && m.msg.to == 2 && !m.msg.entries.is_empty()
             });
             let why = format!(
-                "it was {}, knew {} as leader, and got a proposal",
+                "it was a {}, its known leader was {}, and it received a proposal",
                 notation::role(role),
                 notation::node(leader)
             );
             expect::log(&mut node, &[1], &why)?;
             expect::that(
                 !taken || forwarded,
-                "a node that does not lead takes a proposal and drops it silently",
+                "a node that is not the leader accepted a proposal but did not forward it",
                 &why,
-                format!("it answered Ok, and sent: {}", mail::show_all(&sent)),
+                format!("it answered Ok and sent: {}", messages::show_all(&sent)),
             )?;
         }
     }

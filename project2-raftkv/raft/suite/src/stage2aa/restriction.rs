@@ -1,10 +1,11 @@
-//! The election restriction (section 5.4.1), the voter's side: who lacks committed entries cannot win.
+//! The election restriction (section 5.4.1) on the voter's side: a candidate that lacks committed
+//! entries cannot win.
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::request_vote;
+use crate::messages::request_vote;
 use crate::notation;
 use crate::protocol::RaftNode;
 use crate::world::{Lab, Setup, World, expect};
@@ -16,9 +17,11 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// "The voter denies its vote if its own log is more up-to-date than that of the candidate": the later
-/// last term wins, and with equal last terms the longer log (section 5.4.1). Length alone says nothing: a
-/// long log may be full of what never was committed.
+// graded: 2AA after 2AA.request_vote, chapter-2aa.md#votes
+/// A voter refuses a candidate whose log is less up to date than its own (section 5.4.1).
+///
+/// The log with the later last term is more up to date. If the last terms are equal, the longer log
+/// is. Length alone says nothing: a long log may contain only uncommitted entries.
 ///
 /// Hint: compare (term, index) as a pair, in this order.
 fn a_voter_refuses_a_log_behind_its_own(run: &mut World) -> Outcome {
@@ -44,7 +47,7 @@ fn a_voter_refuses_a_log_behind_its_own(run: &mut World) -> Outcome {
         let mut node = lab.node(Setup::new(1, 3).log(log))?;
         let m = request_vote(2, 1, 5, last);
         let why =
-            format!("its log is {}, and it got {}", notation::log(log), notation::message(&m));
+            format!("its log is {}, and it received {}", notation::log(log), notation::message(&m));
         let sent = node.tell(m)?;
         let answer = expect::one(&sent, MessageType::MsgRequestVoteResponse, &why)?;
         expect::that(
@@ -60,10 +63,13 @@ fn a_voter_refuses_a_log_behind_its_own(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Also where the term does not rise, vote and log decide together; and a vote that was refused for the
-/// log is still free.
+// graded: 2AA after 2AA.request_vote, chapter-2aa.md#votes
+/// Within a term, a node grants its vote only if the vote is still free and the candidate's log is
+/// up to date.
 ///
-/// Hint: both conditions, in one place.
+/// A vote that was refused because of the log stays free.
+///
+/// Hint: check both conditions in one place.
 fn a_voter_in_its_own_term_looks_at_logs_too(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows = [
@@ -79,7 +85,7 @@ fn a_voter_in_its_own_term_looks_at_logs_too(run: &mut World) -> Outcome {
         let mut node = lab.node(Setup::new(1, 3).log(&[2, 2]).term(3).vote(voted))?;
         let m = request_vote(candidate, 1, 3, last);
         let why = format!(
-            "its log is [1..2@2], in term 3 it voted for {}, and it got {}",
+            "its log is [1..2@2], its vote in term 3 is for {}, and it received {}",
             notation::node(voted),
             notation::message(&m)
         );

@@ -1,10 +1,10 @@
-//! The first step: terms, before anything is handled.
+//! The first step: the term rules, which come before all other handling.
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::message;
+use crate::messages::message;
 use crate::protocol::RaftNode;
 use crate::world::{Lab, Setup, World, expect};
 
@@ -14,17 +14,19 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// An answer that is of no use any more may still carry a larger term, and that is taken up (section 5.1); one
-/// of an older term changes nothing.
+// graded: 2AA after 2AA.meet_term, chapter-2aa.md#terms
+/// A node adopts a higher term even from an answer that it no longer needs (section 5.1).
 ///
-/// Hint: this is all in `meet_term`; nothing has to be handled.
+/// An answer of an older term changes nothing.
+///
+/// Hint: `meet_term` does all of this; no handler is needed.
 fn an_answer_tells_of_a_higher_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(3).vote(3))?;
     node.tell(message(MessageType::MsgHeartbeatResponse, 2, 1, 2))?;
-    let why = "it was in term 3, had voted for n3, and got an answer of term 2";
-    expect::status(&mut node, "as before", why, |s| s.term == 3 && s.vote == 3)?;
+    let why = "it had voted for n3 in term 3, and received an answer of term 2";
+    expect::status(&mut node, "unchanged", why, |s| s.term == 3 && s.vote == 3)?;
     node.tell(message(MessageType::MsgHeartbeatResponse, 2, 1, 5))?;
-    let why = "it was in term 3, had voted for n3, and got an answer of term 5";
-    expect::status(&mut node, "in term 5, its vote free", why, |s| s.term == 5 && s.vote == 0)
+    let why = "it had voted for n3 in term 3, and received an answer of term 5";
+    expect::status(&mut node, "in term 5 with a free vote", why, |s| s.term == 5 && s.vote == 0)
 }

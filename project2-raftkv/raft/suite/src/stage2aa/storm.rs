@@ -1,4 +1,4 @@
-//! Elections where everything goes wrong.
+//! Elections under random faults.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
@@ -14,20 +14,27 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// Messages take up to several election timeouts, arrive twice, or not at all; nobody crashes. At no
-/// moment do two nodes lead one term (figure 3: Election Safety), and when the network is well again
-/// there is a leader soon.
+// graded: 2AA after 2AA.heartbeat, seeds 12, chapter-2aa.md#storms
+/// A term never has two leaders, even if messages are delayed, duplicated and lost (figure 3:
+/// Election Safety).
 ///
-/// Hint: the failure lists who voted for whom. Which vote should not have been given, or counted?
+/// Messages take up to several election timeouts; no node crashes. When the network works again,
+/// the group must soon have a leader.
+///
+/// Hint: the failure lists the votes of each leader. Which vote should not have been granted, or
+/// counted?
 fn no_term_has_two_leaders_although_messages_come_late(run: &mut World) -> Outcome {
     let plan = Plan { straggle: 40, faults: 30, proposals: 0, ..Plan::lossy(5, 400) };
     chaos::run(run, plan).map(drop)
 }
 
-/// Nodes die all the time, also just before and just after a vote is on disk, and come back (figure 2:
-/// term and vote are persistent).
+// graded: 2AA after 2AA.heartbeat, seeds 12, chapter-2aa.md#storms
+/// A term never has two leaders, even if nodes crash and restart all the time (figure 2: term and
+/// vote are persistent).
 ///
-/// Hint: the failure lists who voted for whom. Was the vote on disk before the answer left?
+/// Nodes also crash just before and just after a vote is on disk.
+///
+/// Hint: the failure lists the votes of each leader. Was the vote on disk before the answer left?
 fn no_term_has_two_leaders_although_nodes_crash(run: &mut World) -> Outcome {
     let plan = Plan {
         faults: 4,

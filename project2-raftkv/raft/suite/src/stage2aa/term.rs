@@ -1,13 +1,14 @@
-//! Terms (section 5.1): whoever hears of a higher one takes it up and follows; what is older is nothing.
+//! Terms (section 5.1): a node adopts every higher term and becomes a follower. Messages of older
+//! terms change nothing.
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{self, append, heartbeat, message, request_vote};
+use crate::messages::{self, append, heartbeat, message, request_vote};
 use crate::notation;
 use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Node, Puppets, Setup, World, expect};
+use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("term.rs":
@@ -21,10 +22,10 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// When servers start up, they begin as followers (section 5.2): in term 0, without a leader and without
-/// a word to anybody.
+// graded: 2AA after 2AA.become_follower, chapter-2aa.md#terms
+/// A new node starts as a follower in term 0 without a leader, and sends nothing (section 5.2).
 ///
-/// Hint: `Raft::new` ends in `become_follower`.
+/// Hint: `Raft::new` calls `become_follower` at the end.
 fn a_node_starts_as_a_follower(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -35,23 +36,26 @@ fn a_node_starts_as_a_follower(run: &mut World) -> Outcome {
     let sent = node.settle()?;
     expect::that(
         sent.is_empty(),
-        "a node speaks before it was spoken to",
+        "a new node sent a message without any input",
         "it has just started, and no time has passed",
-        format!("sent: {}", mail::show_all(&sent)),
+        format!("sent: {}", messages::show_all(&sent)),
     )
 }
 
-/// A node that comes back finds term, vote and log on its disk (figure 2: persistent state). It is a
-/// follower, whatever it was before, and has sent nothing yet.
+// graded: 2AA after 2AA.become_follower, chapter-2aa.md#terms
+/// A restarted node is a follower with the term, vote and log from its disk (figure 2: persistent
+/// state).
 ///
-/// Hint: `Storage::initial_state`.
+/// Its role before the restart does not matter.
+///
+/// Hint: `Storage::initial_state` returns the stored state.
 fn a_restarted_node_starts_as_a_follower_of_its_old_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(2, 3).log(&[1, 1, 4]).term(5).vote(2).commit(2);
     let mut node = lab.node(setup)?;
     let why = "its disk holds term 5, vote n2, commit 2 and the log [1..2@1 3@4]";
     expect::role(&mut node, Role::Follower, 5, why)?;
-    expect::status(&mut node, "where its disk left it", why, |s| {
+    expect::status(&mut node, "in the state that its disk holds", why, |s| {
         s.vote == 2 && s.leader == 0 && (s.last_index, s.last_term) == (3, 4) && s.committed == 2
     })
 }
@@ -69,13 +73,13 @@ fn hears_of_a_higher_term(node: &mut Node, kind: MessageType, was: &str) -> Outc
     let m = message(kind, 2, 1, term);
     let text = notation::message(&m);
     node.tell(m)?;
-    expect::role(node, Role::Follower, term, &format!("it was {was}, and heard {text}"))
+    expect::role(node, Role::Follower, term, &format!("it was {was} and received {text}"))
 }
 
-/// A server whose term is smaller than that of a message takes up the larger one (section 5.1), whatever
-/// the message is.
+// graded: 2AA after 2AA.vote_response, chapter-2aa.md#terms
+/// A follower adopts the higher term of any message that it receives (section 5.1).
 ///
-/// Hint: compare terms once, at the top of `step`, before you look at what kind of message it is.
+/// Hint: `meet_term` compares the terms before any handler sees the message.
 fn a_follower_takes_up_a_higher_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for kind in FROM_ABOVE {
@@ -85,64 +89,67 @@ fn a_follower_takes_up_a_higher_term(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A candidate that discovers that its term is out of date reverts to follower at once (section 5.1).
+// graded: 2AA after 2AA.vote_response, chapter-2aa.md#terms
+/// A candidate that receives a message of a higher term becomes a follower at once (section 5.1).
 ///
-/// Hint: compare terms once, at the top of `step`, before you look at your role.
+/// Hint: `meet_term` compares the terms before any handler looks at the role.
 fn a_candidate_steps_down_for_a_higher_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for kind in FROM_ABOVE {
         let mut node = lab.node(Setup::new(1, 3))?;
         node.campaign()?;
-        expect::role(&mut node, Role::Candidate, 1, "it campaigned, and nobody answered")?;
+        expect::role(&mut node, Role::Candidate, 1, "it campaigned and got no answer")?;
         hears_of_a_higher_term(&mut node, kind, "a candidate in term 1")?;
     }
     Ok(())
 }
 
-/// A leader that discovers that its term is out of date reverts to follower at once (section 5.1).
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#terms
+/// A leader that receives a message of a higher term becomes a follower at once (section 5.1).
 ///
-/// Hint: compare terms once, at the top of `step`, before you look at your role.
+/// Hint: `meet_term` compares the terms before any handler looks at the role.
 fn a_leader_steps_down_for_a_higher_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for kind in FROM_ABOVE {
         let mut node = lab.node(Setup::new(1, 3))?;
-        Puppets::new(&[2, 3]).elect(&mut node)?;
+        ScriptedPeers::new(&[2, 3]).elect(&mut node)?;
         hears_of_a_higher_term(&mut node, kind, "the leader of term 1")?;
     }
     Ok(())
 }
 
-/// "If a server receives a request with a stale term number, it rejects the request" (section 5.1). An
-/// answer may tell the sender so, but term, role, vote, leader, commit index and log stay as they are.
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#terms
+/// A message of an older term changes nothing on the receiver (section 5.1).
 ///
-/// Networks hold messages back: what comes from an older term was meant for a node that is no more.
+/// The node may answer, to tell the sender its term. But its own term, role, vote, leader, commit
+/// index and log stay the same. Networks delay messages, and the sender's term is over.
 ///
-/// Hint: one `if m.term < self.term` at the top of `step`, for requests *and* for answers.
+/// Hint: `meet_term` returns false if `m.term < self.term`, for requests *and* for answers.
 fn a_message_of_an_older_term_changes_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let stale = || -> Vec<Message> {
         vec![
-            append(2, 1, 2, (3, 2), mail::entries(4, &[2, 2])),
-            Message { commit: 5, ..append(2, 1, 2, (0, 0), mail::entries(1, &[2])) },
+            append(2, 1, 2, (3, 2), messages::entries(4, &[2, 2])),
+            Message { commit: 5, ..append(2, 1, 2, (0, 0), messages::entries(1, &[2])) },
             heartbeat(2, 1, 2, 3),
             request_vote(2, 1, 2, (9, 2)),
-            mail::vote(2, 1, 2, true),
-            mail::vote(3, 1, 2, true),
-            mail::accepted(2, 1, 2, 3),
-            mail::refused(2, 1, 2, 3, (0, 0)),
+            messages::vote(2, 1, 2, true),
+            messages::vote(3, 1, 2, true),
+            messages::accepted(2, 1, 2, 3),
+            messages::refused(2, 1, 2, 3, (0, 0)),
             message(MessageType::MsgHeartbeatResponse, 2, 1, 2),
-            mail::install(2, 1, 2, mail::snapshot(7, 2, &[1, 2, 3], b"")),
+            messages::install(2, 1, 2, messages::snapshot(7, 2, &[1, 2, 3], b"")),
         ]
     };
     for was in [Role::Follower, Role::Candidate, Role::Leader] {
         for m in stale() {
             let setup = Setup::new(1, 3).log(&[1, 2, 2]).term(5).commit(1);
-            let mut puppets = Puppets::like(&setup, &[2, 3]);
+            let mut peers = ScriptedPeers::like(&setup, &[2, 3]);
             let mut node = lab.node(setup)?;
             node.settle()?;
             match was {
                 Role::Follower => {}
-                Role::Leader => drop(puppets.elect(&mut node)?),
+                Role::Leader => drop(peers.elect(&mut node)?),
                 _ => drop(node.campaign()?),
             }
             let before = node.status()?;
@@ -157,7 +164,7 @@ fn a_message_of_an_older_term_changes_nothing(run: &mut World) -> Outcome {
                     && log == node.disk.written().terms()
                     && before.last_index == after.last_index,
                 "a message of an older term changed something",
-                format!("{} heard {text}", notation::status(1, &before)),
+                format!("{} received {text}", notation::status(1, &before)),
                 format!(
                     "now: {}, vote {}, {:?} (match and next were {:?})",
                     notation::status(1, &after),
@@ -171,10 +178,12 @@ fn a_message_of_an_older_term_changes_nothing(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// The current term is part of the persistent state (figure 2). A node that forgets it may vote in a term
-/// in which it has voted already.
+// graded: 2AA after 2AA.campaign, chapter-2aa.md#terms
+/// A node remembers its term after a crash (figure 2: persistent state).
 ///
-/// Hint: a change of term must show up in `Ready.hard_state`.
+/// Otherwise, it could vote twice in the same term.
+///
+/// Hint: each change of the term must appear in `Ready.hard_state`.
 fn a_term_survives_a_crash(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;

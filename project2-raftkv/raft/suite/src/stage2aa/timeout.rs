@@ -1,5 +1,5 @@
-//! Election timeouts (section 5.2): nobody campaigns too early, everybody does in the end, and not all
-//! at once.
+//! Election timeouts (section 5.2): no node campaigns too early, every node campaigns eventually,
+//! and nodes rarely campaign together.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{self, append, heartbeat, request_vote};
+use crate::messages::{self, append, heartbeat, request_vote};
 use crate::protocol::{RaftNode, Role};
 use crate::world::{Lab, Node, Setup, World, expect};
 
@@ -29,11 +29,11 @@ fn et(node: &Node) -> u64 {
     node.config().election_tick
 }
 
-/// Ticks until the node asks for votes; at most four election timeouts.
+/// Returns the number of ticks until the node asks for votes, at most four election timeouts.
 fn until_it_campaigns(node: &mut Node) -> Outcome<u64> {
     for tick in 1..=4 * et(node) {
         let sent = node.ticks(1)?;
-        if !mail::of_kind(&sent, MessageType::MsgRequestVote).is_empty() {
+        if !messages::of_kind(&sent, MessageType::MsgRequestVote).is_empty() {
             return Ok(tick);
         }
     }
@@ -42,27 +42,33 @@ fn until_it_campaigns(node: &mut Node) -> Outcome<u64> {
         false,
         "a node never campaigns",
         format!(
-            "n{} has heard nothing for {limit} ticks; its election timeout is {}",
+            "n{} has received nothing for {limit} ticks; its election timeout is {}",
             node.id,
             et(node)
         ),
-        "it has asked nobody for a vote",
+        "it has sent no vote request",
     )?;
     Ok(limit)
 }
 
-/// "If a follower receives no communication over a period of time called the election timeout, then it
-/// begins an election": it increments its term, votes for itself, and asks each of the others (section
-/// 5.2). The timeout is drawn from one to two times `election_tick`.
+// graded: 2AA after 2AA.tick, chapter-2aa.md#timeouts
+/// A follower that receives nothing for an election timeout starts an election (section 5.2).
 ///
-/// Hint: count ticks since the last word of a leader; at the timeout, step `MsgHup` to yourself.
+/// It raises its term, votes for itself, and asks all other voters. Its timeout is a random number
+/// from `election_tick` up to twice that value.
+///
+/// Hint: count the ticks since the leader's last message. At the timeout, call `hup`.
 fn a_follower_that_hears_nothing_campaigns(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(4))?;
     let mut waited = et(&node) - 1;
     let early = node.ticks(waited)?;
-    expect::none(&early, MessageType::MsgRequestVote, "less than `election_tick` ticks went by")?;
-    expect::role(&mut node, Role::Follower, 4, "less than `election_tick` ticks went by")?;
+    expect::none(
+        &early,
+        MessageType::MsgRequestVote,
+        "fewer than `election_tick` ticks have passed",
+    )?;
+    expect::role(&mut node, Role::Follower, 4, "fewer than `election_tick` ticks have passed")?;
     let mut sent = Vec::new();
     while sent.is_empty() && node.status()?.term == 4 {
         sent = node.ticks(1)?;
@@ -72,12 +78,12 @@ fn a_follower_that_hears_nothing_campaigns(run: &mut World) -> Outcome {
             "a follower never campaigns",
             "its election timeout is at most two times `election_tick`",
             format!(
-                "it has heard nothing for {waited} ticks, and `election_tick` is {}",
+                "it has received nothing for {waited} ticks, and `election_tick` is {}",
                 et(&node)
             ),
         )?;
     }
-    let why = "a follower of term 4 heard nothing, and its election timeout passed";
+    let why = "it was a follower in term 4 and received nothing for its election timeout";
     expect::role(&mut node, Role::Candidate, 5, why)?;
     expect::status(&mut node, "voting for itself", why, |s| s.vote == 1 && s.leader == 0)?;
     for to in [2, 3] {
@@ -88,10 +94,13 @@ fn a_follower_that_hears_nothing_campaigns(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A candidate that neither wins nor loses times out, and starts a new election in the next term (section
-/// 5.2). In the same term everybody has voted already: nobody could ever win it.
+// graded: 2AA after 2AA.tick, chapter-2aa.md#timeouts
+/// A candidate that neither wins nor loses starts a new election in the next term after its timeout
+/// (section 5.2).
 ///
-/// Hint: `become_candidate` raises the term, whatever the role was before.
+/// In the old term, the other nodes have already voted, so no candidate could ever win it.
+///
+/// Hint: `become_candidate` raises the term, whatever the role was.
 fn a_candidate_that_times_out_starts_a_new_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -105,7 +114,7 @@ fn a_candidate_that_times_out_starts_a_new_term(run: &mut World) -> Outcome {
                 break;
             }
         }
-        let why = format!("it was a candidate of term {}, and nobody answered", term - 1);
+        let why = format!("it was a candidate in term {} and got no answer", term - 1);
         expect::role(&mut node, Role::Candidate, term, &why)?;
         for to in [2, 3] {
             expect::some(&sent, &format!("a RequestVote of term {term} to n{to}"), &why, |m| {
@@ -116,57 +125,66 @@ fn a_candidate_that_times_out_starts_a_new_term(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A server remains a follower as long as it receives valid RPCs from a leader (section 5.2): a
-/// heartbeat or an append starts the timeout anew.
+// graded: 2AA after 2AA.tick, chapter-2aa.md#timeouts
+/// A heartbeat or an append from the leader restarts a follower's election timer (section 5.2).
 ///
-/// Hint: set the elapsed ticks to 0 in both handlers, also when the append does not fit.
+/// So a node stays a follower as long as it hears from its leader.
+///
+/// Hint: set `election_elapsed` to 0 in `follow`, also when the append is then refused.
 fn a_word_from_the_leader_starts_the_timeout_anew(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
     for _ in 0..10 {
         node.tell(heartbeat(2, 1, 1, 0))?;
         let sent = node.ticks(et(&node) - 1)?;
-        let why = "its leader speaks to it more often than once in an election timeout";
+        let why = "it hears from its leader more than once per election timeout";
         expect::none(&sent, MessageType::MsgRequestVote, why)?;
         expect::role(&mut node, Role::Follower, 1, why)?;
     }
     Ok(())
 }
 
-/// "If election timeout elapses without receiving AppendEntries RPC from current leader or granting vote
-/// to candidate" (figure 2): who has just given its vote away lets that candidate try first.
+// graded: 2AA after 2AA.tick, chapter-2aa.md#timeouts
+/// A node that grants its vote restarts its election timer (figure 2).
 ///
-/// Hint: set the elapsed ticks to 0 where the vote is granted.
+/// That gives the candidate time to win.
+///
+/// Hint: set `election_elapsed` to 0 where the vote is granted.
 fn a_granted_vote_starts_the_timeout_anew(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(1))?;
     for term in 2..8 {
         node.tell(request_vote(2, 1, term, (0, 0)))?;
         let sent = node.ticks(et(&node) - 1)?;
-        let why = "it grants a vote more often than once in an election timeout";
+        let why = "it grants a vote more than once per election timeout";
         expect::none(&sent, MessageType::MsgRequestVote, why)?;
     }
-    // Also in a term that it is in already: n3's log is behind, so all that it brings is the term.
+    // The same in a term that the node already knows. The request of n3 only raises the term,
+    // because the log of n3 is behind.
     let mut node = lab.node(Setup::new(1, 3).log(&[1]).term(1))?;
     for term in 2..12 {
         node.tell(request_vote(3, 1, term, (0, 0)))?;
-        let why = format!("n3 asked for its vote in term {term}, and its own was older");
+        let why = format!("n3 asked for its vote in term {term}, which is higher than its own");
         expect::role(&mut node, Role::Follower, term, &why)?;
         node.ticks(et(&node) - 1)?;
         node.tell(request_vote(2, 1, term, (1, 1)))?;
-        let why = format!("n2 asked in term {term}, in which it had voted for nobody");
+        let why = format!("n2 asked in term {term}, in which it had not voted yet");
         expect::status(&mut node, "voting for n2", &why, |s| s.vote == 2)?;
         let sent = node.ticks(et(&node) - 1)?;
-        let why = "it has granted a vote less than an election timeout ago, in a term that it knew";
+        let why =
+            "it granted a vote less than an election timeout ago, in a term that it already knew";
         expect::none(&sent, MessageType::MsgRequestVote, why)?;
     }
     Ok(())
 }
 
-/// Only the current leader's word counts: a deposed one, who does not know it yet, must not keep its old
-/// followers from electing a new one.
+// graded: 2AA after 2AA.tick, chapter-2aa.md#timeouts
+/// A message from the leader of an older term does not restart the election timer.
 ///
-/// Hint: drop what is older than your term before you touch the timer.
+/// A deposed leader that does not know of its successor must not keep its old followers from
+/// electing a new one.
+///
+/// Hint: ignore messages of older terms before you reset the timer.
 fn a_word_from_an_older_term_does_not_count(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(3))?;
@@ -178,7 +196,7 @@ fn a_word_from_an_older_term_does_not_count(run: &mut World) -> Outcome {
     expect::status(
         &mut node,
         "a candidate",
-        "in term 3, it heard for two election timeouts from a leader of term 2 only",
+        "it is in term 3, and for two election timeouts it heard only from the leader of term 2",
         |s| s.role == Role::Candidate && s.term > 3,
     )
 }
@@ -188,23 +206,25 @@ fn draws_are_different(timeouts: &[u64], tick: u64, who: &str) -> Outcome {
     let (least, most) = (seen.first().copied().unwrap_or(0), seen.last().copied().unwrap_or(0));
     expect::that(
         least >= tick && most <= 2 * tick,
-        "an election timeout lies outside of its interval",
+        "an election timeout is outside its interval",
         format!("`election_tick` is {tick}: {who} waits from {tick} to {} ticks", 2 * tick),
         format!("in {} elections it waited {least} to {most} ticks", timeouts.len()),
     )?;
     let missing: Vec<u64> = (tick + 1..2 * tick).filter(|t| !seen.contains(t)).collect();
     expect::that(
         missing.is_empty(),
-        "election timeouts are not drawn anew from the whole interval each time",
+        "election timeouts are not random numbers from the whole interval",
         format!("`election_tick` is {tick}, and {who} timed out {} times", timeouts.len()),
         format!("it never waited {missing:?} ticks; it waited {seen:?}"),
     )
 }
 
-/// Raft uses randomised election timeouts, chosen from a fixed interval (section 5.2), and a node draws
-/// a new one each time: two nodes that drew the same would else split the vote for ever.
+// graded: 2AA after 2AA.tick, seeds 4, chapter-2aa.md#timeouts
+/// A follower draws a new random election timeout each time its role or term changes (section 5.2).
 ///
-/// Hint: draw in `reset`, that is whenever the role or the term changes.
+/// Otherwise, two nodes with the same timeout would split the vote forever.
+///
+/// Hint: call `draw_election_timeout` in `reset`.
 fn a_follower_draws_each_timeout_anew(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).with(|c| c.election_tick = 5))?;
@@ -217,10 +237,12 @@ fn a_follower_draws_each_timeout_anew(run: &mut World) -> Outcome {
     draws_are_different(&timeouts, 5, "a follower")
 }
 
-/// "Each candidate restarts its randomized election timeout at the start of an election" (section 5.2):
-/// so after a split vote one of them will most likely be first.
+// graded: 2AA after 2AA.tick, seeds 4, chapter-2aa.md#timeouts
+/// A candidate draws a new random election timeout for each election (section 5.2).
 ///
-/// Hint: draw in `reset`, that is whenever the role or the term changes.
+/// So after a split vote, one of the candidates most likely times out first.
+///
+/// Hint: call `draw_election_timeout` in `reset`.
 fn a_candidate_draws_each_timeout_anew(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).with(|c| c.election_tick = 5))?;
@@ -232,10 +254,13 @@ fn a_candidate_draws_each_timeout_anew(run: &mut World) -> Outcome {
     draws_are_different(&timeouts, 5, "a candidate")
 }
 
-/// Timeouts are spread out so that in most cases only a single server will time out (section 5.2). Five
-/// nodes that start at the same time must not draw the same numbers.
+// graded: 2AA after 2AA.tick, seeds 4, chapter-2aa.md#timeouts
+/// Nodes that start at the same time rarely time out together (section 5.2).
 ///
-/// Hint: the generator's seed comes with the configuration, another one for each node. Use it.
+/// Timeouts are spread out so that usually only one node starts an election. Five nodes must not
+/// draw the same numbers.
+///
+/// Hint: the configuration has a different seed for each node. Use it.
 fn nodes_seldom_time_out_together(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut nodes = (1..=5).map(|id| lab.node(Setup::new(id, 5))).collect::<Outcome<Vec<_>>>()?;
@@ -251,7 +276,7 @@ fn nodes_seldom_time_out_together(run: &mut World) -> Outcome {
             for node in &mut nodes {
                 let sent = node.ticks(1)?;
                 campaigns +=
-                    usize::from(!mail::of_kind(&sent, MessageType::MsgRequestVote).is_empty());
+                    usize::from(!messages::of_kind(&sent, MessageType::MsgRequestVote).is_empty());
             }
         }
         together += usize::from(campaigns > 1);
@@ -264,10 +289,13 @@ fn nodes_seldom_time_out_together(run: &mut World) -> Outcome {
     )
 }
 
-/// A node that is not among the voters (a learner, or one that was not told of any group yet) never
-/// campaigns: it could only disturb. It still takes part in votes of others, who may know more.
+// graded: 2AA after 2AA.tick, chapter-2aa.md#timeouts
+/// A node that is not a voter never campaigns, but it still votes.
 ///
-/// Hint: ask the configuration before the timer fires.
+/// It may be a learner, or it may not know any group yet. Its campaign would only disturb the
+/// others. The candidate may know more about the members, so the node still answers its requests.
+///
+/// Hint: check `promotable` before the timer fires.
 fn a_node_outside_the_configuration_never_campaigns(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for setup in
@@ -275,11 +303,11 @@ fn a_node_outside_the_configuration_never_campaigns(run: &mut World) -> Outcome 
     {
         let mut node = lab.node(setup.term(3))?;
         let sent = node.ticks(5 * et(&node))?;
-        let why = "it is no voter of its group, and heard nothing for five election timeouts";
+        let why = "it is not a voter, and received nothing for five election timeouts";
         expect::none(&sent, MessageType::MsgRequestVote, why)?;
         expect::role(&mut node, Role::Follower, 3, why)?;
         let sent = node.tell(request_vote(2, 9, 4, (0, 0)))?;
-        let why = "it is no voter as far as it knows, and n2 asked for its vote in term 4";
+        let why = "it is not a voter in its own configuration, and n2 asked for its vote in term 4";
         let answer = expect::one(&sent, MessageType::MsgRequestVoteResponse, why)?;
         expect::that(
             !answer.reject,

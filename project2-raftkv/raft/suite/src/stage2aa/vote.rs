@@ -1,13 +1,13 @@
-//! Votes (section 5.2): one a term, first come, first served, and never forgotten.
+//! Votes (section 5.2): a node votes once per term, for the first candidate, and never forgets it.
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{Mail, heartbeat, request_vote};
+use crate::messages::{Packet, heartbeat, request_vote};
 use crate::notation;
 use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Node, Puppets, Setup, World, expect};
+use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("vote.rs":
@@ -21,12 +21,12 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// Whether the one answer among `sent` grants the vote to `to` in `term`.
-fn granted(sent: &[Mail], to: u64, term: u64, why: &str) -> Outcome<bool> {
+/// Returns whether the only answer in `sent` grants the vote to `to` in `term`.
+fn granted(sent: &[Packet], to: u64, term: u64, why: &str) -> Outcome<bool> {
     let m = expect::one(sent, MessageType::MsgRequestVoteResponse, why)?;
     expect::that(
         m.to == to && m.term == term,
-        "the answer to a vote request goes astray",
+        "the answer to a vote request has the wrong receiver or term",
         format!("n{to} asked in term {term}"),
         notation::message(m),
     )?;
@@ -45,10 +45,14 @@ fn asks(node: &mut Node, candidate: u64, term: u64, expected: bool, why: &str) -
     )
 }
 
-/// Each server votes for at most one candidate in a given term, on a first-come-first-served basis
-/// (section 5.2). Asked again by the same candidate, it repeats its answer: the first may be lost.
+// graded: 2AA after 2AA.request_vote, chapter-2aa.md#votes
+/// A node grants its vote to the first candidate that asks in a term, and to no other one (section
+/// 5.2).
 ///
-/// Hint: grant if `vote` is nobody or this candidate; set `vote` when you grant.
+/// If the same candidate asks again, the node repeats its answer, because the first one may be
+/// lost.
+///
+/// Hint: grant the vote if `vote` is 0 or this candidate. Set `vote` when you grant it.
 fn a_node_votes_for_the_first_who_asks(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (voted, asking, expected) in
@@ -58,7 +62,7 @@ fn a_node_votes_for_the_first_who_asks(run: &mut World) -> Outcome {
         let why = format!("in term 1 it had voted for {}", notation::node(voted));
         asks(&mut node, asking, 1, expected, &why)?;
         let (vote, why) = if expected {
-            (asking, format!("n{asking} asked in term 1, and it said yes"))
+            (asking, format!("n{asking} asked in term 1, and it granted its vote"))
         } else {
             (voted, why)
         };
@@ -67,27 +71,32 @@ fn a_node_votes_for_the_first_who_asks(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Two candidates ask in one term: one is granted, the other refused, each with exactly one answer. With
-/// two votes of one node there could be two majorities.
+// graded: 2AA after 2AA.request_vote, chapter-2aa.md#votes
+/// If two candidates ask in the same term, a node grants one request and refuses the other, with
+/// exactly one answer each.
 ///
-/// Hint: after a refusal, return.
+/// If a node voted twice, two candidates could have a majority.
+///
+/// Hint: return after you send a refusal.
 fn a_node_votes_once_a_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 5))?;
-    asks(&mut node, 3, 2, true, "it was new")?;
+    asks(&mut node, 3, 2, true, "it had not voted before")?;
     for _ in 0..2 {
         for other in [2, 4, 5] {
             asks(&mut node, other, 2, false, "in term 2 it had voted for n3")?;
         }
-        asks(&mut node, 3, 2, true, "in term 2 it had voted for n3, and refused others since")?;
+        asks(&mut node, 3, 2, true, "in term 2 it had voted for n3 and then refused others")?;
     }
     expect::status(&mut node, "voting for n3", "it had voted for n3 in term 2", |s| s.vote == 3)
 }
 
-/// A vote is for one term: in the next one it is free again. Else there would be one election, and then
-/// never another.
+// graded: 2AA after 2AA.follow, chapter-2aa.md#votes
+/// In each new term, a node's vote is free again.
 ///
-/// Hint: whoever raises the term forgets the vote.
+/// Otherwise, there could be only one election.
+///
+/// Hint: `reset` clears the vote when the term changes.
 fn the_vote_is_free_again_in_a_new_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -98,29 +107,34 @@ fn the_vote_is_free_again_in_a_new_term(run: &mut World) -> Outcome {
         let why = format!("in term {term} it had voted for n{first}");
         asks(&mut node, second, term, false, &why)?;
     }
-    // The term may rise without an election of which this node hears.
+    // The term may also rise without an election that this node takes part in.
     node.tell(heartbeat(2, 1, 9, 0))?;
     node.tell(heartbeat(2, 1, 10, 0))?;
-    expect::status(&mut node, "without a vote", "nobody asked for one in term 10", |s| s.vote == 0)
+    expect::status(&mut node, "without a vote", "there was no vote request in term 10", |s| {
+        s.vote == 0
+    })
 }
 
-/// Follower, candidate or leader: who is asked in a higher term becomes a follower of that term and, if
-/// the log allows, votes (sections 5.1 and 5.2).
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+/// In any role, a node that gets a vote request of a higher term becomes a follower and can grant
+/// its vote (sections 5.1 and 5.2).
 ///
-/// Hint: the higher term is dealt with before the role is looked at.
+/// The candidate's log must be up to date.
+///
+/// Hint: `meet_term` handles the higher term before any handler looks at the role.
 fn a_vote_can_be_won_from_any_role(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for was in [Role::Follower, Role::Candidate, Role::Leader] {
         let mut node = lab.node(Setup::new(1, 3))?;
         match was {
             Role::Follower => drop(node.tell(heartbeat(3, 1, 1, 0))?),
-            Role::Leader => drop(Puppets::new(&[2, 3]).elect(&mut node)?),
+            Role::Leader => drop(ScriptedPeers::new(&[2, 3]).elect(&mut node)?),
             _ => drop(node.campaign()?),
         }
-        expect::role(&mut node, was, 1, "the test has just made it so")?;
+        expect::role(&mut node, was, 1, "the test has just brought it into this role")?;
         let sent = node.tell(request_vote(2, 1, 2, (42, 2)))?;
         let why = format!(
-            "it was {} in term 1, and n2, with a longer log, asked in term 2",
+            "it was a {} in term 1, and n2, which has a longer log, asked in term 2",
             notation::role(was)
         );
         expect::that(granted(&sent, 2, 2, &why)?, "the vote was refused", &why, "it refused")?;
@@ -132,10 +146,13 @@ fn a_vote_can_be_won_from_any_role(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A request of an older term gets no vote, and does not use one up (section 5.1; figure 2, RequestVote
-/// RPC, rule 1): it is a late message of an election that is over.
+// graded: 2AA after 2AA.request_vote, chapter-2aa.md#votes
+/// A vote request of an older term gets no vote and leaves the current vote free (section 5.1;
+/// figure 2, RequestVote RPC, rule 1).
 ///
-/// Hint: `m.term < self.term` is refused before vote and log are looked at.
+/// It is a late message of an election that is over.
+///
+/// Hint: `meet_term` refuses the request if `m.term < self.term`.
 fn a_vote_request_of_an_older_term_gets_no_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(5))?;
@@ -143,18 +160,19 @@ fn a_vote_request_of_an_older_term_gets_no_vote(run: &mut World) -> Outcome {
     let sent = node.tell(request_vote(3, 1, 3, (9, 3)))?;
     let granted = sent
         .iter()
-        .find(|mail| mail.kind() == MessageType::MsgRequestVoteResponse && !mail.msg.reject);
+        .find(|packet| packet.kind() == MessageType::MsgRequestVoteResponse && !packet.msg.reject);
     expect::that(
         granted.is_none(),
         "a vote was granted to a candidate of an older term",
         why,
-        granted.map_or_else(String::new, Mail::show),
+        granted.map_or_else(String::new, Packet::show),
     )?;
     expect::status(&mut node, "in term 5 without a vote", why, |s| s.vote == 0 && s.term == 5)?;
-    asks(&mut node, 2, 5, true, "in term 5 it was asked by a candidate of term 3 only")
+    asks(&mut node, 2, 5, true, "in term 5, it received only the vote request of term 3")
 }
 
-/// A candidate votes for itself (section 5.2), and so for nobody else in its term.
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+/// A candidate votes for itself and for no other node in its term (section 5.2).
 ///
 /// Hint: `become_candidate` sets `vote`.
 fn a_candidate_keeps_its_own_vote(run: &mut World) -> Outcome {
@@ -164,27 +182,29 @@ fn a_candidate_keeps_its_own_vote(run: &mut World) -> Outcome {
     let why = "it is a candidate in term 1";
     asks(&mut node, 2, 1, false, why)?;
     expect::role(&mut node, Role::Candidate, 1, why)?;
-    Puppets::new(&[3]).talk(&mut node, vec![request_vote(1, 3, 1, (0, 0)).into()])?;
+    ScriptedPeers::new(&[3]).talk(&mut node, vec![request_vote(1, 3, 1, (0, 0)).into()])?;
     asks(&mut node, 2, 1, false, "it leads term 1")?;
     expect::role(&mut node, Role::Leader, 1, "n3 granted its vote; n2 asked in the same term")
 }
 
-/// The vote is part of the persistent state (figure 2): a node that crashes after it has voted must not
-/// vote for another candidate of the same term when it is back. The original course's tests let a node
-/// pass that never stores its vote.
+// graded: 2AA after 2AA.campaign, chapter-2aa.md#votes
+/// A node remembers its vote after a crash (figure 2: persistent state).
 ///
-/// Hint: a change of the vote must show up in `Ready.hard_state`.
+/// After a restart, it must not vote for another candidate in the same term. The original course's
+/// tests accept a node that never stores its vote.
+///
+/// Hint: each change of the vote must appear in `Ready.hard_state`.
 fn a_vote_survives_a_crash(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
-    asks(&mut node, 2, 4, true, "it was new")?;
+    asks(&mut node, 2, 4, true, "it had not voted before")?;
     node.crash()?;
-    let why = "in term 4 it voted for n2, every Ready was durable, then it crashed and came back";
+    let why = "in term 4 it voted for n2, every Ready was durable, then it crashed and restarted";
     asks(&mut node, 3, 4, false, why)?;
     asks(&mut node, 2, 4, true, why)?;
     node.campaign()?;
     node.crash()?;
     let why =
-        "in term 5 it was a candidate, every Ready was durable, then it crashed and came back";
+        "in term 5 it was a candidate, every Ready was durable, then it crashed and restarted";
     asks(&mut node, 2, 5, false, why)
 }

@@ -1,10 +1,11 @@
-//! A follower and the appends of its leader (section 5.3; figure 2, AppendEntries RPC, rules 2 to 5).
+//! A follower handles the appends of its leader (section 5.3; figure 2, AppendEntries RPC, rules 2
+//! to 5).
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{self, append, heartbeat};
+use crate::messages::{self, append, heartbeat};
 use crate::notation;
 use crate::protocol::RaftNode;
 use crate::world::{Lab, Node, Setup, World, expect};
@@ -27,7 +28,8 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 // An index and its term.
 type Place = (u64, u64);
 
-/// A follower of n2 in this term, with this log and commit index, at rest.
+/// Returns a follower in this term, with this log and commit index, after all its Readys were
+/// handled.
 fn follower<'l>(lab: &'l Lab<'l>, log: &[u64], term: u64, commit: u64) -> Outcome<Node<'l>> {
     let mut node = lab.node(Setup::new(1, 3).log(log).term(term).commit(commit))?;
     node.settle()?;
@@ -39,8 +41,11 @@ fn answer(node: &mut Node, m: Message, why: &str) -> Outcome<Message> {
     expect::one(&sent, MessageType::MsgAppendResponse, why).cloned()
 }
 
-/// "Reply false if log doesn't contain an entry at prevLogIndex whose term matches prevLogTerm" (figure 2,
-/// rule 2); true if it does. This is the induction step that makes logs match.
+// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#the-log
+/// A follower accepts an append only if its log has the entry before the new ones, with the same
+/// index and term (figure 2, rule 2).
+///
+/// This is the induction step that makes logs match.
 ///
 /// Hint: compare the term at `m.index` with `m.log_term`. An index beyond the log has no term.
 fn an_append_that_does_not_fit_is_refused(run: &mut World) -> Outcome {
@@ -72,10 +77,13 @@ fn an_append_that_does_not_fit_is_refused(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A refusal helps the leader to skip (end of section 5.3): it names the last entry that can be in both logs, that is the last at
-/// or before the refused place whose term is not larger than the leader's there. Terms never fall along a log.
+// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#the-log
+/// A refusal names the last entry that can be in both logs (end of section 5.3).
 ///
-/// Hint: `find_conflict_by_term`; the place goes into `reject_hint`, its term into `log_term`.
+/// That is the last entry at or before the refused index whose term is not larger than the leader's
+/// term there. Terms never fall along a log. With this hint, the leader skips many entries at once.
+///
+/// Hint: use `find_conflict_by_term`. Its index goes into `reject_hint`, its term into `log_term`.
 fn a_refusal_names_where_both_logs_may_agree(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let log = [1, 1, 2, 2, 2, 4, 4];
@@ -97,15 +105,18 @@ fn a_refusal_names_where_both_logs_may_agree(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// "If an existing entry conflicts with a new one (same index but different terms), delete the existing
-/// entry and all that follow it" and "append any new entries not already in the log" (figure 2, rules 3
-/// and 4). What agrees stays, and what follows it, too; what is new goes to disk.
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log
+/// An accepted append replaces the follower's log from the first conflicting entry on, and keeps
+/// everything else (figure 2, rules 3 and 4).
 ///
-/// Hint: find the first entry of the message that the log does not have; cut and append from there on, or
-/// do nothing if there is none. What was cut is no longer "stable", either.
+/// An entry conflicts if it has the same index as a new one, but another term. Entries that agree
+/// stay, and so do those after them. New entries go to disk.
+///
+/// Hint: find the first entry of the message that the log does not have. Cut the log there and
+/// append the rest, or do nothing if there is none. The removed entries no longer count as durable.
 fn an_append_replaces_only_what_conflicts(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    // base, the terms that follow it, the log afterwards.
+    // Base of the append, terms of its entries, and the log afterwards.
     let rows: [(Place, &[u64], &[u64]); 11] = [
         ((3, 2), &[3], &[1, 1, 2, 3]),
         ((2, 1), &[3, 4], &[1, 1, 3, 4]),
@@ -121,7 +132,7 @@ fn an_append_replaces_only_what_conflicts(run: &mut World) -> Outcome {
     ];
     for (base, terms, expected) in rows {
         let mut node = follower(&lab, &[1, 1, 2], 4, 0)?;
-        let m = append(2, 1, 4, base, mail::entries(base.0 + 1, terms));
+        let m = append(2, 1, 4, base, messages::entries(base.0 + 1, terms));
         let why = format!("its log was [1..2@1 3@2], and it got {}", notation::message(&m));
         let answer = answer(&mut node, m, &why)?;
         expect::that(
@@ -132,26 +143,33 @@ fn an_append_replaces_only_what_conflicts(run: &mut World) -> Outcome {
         )?;
         expect::log(&mut node, expected, &why)?;
         node.crash()?;
-        expect::log(&mut node, expected, &format!("{why}; it acknowledged, then it crashed"))?;
+        expect::log(
+            &mut node,
+            expected,
+            &format!("{why}; it acknowledged the append and then crashed"),
+        )?;
     }
     Ok(())
 }
 
-/// An append may come late, after longer ones that it is a part of: it must not cut the log behind it. The
-/// leader counts on what this node has acknowledged.
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log
+/// A late append whose entries are all in the log removes nothing.
+///
+/// Appends may arrive after longer ones. The leader relies on the entries that this node has
+/// acknowledged, so they must stay.
 ///
 /// Hint: truncate at a *conflict*, never at the end of the message.
 fn a_late_short_append_takes_nothing_back(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = follower(&lab, &[], 1, 0)?;
-    let long = append(2, 1, 1, (0, 0), mail::entries(1, &[1, 1, 1, 1]));
+    let long = append(2, 1, 1, (0, 0), messages::entries(1, &[1, 1, 1, 1]));
     node.tell(long.clone())?;
     for (base, terms) in
         [((0, 0), &[1][..]), ((1, 1), &[1]), ((0, 0), &[]), ((2, 1), &[1, 1]), ((0, 0), &[1, 1, 1])]
     {
-        let late = append(2, 1, 1, base, mail::entries(base.0 + 1, terms));
+        let late = append(2, 1, 1, base, messages::entries(base.0 + 1, terms));
         let why = format!(
-            "in one term it got {} first, and then, late, {}",
+            "it got {}, and then an older append of the same term: {}",
             notation::message(&long),
             notation::message(&late)
         );
@@ -167,9 +185,11 @@ fn a_late_short_append_takes_nothing_back(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// An acknowledgement says how far the logs are *known* to agree: to the end of the append. What the
-/// follower has beyond it may be an old leader's; if it were counted, the leader would commit what nobody
-/// has.
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log
+/// An acknowledgement names the last entry of the append, not the last entry of the follower's log.
+///
+/// The logs are *known* to agree only up to that entry. Later entries on the follower may come from
+/// an old leader. If they were counted, the leader would commit entries that no majority has.
 ///
 /// Hint: the index is `m.index + m.entries.len()`, not the last index of the log.
 fn an_acknowledgement_names_what_is_known_to_agree(run: &mut World) -> Outcome {
@@ -183,7 +203,7 @@ fn an_acknowledgement_names_what_is_known_to_agree(run: &mut World) -> Outcome {
         ((0, 0), &[1], 1),
     ] {
         let mut node = follower(&lab, &[1, 1, 2, 2, 2], 4, 0)?;
-        let m = append(2, 1, 4, base, mail::entries(base.0 + 1, terms));
+        let m = append(2, 1, 4, base, messages::entries(base.0 + 1, terms));
         let why = format!("its log was [1..2@1 3..5@2], and it got {}", notation::message(&m));
         let answer = answer(&mut node, m, &why)?;
         expect::that(
@@ -196,15 +216,17 @@ fn an_acknowledgement_names_what_is_known_to_agree(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Once a follower learns that an entry is committed, it applies it to its state machine, in log order
-/// (section 5.3).
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log
+/// A follower applies exactly the entries that it knows to be committed, in log order (section
+/// 5.3).
 ///
-/// Hint: `Ready.committed_entries` are those after the last one handed out, up to the commit index.
+/// Hint: `Ready.committed_entries` contains the entries after the last one handed out, up to the
+/// commit index.
 fn a_follower_applies_what_its_leader_committed(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (count, commit) in [(1, 1), (2, 2), (2, 1), (4, 3), (3, 0)] {
         let mut node = follower(&lab, &[], 1, 0)?;
-        let entries = mail::entries(1, &vec![1; count]);
+        let entries = messages::entries(1, &vec![1; count]);
         let m = append(2, 1, 1, (0, 0), entries.clone());
         let m = Message { commit, ..m };
         let why = format!("it got {}", notation::message(&m));
@@ -213,7 +235,7 @@ fn a_follower_applies_what_its_leader_committed(run: &mut World) -> Outcome {
         let upto = usize::try_from(commit).unwrap_or(0);
         expect::that(
             node.executed == entries[..upto],
-            "a follower does not apply exactly what is committed",
+            "a follower did not apply exactly the committed entries",
             &why,
             format!("it applied {}", notation::entries(&node.executed)),
         )?;
@@ -221,13 +243,17 @@ fn a_follower_applies_what_its_leader_committed(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// "If leaderCommit > commitIndex, set commitIndex = min(leaderCommit, index of last new entry)" (figure 2,
-/// rule 5). What lies behind the last *new* entry is not known to be the leader's.
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log
+/// An append moves a follower's commit index at most to the last entry of the message (figure 2,
+/// rule 5).
 ///
-/// Hint: the last new entry is at `m.index + m.entries.len()`.
+/// Later entries in the follower's log may be another leader's.
+///
+/// Hint: take the smaller of `m.commit` and `m.index + m.entries.len()`.
 fn a_follower_commits_no_further_than_the_append_reaches(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    // base, terms that follow, the leader's commit index, the follower's afterwards.
+    // Base of the append, terms of its entries, the leader's commit index, and the follower's
+    // afterwards.
     let rows: [(Place, &[u64], u64, u64); 8] = [
         ((1, 1), &[], 3, 1),
         ((1, 1), &[2], 3, 2),
@@ -240,7 +266,7 @@ fn a_follower_commits_no_further_than_the_append_reaches(run: &mut World) -> Out
     ];
     for (base, terms, commit, expected) in rows {
         let mut node = follower(&lab, &[1, 2], 2, 0)?;
-        let m = append(2, 1, 2, base, mail::entries(base.0 + 1, terms));
+        let m = append(2, 1, 2, base, messages::entries(base.0 + 1, terms));
         let m = Message { commit, ..m };
         let why = format!("its log was [1@1 2@2], and it got {}", notation::message(&m));
         node.tell(m)?;
@@ -249,40 +275,45 @@ fn a_follower_commits_no_further_than_the_append_reaches(run: &mut World) -> Out
     Ok(())
 }
 
-/// What is committed stays committed. A late message, or a new leader that has not learnt yet what is
-/// committed, names a smaller index: it is ignored.
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log
+/// The commit index of a node never falls.
 ///
-/// Hint: both the append and the heartbeat handler take the larger of the two.
+/// A late message, or a new leader that does not know the commit index yet, may name a smaller one.
+/// The node ignores it.
+///
+/// Hint: in the handlers of appends and heartbeats, keep the larger of the two indexes.
 fn the_commit_index_never_falls(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = follower(&lab, &[1, 1, 1, 1], 1, 3)?;
     let rows = [
         Message { commit: 1, ..append(2, 1, 1, (4, 1), Vec::new()) },
-        Message { commit: 1, ..append(2, 1, 1, (3, 1), mail::entries(4, &[1])) },
-        Message { commit: 0, ..append(2, 1, 1, (0, 0), mail::entries(1, &[1])) },
+        Message { commit: 1, ..append(2, 1, 1, (3, 1), messages::entries(4, &[1])) },
+        Message { commit: 0, ..append(2, 1, 1, (0, 0), messages::entries(1, &[1])) },
         heartbeat(2, 1, 1, 2),
         heartbeat(2, 1, 1, 0),
-        Message { commit: 2, ..append(3, 1, 2, (4, 1), mail::entries(5, &[2])) },
+        Message { commit: 2, ..append(3, 1, 2, (4, 1), messages::entries(5, &[2])) },
         heartbeat(3, 1, 2, 1),
     ];
     for m in rows {
-        let why = format!("it knew that 3 is committed, and got {}", notation::message(&m));
+        let why = format!("its commit index was 3, and it got {}", notation::message(&m));
         node.tell(m)?;
         expect::commit(&mut node, 3, &why)?;
     }
     node.tell(heartbeat(3, 1, 2, 4))?;
-    expect::commit(&mut node, 4, "it has 4@1, and the leader told it that 4 is committed")
+    expect::commit(&mut node, 4, "it has 4@1, and the leader's heartbeat has commit index 4")
 }
 
-/// An append that does not fit changes neither log nor commit index: the follower does not know yet where
-/// the logs part.
+// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#the-log
+/// A refused append changes neither the log nor the commit index.
 ///
-/// Hint: first compare, then touch anything.
+/// The follower does not know yet where the logs differ.
+///
+/// Hint: compare first, before you change anything.
 fn a_refused_append_changes_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for base in [(2, 3), (3, 3), (4, 1), (8, 3)] {
         let mut node = follower(&lab, &[1, 2, 2], 3, 1)?;
-        let m = append(2, 1, 3, base, mail::entries(base.0 + 1, &[3, 3]));
+        let m = append(2, 1, 3, base, messages::entries(base.0 + 1, &[3, 3]));
         let m = Message { commit: 9, ..m };
         let why = format!("its log was [1@1 2..3@2], and it refused {}", notation::message(&m));
         let answer = answer(&mut node, m, &why)?;
@@ -298,27 +329,29 @@ fn a_refused_append_changes_nothing(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Whatever a node was, it follows a leader of a higher term, and its log stays as it is until an append
-/// says otherwise: a leader that steps down keeps even what nobody else has.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#the-log
+/// A node that steps down for a higher term keeps its log until an append replaces entries.
 ///
-/// Hint: `become_follower` touches no entry.
+/// This is also true of a leader whose last entries are on no other node.
+///
+/// Hint: `become_follower` does not touch the log.
 fn every_node_steps_down_for_a_leader_but_keeps_its_log(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for role in ["follower", "candidate", "leader"] {
         let setup = Setup::new(1, 3).log(&[1, 1]);
-        let mut puppets = crate::world::Puppets::like(&setup, &[2, 3]);
+        let mut peers = crate::world::ScriptedPeers::like(&setup, &[2, 3]);
         let mut node = lab.node(setup)?;
         let mut log = vec![1, 1];
         match role {
             "candidate" => drop(node.campaign()?),
             "leader" => {
-                puppets.elect(&mut node)?;
+                peers.elect(&mut node)?;
                 node.offer(b"for nobody else")?;
                 log.extend([2, 2]);
             }
             _ => {}
         }
-        for m in [append(3, 1, 7, (9, 7), Vec::new()), mail::request_vote(2, 1, 8, (9, 7))] {
+        for m in [append(3, 1, 7, (9, 7), Vec::new()), messages::request_vote(2, 1, 8, (9, 7))] {
             let why = format!("it was a {role}, and got {}", notation::message(&m));
             let (term, leader) = (m.term, if m.term == 7 { 3 } else { 0 });
             node.tell(m)?;

@@ -1,9 +1,9 @@
-//! What replication must survive: entries that were acknowledged are on disk.
+//! Replication and crashes: acknowledged entries are on disk.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{append, entries};
+use crate::messages::{append, entries};
 use crate::protocol::{RaftNode, Role};
 use crate::world::{Lab, Setup, World, expect};
 
@@ -16,10 +16,12 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// The log is part of the persistent state (figure 2: updated on stable storage *before* responding to
-/// RPCs). What a follower has acknowledged, it still has when it comes back.
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#restarts
+/// A follower still has every acknowledged entry after a crash (figure 2: persistent state).
 ///
-/// Hint: entries that are new must show up in `Ready.entries`, each once.
+/// The log must be on stable storage *before* the node answers.
+///
+/// Hint: each new entry must appear in `Ready.entries` once.
 fn an_acknowledged_entry_survives_a_crash(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -28,17 +30,20 @@ fn an_acknowledged_entry_survives_a_crash(run: &mut World) -> Outcome {
         node.tell(append(2, 1, 1, (index, base), entries(index + 1, &[1])))?;
         node.crash()?;
         let log = vec![1; usize::try_from(index).unwrap_or(0) + 1];
-        let why = "it acknowledged each entry, and crashed after each; every Ready was durable";
+        let why =
+            "it acknowledged four entries and crashed after each one; every Ready was durable";
         expect::log(&mut node, &log, why)?;
     }
     Ok(())
 }
 
-/// A log that was cut at a conflict is cut on disk, too: the new entries replace what was there, and of
-/// the old tail nothing comes back. An implementation that remembers "stable up to 5" after cutting at 3
-/// never writes the new 3 to 5.
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#restarts
+/// After a conflict, the new entries also replace the old ones on disk.
 ///
-/// Hint: after a cut, nothing from there on is stable.
+/// None of the old entries comes back after a crash. Some implementations still consider the log
+/// stable up to 5 after they have cut it at 3. They never write the new entries 3 to 5.
+///
+/// Hint: after a cut, no entry from there on is stable.
 fn a_conflict_leaves_no_old_tail_on_disk(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (base, terms, log) in [
@@ -64,10 +69,10 @@ fn a_conflict_leaves_no_old_tail_on_disk(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A leader that crashes has in its log what it appended, and what it knew to be committed; it does not
-/// lead any more.
+// graded: 2AB after 2AB.refused, chapter-2ab.md#restarts
+/// A leader that crashes still has the entries that it appended, and restarts as a follower.
 ///
-/// Hint: a leader's own entries are in `Ready.entries` as well.
+/// Hint: a leader's own entries are in `Ready.entries`, too.
 fn a_leader_comes_back_with_its_log(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(3)?;
@@ -76,7 +81,8 @@ fn a_leader_comes_back_with_its_log(run: &mut World) -> Outcome {
     net.isolate(1);
     net.propose(1, b"two")?;
     net.crash(1)?;
-    let why = "it led term 1, \"one\" was committed, \"two\" reached nobody, then it crashed";
+    let why =
+        "it led term 1, \"one\" was committed, \"two\" reached no other node, then it crashed";
     net.expect_log(1, &[1, 1, 1], why)?;
     net.expect_role(1, Role::Follower, why)?;
     net.heal();
@@ -84,15 +90,16 @@ fn a_leader_comes_back_with_its_log(run: &mut World) -> Outcome {
     net.beats(1)?;
     net.expect_role(1, Role::Leader, "it has the longest log of three")?;
     for id in 1..=3 {
-        net.expect_log(id, &[1, 1, 1, 2], "the one with the longest log was elected again")?;
+        net.expect_log(id, &[1, 1, 1, 2], "the node with the longest log was elected again")?;
     }
     Ok(())
 }
 
-/// All nodes of a group lose their power at once, and come back: every committed entry is there, and new
-/// ones can be committed.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#restarts
+/// After all nodes of a group crash and restart, every committed entry is still there, and new ones
+/// can be committed.
 ///
-/// Hint: nothing that matters may live in memory only.
+/// Hint: everything that a promise depends on must be on disk.
 fn a_group_that_restarts_goes_on(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(5)?;
@@ -112,8 +119,7 @@ fn a_group_that_restarts_goes_on(run: &mut World) -> Outcome {
     net.propose(4, b"three")?;
     net.beats(4)?;
     for id in 1..=5 {
-        let why =
-            "n2 led term 1 and committed two proposals; all crashed; n4 leads now and got a third";
+        let why = "n2 led term 1 and committed two proposals; all nodes crashed; n4 leads now and got a third";
         net.expect_log(id, &[1, 1, 1, 2, 2], why)?;
         net.expect_commit(id, 5, why)?;
     }

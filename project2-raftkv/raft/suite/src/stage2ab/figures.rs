@@ -1,4 +1,4 @@
-//! Figures 7 and 8 of the paper, and the stories around them.
+//! Figures 7 and 8 of the paper, and similar cases.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
@@ -18,8 +18,11 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 
 const FIGURE_7: [u64; 10] = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
 
-/// Figure 7: when the leader at the top comes to power, any of the scenarios (a) to (f) could occur in a
-/// follower's log: entries missing, entries too many, or both. Afterwards all logs are the leader's.
+// graded: 2AB after 2AB.refused, chapter-2ab.md#commit
+/// A new leader makes the log of every follower equal to its own, whatever entries are missing or
+/// extra there (figure 7).
+///
+/// The test uses the followers (a) to (f) of that figure.
 ///
 /// Hint: go back until index *and* term agree, then overwrite.
 fn any_follower_of_figure_7_is_brought_in_line(run: &mut World) -> Outcome {
@@ -34,7 +37,7 @@ fn any_follower_of_figure_7_is_brought_in_line(run: &mut World) -> Outcome {
         ("an empty one", &[]),
     ];
     for (name, log) in followers {
-        // The third node has nothing yet, and votes for the leader.
+        // The third node lacks entries and votes for the leader.
         let mut net = lab.net(vec![
             Setup::new(1, 3).log(&FIGURE_7).term(7),
             Setup::new(2, 3).log(log).term(7),
@@ -56,14 +59,18 @@ fn any_follower_of_figure_7_is_brought_in_line(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Figure 8, up to (d): an entry of term 2 stands on a majority, put there by its leader in term 4, and is
-/// overwritten all the same by a leader that has an entry of term 3. So the leader of term 4 must not have
-/// committed it: only entries of its own term are committed by counting (section 5.4.2).
+// graded: 2AB after 2AB.refused, chapter-2ab.md#commit
+/// A leader never commits an entry of an earlier term only because a majority has it (section
+/// 5.4.2).
 ///
-/// Hint: the monitors watch every commit; which node took what for committed too early?
+/// This is figure 8, up to (d). A majority has an entry of term 2, which its leader sent in term 4.
+/// A leader with an entry of term 3 can still overwrite it. So the leader of term 4 must not have
+/// committed it.
+///
+/// Hint: the monitors check every commit. Which node considered which entry committed too early?
 fn figure_8_an_old_entry_on_a_majority_is_not_committed(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    // (b): n1 led term 2, and its entry reached n2; n5 led term 3, and its entry is on n5 only.
+    // (b): n1 led term 2, and its entry reached n2. n5 led term 3, and only n5 has its entry.
     let mut net = lab.net(vec![
         Setup::new(1, 5).log(&[1, 2]).term(3),
         Setup::new(2, 5).log(&[1, 2]).term(3),
@@ -71,23 +78,24 @@ fn figure_8_an_old_entry_on_a_majority_is_not_committed(run: &mut World) -> Outc
         Setup::new(4, 5).log(&[1]).term(3),
         Setup::new(5, 5).log(&[1, 3]).term(3),
     ])?;
-    // (c): n1 leads term 4. 2@2 reaches n3; what n1 itself appends in term 4 reaches nobody.
+    // (c): n1 leads term 4. 2@2 reaches n3. The entries that n1 itself appends in term 4 reach no
+    // other node.
     net.isolate(5);
     net.cut(1, 4);
     net.shorten = Some(|m| m.entries.retain(|entry| entry.term < 4));
     net.campaign(1)?;
     net.beats(1)?;
-    let why = "n1 leads term 4; 2@2 is on n1, n2 and n3 of five, and nothing of term 4 left n1";
+    let why = "n1 leads term 4; 2@2 is on n1, n2 and n3 of five, and no entry of term 4 left n1";
     net.expect_role(1, Role::Leader, why)?;
     net.expect_log(3, &[1, 2], why)?;
     net.expect_commit(1, 0, why)?;
-    // (d): n1 is gone. n5 is elected by n2, n3 and n4, whose last entries are older than 2@3.
+    // (d): n1 is cut off. n2, n3 and n4 elect n5, because their last entries are older than 2@3.
     net.heal();
     net.isolate(1);
     net.campaign(5)?;
     net.campaign(5)?;
     net.beats(5)?;
-    let why = "n1 is cut off; n5, with 2@3, was elected by those who have 2@2 or less";
+    let why = "n1 is cut off; n5, which has 2@3, was elected by nodes that have 2@2 or less";
     net.expect_role(5, Role::Leader, why)?;
     let term = net.status(5)?.term;
     net.heal();
@@ -98,10 +106,14 @@ fn figure_8_an_old_entry_on_a_majority_is_not_committed(run: &mut World) -> Outc
     Ok(())
 }
 
-/// Figure 8 (e): the leader of term 4 gets an entry of its own term onto a majority. With it the old entry
-/// is committed, and n5, with its entry of term 3, can never win again.
+// graded: 2AB after 2AB.refused, chapter-2ab.md#commit
+/// An entry of an earlier term is committed together with a later entry of the leader's own term.
 ///
-/// Hint: the restriction on commits and the restriction on votes need each other.
+/// This is figure 8 (e). The leader of term 4 gets an entry of its own term onto a majority. That
+/// also commits the old entry. n5, whose last entry is of term 3, can never win again.
+///
+/// Hint: the commit rule (section 5.4.2) is safe only together with the election restriction
+/// (section 5.4.1).
 fn figure_8_an_entry_of_the_own_term_protects_it(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.net(vec![
@@ -126,7 +138,7 @@ fn figure_8_an_entry_of_the_own_term_protects_it(run: &mut World) -> Outcome {
     }
     net.campaign(2)?;
     net.beats(2)?;
-    net.expect_role(2, Role::Leader, "n2 has everything that is committed")?;
+    net.expect_role(2, Role::Leader, "n2 has all committed entries")?;
     let term = net.status(2)?.term;
     for id in 1..=5 {
         net.expect_log(id, &[1, 2, 4, term], "n2 was elected after n1")?;
@@ -134,13 +146,17 @@ fn figure_8_an_entry_of_the_own_term_protects_it(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A newly elected leader need not have the *newest* entries, only all committed ones (section 5.4.1).
-/// Here n1's entry of term 1 wins over n3's of term 2, which never reached a majority.
+// graded: 2AB after 2AB.refused, chapter-2ab.md#commit
+/// A new leader has all committed entries, but not necessarily the *newest* ones (section 5.4.1).
 ///
-/// Hint: "newer" is not "committed".
+/// Here, the entry of n1 from term 1 replaces the entry of n3 from term 2, which never reached a
+/// majority.
+///
+/// Hint: "newer" does not mean "committed".
 fn a_leader_may_overwrite_newer_entries_that_were_never_committed(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    // n1 led term 1, and its entry reached n2; n3 led term 2, voted for by n4 and n5, and reached nobody.
+    // n1 led term 1, and its entry reached n2. n3 led term 2 with the votes of n4 and n5, and its
+    // entry reached no other node.
     let mut net = lab.net(vec![
         Setup::new(1, 5).log(&[1]),
         Setup::new(2, 5).log(&[1]),

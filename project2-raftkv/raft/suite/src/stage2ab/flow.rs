@@ -1,13 +1,13 @@
-//! How much a leader sends at once, and how much it takes.
+//! Flow control: limits on the appends that a leader sends and on the proposals that it accepts.
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail;
+use crate::messages;
 use crate::notation;
 use crate::protocol::RaftNode;
-use crate::world::{Lab, Puppets, Setup, World, expect};
+use crate::world::{Lab, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("flow.rs":
@@ -18,20 +18,23 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// `max_size_per_msg` bounds the entries of one append, so that a follower far behind does not get a log
-/// in one message; one entry always goes, however large.
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+/// An append holds at most `max_size_per_msg` bytes of entries, but always at least one entry if
+/// any are missing.
 ///
-/// Hint: take entries while their encoded size fits; the first in any case.
+/// So a follower that is far behind does not get the whole log in one message.
+///
+/// Hint: add entries while their encoded size fits. Always take the first one.
 fn an_append_carries_no_more_than_its_limit(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let entries: Vec<_> = (1..=20).map(|i| mail::entry(i, 1, &[b'x'; 100])).collect();
+    let entries: Vec<_> = (1..=20).map(|i| messages::entry(i, 1, &[b'x'; 100])).collect();
     let setup = Setup::new(1, 3).entries(entries).with(|c| c.max_size_per_msg = 350);
     let mut node = lab.node(setup)?;
-    let mut puppets = Puppets::new(&[2, 3]);
-    let mut sent = puppets.elect(&mut node)?;
+    let mut peers = ScriptedPeers::new(&[2, 3]);
+    let mut sent = peers.elect(&mut node)?;
     sent.extend(node.offer(&[b'y'; 1000])?);
-    sent.extend(puppets.beats(&mut node, 30)?);
-    for m in mail::of_kind(&sent, MessageType::MsgAppend) {
+    sent.extend(peers.beats(&mut node, 30)?);
+    for m in messages::of_kind(&sent, MessageType::MsgAppend) {
         let size: usize = m.entries.iter().map(prost::Message::encoded_len).sum();
         expect::that(
             m.entries.len() <= 1 || size <= 350,
@@ -40,26 +43,28 @@ fn an_append_carries_no_more_than_its_limit(run: &mut World) -> Outcome {
             format!("{} has {size} bytes of entries", notation::message(m)),
         )?;
     }
-    let why =
-        "20 entries of 100 bytes and one of 1000 had to be sent, and thirty heartbeats went by";
+    let why = "20 entries of 100 bytes and one of 1000 had to be sent, and thirty heartbeat intervals have passed";
     expect::that(
-        puppets.last(2) == 22 && puppets.last(3) == 22,
-        "a follower does not get all entries when appends are small",
+        peers.last(2) == 22 && peers.last(3) == 22,
+        "a follower did not get all entries when appends were limited",
         why,
-        format!("n2 has {} entries, n3 {}", puppets.last(2), puppets.last(3)),
+        format!("n2 has {} entries, n3 {}", peers.last(2), peers.last(3)),
     )
 }
 
-/// `max_inflight_msgs` bounds how many appends may be under way to one follower: a follower that does not
-/// answer costs no more memory than that. When it answers, it gets the rest.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// A leader has at most `max_inflight_msgs` unanswered appends to one follower.
 ///
-/// Hint: note the last index of each append that is sent, free it when it is acknowledged.
+/// So a follower that does not answer uses only a limited amount of memory. When it answers, it
+/// gets the other entries.
+///
+/// Hint: store the last index of each append that you send, and remove it when it is acknowledged.
 fn appends_under_way_are_limited(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).with(|c| c.max_inflight_msgs = 4))?;
-    let mut puppets = Puppets::new(&[2, 3]);
-    puppets.elect(&mut node)?;
-    puppets.beats(&mut node, 3)?;
+    let mut peers = ScriptedPeers::new(&[2, 3]);
+    peers.elect(&mut node)?;
+    peers.beats(&mut node, 3)?;
     let mut sent = Vec::new();
     for _ in 0..30 {
         sent.extend(node.offer(b"some data")?);
@@ -70,44 +75,49 @@ fn appends_under_way_are_limited(run: &mut World) -> Outcome {
     let count = under_way.count();
     expect::that(
         count <= 4,
-        "more appends are under way to one follower than the limit",
+        "a follower has more unanswered appends than the limit",
         "`max_inflight_msgs` is 4; 30 proposals were made while n2 and n3 did not answer",
         format!("{count} appends with entries went to n2"),
     )?;
-    puppets.talk(&mut node, sent)?;
-    puppets.beats(&mut node, 5)?;
-    let why = "n2 and n3 answered again, and five heartbeats went by";
+    peers.talk(&mut node, sent)?;
+    peers.beats(&mut node, 5)?;
+    let why = "n2 and n3 answered again, and five heartbeat intervals have passed";
     expect::commit(&mut node, 31, why)?;
     expect::that(
-        puppets.last(2) == 31 && puppets.last(3) == 31,
-        "a follower does not get the rest after it has answered",
+        peers.last(2) == 31 && peers.last(3) == 31,
+        "a follower did not get the other entries after it had answered",
         why,
-        format!("n2 has {} of 31 entries, n3 {}", puppets.last(2), puppets.last(3)),
+        format!("n2 has {} of 31 entries, n3 {}", peers.last(2), peers.last(3)),
     )?;
     for _ in 0..12 {
         let sent = node.offer(b"some data")?;
-        puppets.talk(&mut node, sent)?;
+        peers.talk(&mut node, sent)?;
     }
     expect::that(
-        puppets.last(2) == 43 && puppets.last(3) == 43,
-        "an acknowledgement makes no room for the next append",
-        "twelve proposals were made, each was acknowledged before the next, and no heartbeat went by",
-        format!("n2 has {} of 43 entries, n3 {}", puppets.last(2), puppets.last(3)),
+        peers.last(2) == 43 && peers.last(3) == 43,
+        "an acknowledgement did not make room for the next append",
+        "twelve proposals were made, each was acknowledged before the next, and there was no heartbeat",
+        format!("n2 has {} of 43 entries, n3 {}", peers.last(2), peers.last(3)),
     )
 }
 
-/// `max_uncommitted_size` bounds what waits on a leader: with its followers gone it refuses proposals,
-/// rather than filling its memory. When they are back and entries are committed, it takes them again.
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+/// A leader with too many uncommitted bytes refuses proposals, and accepts them again after its
+/// entries are committed.
 ///
-/// Hint: add when you append, take off when entries are handed out as committed.
+/// The limit is `max_uncommitted_size`. Without it, a leader whose followers are gone would fill
+/// its memory.
+///
+/// Hint: add the size when you append, and subtract it when the entries are handed out as
+/// committed.
 fn proposals_beyond_the_limit_are_refused(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup =
         Setup::new(1, 3).with(|c| (c.max_uncommitted_size, c.max_size_per_msg) = (1000, 500));
     let mut node = lab.node(setup)?;
-    let mut puppets = Puppets::new(&[2, 3]);
-    puppets.elect(&mut node)?;
-    puppets.beats(&mut node, 3)?;
+    let mut peers = ScriptedPeers::new(&[2, 3]);
+    peers.elect(&mut node)?;
+    peers.beats(&mut node, 3)?;
     let mut taken = 0;
     for _ in 0..10 {
         taken += u64::from(node.propose(&[b'x'; 400])?.is_ok());
@@ -115,11 +125,11 @@ fn proposals_beyond_the_limit_are_refused(run: &mut World) -> Outcome {
     }
     expect::that(
         (1..=3).contains(&taken),
-        "the limit on what waits uncommitted does not hold",
-        "`max_uncommitted_size` is 1000; ten proposals of 400 bytes were made, and nobody answered",
-        format!("{taken} of them were taken"),
+        "a leader does not keep the limit on uncommitted proposals",
+        "`max_uncommitted_size` is 1000; ten proposals of 400 bytes were made, and no follower answered",
+        format!("{taken} of them were accepted"),
     )?;
-    puppets.beats(&mut node, 5)?;
+    peers.beats(&mut node, 5)?;
     let why = format!("{taken} proposals waited, then n2 and n3 answered for five heartbeats");
     expect::commit(&mut node, 1 + taken, &why)?;
     let again = node.propose(&[b'x'; 400])?;
@@ -127,14 +137,19 @@ fn proposals_beyond_the_limit_are_refused(run: &mut World) -> Outcome {
         again.is_ok(),
         "proposals are still refused although everything is committed",
         why,
-        format!("another one was refused: {again:?}"),
+        format!("the next one was refused: {again:?}"),
     )
 }
 
-/// The limit is kept exactly, and two things are never too much: one proposal while nothing waits, however large, for else it could
-/// never be made; and one without data, which takes no room.
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+/// A leader always accepts a proposal if no other one is waiting, if it has no data, or if all
+/// waiting data stays within the limit.
 ///
-/// Hint: refuse if something waits, the proposal has data, and both together are *more* than the limit.
+/// Otherwise, a large proposal would never be accepted. One without data takes no room. Every other
+/// proposal is refused.
+///
+/// Hint: refuse if other data is waiting, the proposal has data, and both together are *more* than
+/// the limit.
 fn one_proposal_always_finds_room(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let limit = 1000;
@@ -149,9 +164,9 @@ fn one_proposal_always_finds_room(run: &mut World) -> Outcome {
         let setup =
             Setup::new(1, 3).with(|c| (c.max_uncommitted_size, c.max_size_per_msg) = (limit, 500));
         let mut node = lab.node(setup)?;
-        let mut puppets = Puppets::new(&[2, 3]);
-        puppets.elect(&mut node)?;
-        puppets.beats(&mut node, 3)?;
+        let mut peers = ScriptedPeers::new(&[2, 3]);
+        peers.elect(&mut node)?;
+        peers.beats(&mut node, 3)?;
         let mut last = Ok(());
         for size in sizes {
             last = node.propose(&vec![b'x'; *size])?;
@@ -161,12 +176,12 @@ fn one_proposal_always_finds_room(run: &mut World) -> Outcome {
             last.is_ok() == taken,
             format!(
                 "the last proposal should have been {}",
-                if taken { "taken" } else { "refused" }
+                if taken { "accepted" } else { "refused" }
             ),
             format!(
-                "`max_uncommitted_size` is {limit}; proposals of {sizes:?} bytes were made one by one, and nobody answered"
+                "`max_uncommitted_size` is {limit}; proposals of {sizes:?} bytes were made one by one, and no follower answered"
             ),
-            format!("the last was {}", if last.is_ok() { "taken" } else { "refused" }),
+            format!("the last was {}", if last.is_ok() { "accepted" } else { "refused" }),
         )?;
     }
     Ok(())

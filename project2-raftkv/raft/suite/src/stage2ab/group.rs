@@ -1,10 +1,10 @@
-//! Replication in a whole group, told step by step.
+//! Replication in a whole group, step by step.
 
 use proto::eraftpb::MessageType;
 use sim::failure::{Failure, Outcome};
 use sim::harness::Test;
 
-use crate::mail::{append, entries};
+use crate::messages::{append, entries};
 use crate::notation;
 use crate::protocol::{RaftNode, Role};
 use crate::world::{Lab, Net, Setup, World};
@@ -24,7 +24,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// What was applied on a node, entries without data left out.
+/// Returns the data of all entries that a node has applied, without empty ones.
 fn data(net: &Net, id: u64) -> Vec<Vec<u8>> {
     let all = net.nodes[&id].executed.iter();
     all.filter(|entry| !entry.data.is_empty()).map(|entry| entry.data.to_vec()).collect()
@@ -37,15 +37,16 @@ fn expect_data(net: &Net, id: u64, expected: &[&[u8]], why: &str) -> Outcome {
     }
     let show = |all: Vec<String>| format!("[{}]", all.join(", "));
     Err(Failure::broke(
-        format!("n{id} did not apply the proposals as they were made"),
+        format!("n{id} did not apply the proposals in their order"),
         format!("{why}: {}", show(expected.iter().map(|d| sim::failure::show(d)).collect())),
         format!("it applied {}", show(seen.iter().map(|d| sim::failure::show(d)).collect())),
     ))
 }
 
-/// Proposals to successive leaders are applied on every node, in one order.
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+/// All nodes apply all proposals in the same order, even if different leaders received them.
 ///
-/// Hint: the log is the order.
+/// Hint: the log defines the order.
 fn proposals_reach_every_log_in_one_order(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(3)?;
@@ -61,14 +62,15 @@ fn proposals_reach_every_log_in_one_order(run: &mut World) -> Outcome {
     net.beats(3)?;
     for id in 1..=3 {
         net.expect_commit(id, 8, "three elections and five proposals, no message lost")?;
-        expect_data(&net, id, &all, "n1, n2 and n3 led in turn, and these were proposed")?;
+        expect_data(&net, id, &all, "n1, n2 and n3 led in turn, and the proposals were")?;
     }
     Ok(())
 }
 
-/// A proposal is applied if a majority of the group stores it, and not if fewer do (section 5.3).
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+/// A proposal is applied only if a majority of the group stores it (section 5.3).
 ///
-/// Hint: the majority of the configuration, not of those who answer.
+/// Hint: a majority of the configuration, not of the nodes that answer.
 fn a_proposal_needs_a_majority(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [(u64, &[u64], bool); 6] = [
@@ -88,8 +90,9 @@ fn a_proposal_needs_a_majority(run: &mut World) -> Outcome {
         }
         net.propose(1, b"some data")?;
         net.beats(1)?;
-        let why =
-            format!("of {size} nodes, n1 leads and {cut:?} are cut off; one proposal was made");
+        let why = format!(
+            "n1 leads a group of {size} nodes, {cut:?} are cut off, and one proposal was made"
+        );
         net.expect_commit(1, if success { 2 } else { 1 }, &why)?;
         let expected: &[&[u8]] = if success { &[b"some data"] } else { &[] };
         for id in net.ids() {
@@ -99,10 +102,13 @@ fn a_proposal_needs_a_majority(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A leader retries appends indefinitely (section 5.3): a follower that was cut off and is back shows in
-/// its answer to a heartbeat, and gets what it lacks.
+// graded: 2AB after 2AB.refused, chapter-2aa.md#elections
+/// A follower that was cut off gets all missing entries when it is back, without a new proposal
+/// (section 5.3).
 ///
-/// Hint: if a follower that answers a heartbeat is behind, send it an append.
+/// Its answer to a heartbeat shows the leader that it is reachable.
+///
+/// Hint: if a follower answers a heartbeat and is behind, send it an append.
 fn a_lagging_follower_is_found_by_heartbeats(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(5)?;
@@ -113,18 +119,22 @@ fn a_lagging_follower_is_found_by_heartbeats(run: &mut World) -> Outcome {
         net.propose(1, data)?;
     }
     net.beats(1)?;
-    net.expect_commit(5, 1, "it is cut off since the first entry was committed")?;
+    net.expect_commit(5, 1, "it has been cut off since the first entry was committed")?;
     net.heal();
     net.beats(1)?;
-    let why = "n5 was cut off for two proposals; it is back, and three heartbeat intervals went by";
+    let why =
+        "n5 was cut off for two proposals; it is back, and three heartbeat intervals have passed";
     net.expect_log(5, &[1, 1, 1], why)?;
     net.expect_commit(5, 3, why)
 }
 
-/// A new leader commits what its predecessor left on a majority, without any new proposal: by the empty
-/// entry of its own term (section 8).
+// graded: 2AB after 2AB.refused, chapter-2aa.md#elections
+/// A new leader commits the entries that it has from its predecessor without waiting for a new
+/// proposal (section 8).
 ///
-/// Hint: the first entry of a term, and section 5.4.2.
+/// It does so with the empty entry of its own term.
+///
+/// Hint: see `open_term` and section 5.4.2.
 fn entries_of_earlier_terms_are_committed_with_the_next(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(5)?;
@@ -137,7 +147,7 @@ fn entries_of_earlier_terms_are_committed_with_the_next(run: &mut World) -> Outc
         net.propose(1, data)?;
     }
     net.beats(1)?;
-    net.expect_commit(1, 1, "it reaches n2 only, of five")?;
+    net.expect_commit(1, 1, "it reaches only n2 of five nodes")?;
     net.heal();
     net.campaign(2)?;
     net.beats(2)?;
@@ -150,10 +160,14 @@ fn entries_of_earlier_terms_are_committed_with_the_next(run: &mut World) -> Outc
     Ok(())
 }
 
-/// Two nodes that cannot hear each other campaign. The one that was cut off comes back with a higher term
-/// and a shorter log: it deposes the leader, and loses (sections 5.1 and 5.4.1).
+// graded: 2AB after 2AB.refused, chapter-2aa.md#elections
+/// A candidate with a higher term and a shorter log deposes the leader, but does not win (sections
+/// 5.1 and 5.4.1).
 ///
-/// Hint: the term of a refused request counts, its log does not.
+/// Two nodes that cannot reach each other both campaign. The one that was cut off returns with the
+/// higher term.
+///
+/// Hint: the term of a vote request matters even if its log is refused.
 fn candidates_duel_until_the_better_log_wins(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(3)?;
@@ -164,13 +178,13 @@ fn candidates_duel_until_the_better_log_wins(run: &mut World) -> Outcome {
     net.expect_role(3, Role::Candidate, "n2 had voted for n1 in term 1")?;
     net.heal();
     net.campaign(3)?;
-    let why = "n3, without an entry, campaigned in term 2; n1 and n2 have 1@1";
+    let why = "n3, which has no entry, campaigned in term 2; n1 and n2 have 1@1";
     for id in 1..=3 {
         net.expect_role(id, Role::Follower, why)?;
         let status = net.status(id)?;
         if status.term != 2 {
             return Err(Failure::broke(
-                "a node is in another term",
+                "a node is not in term 2",
                 why,
                 notation::status(id, &status),
             ));
@@ -187,9 +201,11 @@ fn candidates_duel_until_the_better_log_wins(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A candidate that hears from the leader of its own term concedes, and gets its log and commit index.
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+/// A candidate that hears from the leader of its own term follows it and gets its log and commit
+/// index.
 ///
-/// Hint: a candidate handles an append of its own term as a follower does.
+/// Hint: a candidate handles an append of its own term like a follower.
 fn a_candidate_concedes_and_catches_up(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(3)?;
@@ -200,7 +216,7 @@ fn a_candidate_concedes_and_catches_up(run: &mut World) -> Outcome {
     net.beats(3)?;
     net.propose(3, b"some data")?;
     net.beats(3)?;
-    let why = "n1 campaigned in term 1 unheard, n3 was elected in term 1, and heals; then a proposal was made";
+    let why = "n1 was cut off and campaigned in term 1, and n3 won that term; then all links worked again, and a proposal was made";
     net.expect_role(1, Role::Follower, why)?;
     for id in 1..=3 {
         net.expect_log(id, &[1, 1], why)?;
@@ -209,9 +225,10 @@ fn a_candidate_concedes_and_catches_up(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A message of a leader that was deposed arrives late, at the leader of a later term: it is nothing.
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+/// A late append of a deposed leader changes nothing on the leader of a later term.
 ///
-/// Hint: older terms are dropped before anything else.
+/// Hint: ignore messages of older terms before you do anything else.
 fn an_old_leaders_append_changes_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(3)?;
@@ -223,19 +240,20 @@ fn an_old_leaders_append_changes_nothing(run: &mut World) -> Outcome {
     net.propose(1, b"some data")?;
     net.beats(1)?;
     for id in 1..=3 {
-        let why =
-            "n1 leads term 3; an append of n2, from term 2, arrived late; then a proposal was made";
+        let why = "n1 leads term 3; an append that n2 sent in term 2 arrived late; then a proposal was made";
         net.expect_log(id, &[1, 2, 3, 3], why)?;
         net.expect_commit(id, 4, why)?;
     }
     Ok(())
 }
 
-/// A heartbeat lets a follower commit only what it is known to share with the leader. Here a deposed
-/// leader has a tail of its own that is as long as the new leader's log; until an append has replaced it,
-/// none of it may be committed.
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+/// A heartbeat lets a follower commit only entries that are known to be the leader's.
 ///
-/// Hint: the leader sends each follower the smaller of its match and the commit index.
+/// Here, a deposed leader has its own entries at indexes that the new leader has committed. Until
+/// an append has replaced them, the deposed leader must not commit any of them.
+///
+/// Hint: send each follower the smaller of its match index and the commit index.
 fn a_heartbeat_commits_only_what_matches(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (lost, made) in [(1, 1), (5, 3), (5, 10)] {
@@ -252,7 +270,7 @@ fn a_heartbeat_commits_only_what_matches(run: &mut World) -> Outcome {
         }
         net.beats(2)?;
         let why = format!(
-            "n1 was cut off with {lost} entries of its own; n2 was elected and committed {made}"
+            "n1 was cut off and has {lost} entries of its own; n2 was elected and committed {made} proposals"
         );
         net.expect_commit(1, 1, &why)?;
         net.expect_commit(2, 2 + made, &why)?;
@@ -268,10 +286,11 @@ fn a_heartbeat_commits_only_what_matches(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A leader that was cut off comes back with entries that nobody else has: they are replaced by those of
-/// its successor, and never applied.
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+/// The uncommitted entries of a deposed leader are replaced by those of its successor, and are
+/// never applied.
 ///
-/// Hint: the conflict is found by index and term, and everything behind it goes.
+/// Hint: find the conflict by index and term, and remove everything after it.
 fn a_deposed_leader_gives_up_its_tail(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(5)?;
@@ -287,7 +306,7 @@ fn a_deposed_leader_gives_up_its_tail(run: &mut World) -> Outcome {
     net.beats(2)?;
     net.heal();
     net.beats(2)?;
-    let why = "n1 was cut off with six entries of its own; n2 was elected and got one proposal; all links work again";
+    let why = "n1 was cut off and has six entries of its own; n2 was elected and got one proposal; all links work again";
     net.expect_role(1, Role::Follower, why)?;
     for id in 1..=5 {
         net.expect_log(id, &[1, 1, 2, 2], why)?;
@@ -297,10 +316,11 @@ fn a_deposed_leader_gives_up_its_tail(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// When followers have acknowledged everything, the leader knows: match is the last index of each, and what
-/// comes next is what comes after it.
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+/// When a follower has acknowledged all entries, its match index is the leader's last index, and
+/// its next index is one more.
 ///
-/// Hint: `next` is `match + 1` when nothing is under way.
+/// Hint: `next` is `match + 1` when no append is unanswered.
 fn progress_follows_the_acknowledgements(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let log = [1, 1, 1];
@@ -311,7 +331,7 @@ fn progress_follows_the_acknowledgements(run: &mut World) -> Outcome {
     let status = net.status(1)?;
     let expected: Vec<_> = (1..=3).map(|id| (id, 5, 6)).collect();
     sim::failure::expect_eq(
-        || "a leader does not know what its followers have (id, match, next)".into(),
+        || "the leader's progress of its followers is wrong (id, match, next)".into(),
         &expected,
         &status.progress,
     )

@@ -16,7 +16,7 @@ use sim::harness::Test;
 
 use crate::protocol::RaftNode;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<RaftNode>> {
     [
         steps::tests(),

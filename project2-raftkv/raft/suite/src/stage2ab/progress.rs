@@ -1,13 +1,14 @@
-//! What a leader knows of its followers: late, doubled and foreign answers (sections 5.3 and 5.5).
+//! The leader's view of its followers: late and duplicated answers, and answers of non-members
+//! (sections 5.3 and 5.5).
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{accepted, append, message, refused, vote};
+use crate::messages::{accepted, append, message, refused, vote};
 use crate::notation;
 use crate::protocol::{Input, RaftNode, Role};
-use crate::world::{Lab, Node, Puppets, Setup, World, expect};
+use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("progress.rs":
@@ -42,38 +43,45 @@ fn expect_match(node: &mut Node, follower: u64, expected: u64, why: &str) -> Out
     )
 }
 
-/// A leader of a group of this size in term 1, whose followers have stored all of `count` entries.
-fn leader<'l>(lab: &'l Lab<'l>, size: u64, count: u64) -> Outcome<(Node<'l>, Puppets)> {
-    let mut puppets = Puppets::new(&(2..=size).collect::<Vec<_>>());
+/// Returns the leader of a group of this size in term 1. Its followers have stored all `count`
+/// entries.
+fn leader<'l>(lab: &'l Lab<'l>, size: u64, count: u64) -> Outcome<(Node<'l>, ScriptedPeers)> {
+    let mut peers = ScriptedPeers::new(&(2..=size).collect::<Vec<_>>());
     let mut node = lab.node(Setup::new(1, size))?;
-    puppets.elect(&mut node)?;
+    peers.elect(&mut node)?;
     for _ in 1..count {
         let sent = node.offer(b"some data")?;
-        puppets.talk(&mut node, sent)?;
+        peers.talk(&mut node, sent)?;
     }
-    puppets.beats(&mut node, 3)?;
-    Ok((node, puppets))
+    peers.beats(&mut node, 3)?;
+    Ok((node, peers))
 }
 
-/// Within a term, what a follower has acknowledged stays stored. Answers overtake each other: an older one
-/// that arrives later says nothing new.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// The match index of a follower never falls within a term.
 ///
-/// Hint: `match` becomes the larger of what it was and what the answer names.
+/// Answers overtake each other. An older one that arrives later contains nothing new.
+///
+/// Hint: keep the larger of `match` and the index in the answer.
 fn match_never_falls(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 3, 5)?;
     expect_match(&mut node, 2, 5, "n2 acknowledged 5 entries")?;
     for late in [3, 1, 0, 5, 4] {
         node.tell(accepted(2, 1, 1, late))?;
-        let why = format!("n2 had acknowledged 5, then a late answer for {late} arrived");
+        let why = format!("n2 had acknowledged 5, then its late answer for {late} arrived");
         expect_match(&mut node, 2, 5, &why)?;
         expect::commit(&mut node, 5, &why)?;
     }
     Ok(())
 }
 
-/// An acknowledgement is for the entries that it names, not for all that was sent since: those may be lost
-/// on the way. With `match = next - 1` a leader commits what nobody has.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// An acknowledgement counts only for the entries up to its index, not for entries that were sent
+/// later.
+///
+/// Those may have been lost. With `match = next - 1`, a leader commits entries that no other node
+/// has.
 ///
 /// Hint: use the index in the answer.
 fn an_answer_counts_for_what_it_names(run: &mut World) -> Outcome {
@@ -84,8 +92,9 @@ fn an_answer_counts_for_what_it_names(run: &mut World) -> Outcome {
     }
     for index in 3..=6 {
         node.tell(accepted(2, 1, 1, index))?;
-        let why =
-            format!("four proposals made 3 to 6; n2 acknowledged up to {index}, n3 only up to 2");
+        let why = format!(
+            "four proposals have the indexes 3 to 6; n2 acknowledged up to {index}, n3 only up to 2"
+        );
         expect_match(&mut node, 2, index, &why)?;
         expect_match(&mut node, 3, 2, &why)?;
         expect::commit(&mut node, index, &why)?;
@@ -93,31 +102,35 @@ fn an_answer_counts_for_what_it_names(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// "When a leader first comes to power, it initializes all nextIndex values"; matchIndex is initialised to
-/// 0 (figure 2). What a follower had acknowledged in an earlier leadership of this node may have been
-/// overwritten since.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// A new leader starts with match index 0 for every follower, even if it led before (figure 2).
 ///
-/// Hint: make all progress new in `become_leader`.
+/// Entries that a follower acknowledged earlier may have been overwritten since.
+///
+/// Hint: `reset` clears the progress of every member.
 fn match_starts_from_nothing_in_each_leadership(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = leader(&lab, 3, 5)?;
+    let (mut node, mut peers) = leader(&lab, 3, 5)?;
     node.tell(append(2, 1, 2, (5, 1), Vec::new()))?;
     expect::role(&mut node, Role::Follower, 2, "n2 leads term 2")?;
-    puppets.only(&[]);
+    peers.only(&[]);
     node.campaign()?;
     node.tell(vote(3, 1, 3, true))?;
     expect::role(&mut node, Role::Leader, 3, "n3 granted its vote in term 3")?;
-    let why = "n1 led term 1, when all acknowledged 5; n2 led term 2; n1 leads term 3, and nobody has answered it";
+    let why = "n1 led term 1 and all nodes acknowledged 5; n2 led term 2; n1 leads term 3 and has no answer yet";
     expect_match(&mut node, 2, 0, why)?;
     expect_match(&mut node, 3, 0, why)?;
     node.ticks(3)?;
     expect::commit(&mut node, 5, why)
 }
 
-/// An acknowledgement given in an older term is about a log that may have been overwritten. A leader that
-/// was deposed and elected again must not count it.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// A leader does not count acknowledgements of an older term.
 ///
-/// Hint: drop answers of older terms as you drop requests of older terms.
+/// They are about a log that may have been overwritten since. This matters when a deposed leader is
+/// elected again.
+///
+/// Hint: ignore answers of older terms in the same way as requests of older terms.
 fn an_answer_of_an_older_term_is_not_counted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 3, 1)?;
@@ -131,7 +144,7 @@ fn an_answer_of_an_older_term_is_not_counted(run: &mut World) -> Outcome {
             node.tell(accepted(from, 1, term, 3))?;
         }
         let why = format!(
-            "it leads term 3 with the log [1..2@1 3@3]; acknowledgements of term {term} up to 3 arrived"
+            "it leads term 3 with the log [1..2@1 3@3]; it received acknowledgements up to 3 of term {term}"
         );
         expect::commit(&mut node, 1, &why)?;
         expect_match(&mut node, 2, 0, &why)?;
@@ -140,35 +153,40 @@ fn an_answer_of_an_older_term_is_not_counted(run: &mut World) -> Outcome {
     expect::commit(&mut node, 3, "n2 acknowledged 3 in term 3")
 }
 
-/// Only voters of the configuration make a majority. Others may answer, too: a learner, a node that was
-/// removed.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// Only the acknowledgements of voters count for a majority.
 ///
-/// Hint: look the sender up before you note anything.
+/// Learners and removed nodes may answer, too.
+///
+/// Hint: look up the sender before you store anything.
 fn answers_of_strangers_are_not_counted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let mut puppets = Puppets::new(&[2, 3, 4, 5, 6]);
+    let mut peers = ScriptedPeers::new(&[2, 3, 4, 5, 6]);
     let mut node = lab.node(Setup::new(1, 5).learners(&[6]))?;
-    puppets.elect(&mut node)?;
-    puppets.beats(&mut node, 3)?;
+    peers.elect(&mut node)?;
+    peers.beats(&mut node, 3)?;
     node.offer(b"some data")?;
     for stranger in [6, 7, 8, 9] {
         node.tell(accepted(stranger, 1, 1, 2))?;
     }
-    let why = "of the voters n1 to n5 only n1 has stored 2@1; n6, a learner, and n7 to n9 say that they have";
+    let why = "only n1 of the voters n1 to n5 has stored 2@1; the learner n6 and the unknown nodes n7 to n9 acknowledged it";
     expect::commit(&mut node, 1, why)?;
     node.tell(accepted(2, 1, 1, 2))?;
     node.tell(accepted(3, 1, 1, 2))?;
     expect::commit(&mut node, 2, "n1, n2 and n3 of five have stored 2@1")
 }
 
-/// An append carries the commit index, too (figure 2, leaderCommit): under load a follower applies what it has with the next append,
-/// and need not wait for a heartbeat.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// Each append carries the leader's commit index (figure 2, leaderCommit).
 ///
-/// Hint: `commit` in the message.
+/// So under load, a follower can apply its entries with the next append, and need not wait for a
+/// heartbeat.
+///
+/// Hint: set `commit` in the message.
 fn an_append_tells_what_is_committed(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 3, 4)?;
-    let why = "all of its four entries are committed, and another one was proposed";
+    let why = "all its four entries are committed, and another one was proposed";
     let sent = node.offer(b"some data")?;
     for to in [2, 3] {
         expect::some(&sent, &format!("an append of 5@1 to n{to} with commit 4"), why, |m| {
@@ -179,17 +197,20 @@ fn an_append_tells_what_is_committed(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A heartbeat carries the commit index, so that a follower learns of it when the append that said so was lost. But to
-/// each only as far as its log is known to agree: behind that it may have entries of another leader.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// A heartbeat carries the smaller of the commit index and the follower's match index.
 ///
-/// Hint: the smaller of `committed` and the follower's match index.
+/// So a follower learns the commit index even if the append with it was lost. After its match
+/// index, a follower may have entries of another leader.
+///
+/// Hint: take the smaller of `committed` and the follower's match index.
 fn a_heartbeat_tells_each_what_it_can_believe(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 1]).term(1))?;
     node.campaign()?;
     node.tell(vote(3, 1, 2, true))?;
     node.tell(accepted(2, 1, 2, 4))?;
-    let why = "n2 has acknowledged all four entries, and n3 nothing yet";
+    let why = "n2 has acknowledged all four entries, and n3 none yet";
     expect::commit(&mut node, 4, why)?;
     let sent = node.ticks(5)?;
     for (to, commit) in [(2, 4), (3, 0)] {
@@ -200,10 +221,15 @@ fn a_heartbeat_tells_each_what_it_can_believe(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A refusal names an entry of the other log and its term. Entries of larger terms cannot be in that log, so the leader goes back
-/// behind all of them at once, and no further: what it sends again costs time, too. A refusal without a term (0) says the place only.
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+/// After a refusal, the next append starts after the last entry that can be in both logs.
 ///
-/// Hint: `find_conflict_by_term` from the hint on, in the leader's own log; the next append goes behind what it returns.
+/// A refusal names an entry of the follower's log and its term. Entries of larger terms cannot be
+/// in that log, so the leader skips them all at once. It goes back no further, because sending
+/// entries again costs time. With term 0, only the index of the hint is known.
+///
+/// Hint: call `find_conflict_by_term` with the hint on the leader's own log. The next append starts
+/// after the result.
 fn a_refused_leader_skips_what_the_other_log_cannot_have(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let log = [1, 1, 1, 3, 3, 3, 5];
@@ -215,7 +241,7 @@ fn a_refused_leader_skips_what_the_other_log_cannot_have(run: &mut World) -> Out
         node.tell(vote(3, 1, 6, true))?;
         let m = refused(2, 1, 6, 7, hint);
         let why = format!(
-            "its log is {}, and n2 refused what goes behind 7@5: {}",
+            "its log is {}, and n2 refused an append after 7@5: {}",
             notation::log(&log),
             notation::message(&m)
         );
@@ -223,7 +249,7 @@ fn a_refused_leader_skips_what_the_other_log_cannot_have(run: &mut World) -> Out
         let next = expect::one(&sent, MessageType::MsgAppend, &why)?;
         expect::that(
             (next.index, next.log_term) == base,
-            format!("the next append should go behind {}", notation::at(base.0, base.1)),
+            format!("the next append should start after {}", notation::at(base.0, base.1)),
             &why,
             notation::message(next),
         )?;
@@ -231,13 +257,16 @@ fn a_refused_leader_skips_what_the_other_log_cannot_have(run: &mut World) -> Out
     Ok(())
 }
 
-/// A refusal that arrives twice, late, or with numbers that make no sense, costs time and nothing else:
-/// next stays at least 1, match stays, and the follower is served on.
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+/// Late, repeated or invalid refusals do not change the match index, and the follower still gets
+/// all entries.
 ///
-/// Hint: unsigned numbers below zero are very large. Is this refusal an answer to what was sent last?
+/// The next index always stays at least 1.
+///
+/// Hint: an unsigned subtraction must not go below zero. Does this refusal answer the last append?
 fn late_refusals_do_no_harm(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = leader(&lab, 3, 4)?;
+    let (mut node, mut peers) = leader(&lab, 3, 4)?;
     for round in 0..3 {
         for base in [0, 1, 3, 4, 5] {
             for hint in [(0, 0), (1, 1), (3, 1), (4, 1)] {
@@ -247,9 +276,9 @@ fn late_refusals_do_no_harm(run: &mut World) -> Outcome {
                     status.progress.iter().find(|(id, _, _)| *id == 2).copied().unwrap_or_default();
                 expect::that(
                     matched == 4 && (1..=6).contains(&next),
-                    "a late refusal spoils what the leader knows",
+                    "a late refusal damages the leader's progress of a follower",
                     format!(
-                        "n2 had acknowledged 4 of 4, then came a refusal of {base} with hint {}",
+                        "n2 had acknowledged all 4 entries, then a refusal of {base} with hint {} arrived",
                         notation::at(hint.0, hint.1)
                     ),
                     format!("match is {matched}, next is {next} (round {round})"),
@@ -258,51 +287,53 @@ fn late_refusals_do_no_harm(run: &mut World) -> Outcome {
         }
     }
     let sent = node.offer(b"some data")?;
-    puppets.talk(&mut node, sent)?;
-    puppets.beats(&mut node, 4)?;
-    let why = "after late refusals a proposal was made, and all answered as they should";
+    peers.talk(&mut node, sent)?;
+    peers.beats(&mut node, 4)?;
+    let why = "after late refusals, a proposal was made, and all followers answered correctly";
     expect_match(&mut node, 2, 5, why)?;
     expect::commit(&mut node, 5, why)?;
-    // The same at the very beginning of a log, where there is nothing to go back to.
+    // The same at the start of a log, where the leader cannot go back any further.
     let mut node = lab.node(Setup::new(1, 3))?;
     node.campaign()?;
     node.tell(vote(3, 1, 1, true))?;
     for _ in 0..5 {
         node.tell(refused(2, 1, 1, 0, (0, 0)))?;
     }
-    let mut puppets = Puppets::new(&[2, 3]);
-    puppets.beats(&mut node, 4)?;
+    let mut peers = ScriptedPeers::new(&[2, 3]);
+    peers.beats(&mut node, 4)?;
     expect_match(
         &mut node,
         2,
         1,
-        "n2 refused an append at 0 five times, then all answered as they should",
+        "n2 refused an append after index 0 five times, then all followers answered correctly",
     )
 }
 
-/// "The leader handles inconsistencies by forcing the followers' logs to duplicate its own" (section 5.3):
-/// it goes back until the logs agree, then sends what comes after.
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+/// A follower that is far behind gets the complete log of the leader (section 5.3).
 ///
-/// Hint: on a refusal, lower `next` and send again; on an acknowledgement, raise it.
+/// The leader goes back until the logs agree, then sends all later entries.
+///
+/// Hint: on a refusal, lower `next` and send again. On an acknowledgement, raise it.
 fn a_follower_far_behind_is_brought_in_line(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for log in [&[1, 1, 1, 1, 1, 1, 1, 1][..], &[1, 2, 3, 4, 5, 6], &[4; 12]] {
         let mut node = lab.node(Setup::new(1, 3).log(log))?;
-        let mut puppets = Puppets::new(&[2, 3]);
-        puppets.elect(&mut node)?;
-        puppets.beats(&mut node, 20)?;
+        let mut peers = ScriptedPeers::new(&[2, 3]);
+        peers.elect(&mut node)?;
+        peers.beats(&mut node, 20)?;
         let last = log.len() as u64 + 1;
         let why = format!(
-            "its log is {}, n2 and n3 have nothing, and twenty heartbeats went by",
+            "its log is {}, n2 and n3 had no entries, and twenty heartbeat intervals have passed",
             notation::log(log)
         );
         for id in [2, 3] {
             expect_match(&mut node, id, last, &why)?;
             expect::that(
-                puppets.last(id) == last,
-                "a follower does not get the leader's log",
+                peers.last(id) == last,
+                "a follower did not get the leader's log",
                 &why,
-                format!("n{id} has entries up to {}", puppets.last(id)),
+                format!("n{id} has entries up to {}", peers.last(id)),
             )?;
         }
         expect::commit(&mut node, last, &why)?;
@@ -310,12 +341,13 @@ fn a_follower_far_behind_is_brought_in_line(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// "When rejecting an AppendEntries request, the follower can include the term of the conflicting entry and
-/// the first index it stores for that term": the leader then skips a term at a time, not an entry
-/// (section 5.3). Here a follower that was cut off has 200 entries that must go.
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+/// A leader skips conflicting entries a term at a time, not one by one (section 5.3).
 ///
-/// Hint: on a refusal, the largest index at which both may agree: whatever has a later term there, on
-/// either side, cannot match.
+/// Here, a follower that was cut off has 200 entries that must be replaced.
+///
+/// Hint: on a refusal, find the largest index at which both logs may agree. An entry with a later
+/// term, in either log, cannot match.
 fn a_long_conflict_is_skipped_in_few_steps(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let tail = |term: u64| -> Vec<u64> { [vec![1; 20], vec![term; 200]].concat() };
@@ -332,7 +364,7 @@ fn a_long_conflict_is_skipped_in_few_steps(run: &mut World) -> Outcome {
         let appends = net
             .sent
             .iter()
-            .filter(|mail| mail.msg.to == 2 && mail.kind() == MessageType::MsgAppend)
+            .filter(|packet| packet.msg.to == 2 && packet.kind() == MessageType::MsgAppend)
             .count();
         let log = [leader_log, vec![7]].concat();
         let why = format!(
@@ -343,35 +375,38 @@ fn a_long_conflict_is_skipped_in_few_steps(run: &mut World) -> Outcome {
             appends <= 30,
             "the leader goes back one entry at a time",
             why,
-            format!("{appends} appends were sent until the logs agreed"),
+            format!("the leader sent {appends} appends until the logs agreed"),
         )?;
     }
     Ok(())
 }
 
-/// A transport that cannot reach a follower says so. Appends under way are lost then; the leader finds out
-/// where the follower stands, and goes on.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// A follower that was reported as unreachable gets all missing entries when it is back.
 ///
-/// Hint: go back to probing: `next` is `match + 1`.
+/// The transport reports that it cannot reach a follower. Unanswered appends are then lost. The
+/// leader finds out where the logs agree, and continues from there.
+///
+/// Hint: go back to `Probe`, where `next` is `match + 1`.
 fn an_unreachable_follower_is_served_again(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let (mut node, mut puppets) = leader(&lab, 3, 2)?;
-    puppets.only(&[3]);
+    let (mut node, mut peers) = leader(&lab, 3, 2)?;
+    peers.only(&[3]);
     for _ in 0..5 {
         let sent = node.offer(b"some data")?;
-        puppets.talk(&mut node, sent)?;
+        peers.talk(&mut node, sent)?;
     }
     let _ = node.order(Input::ReportUnreachable(2))?;
     node.settle()?;
-    puppets.only(&[2, 3]);
-    puppets.beats(&mut node, 4)?;
-    let why = "n2 was unreachable while five entries were sent, and is back for four heartbeats";
+    peers.only(&[2, 3]);
+    peers.beats(&mut node, 4)?;
+    let why = "n2 was unreachable while five entries were sent, and has been back for four heartbeat intervals";
     expect_match(&mut node, 2, 7, why)?;
     node.tell(message(MessageType::MsgHeartbeatResponse, 2, 1, 1))?;
     expect::that(
-        puppets.last(2) == 7,
-        "a follower that is back gets no entries",
+        peers.last(2) == 7,
+        "a follower that is reachable again got no entries",
         why,
-        format!("n2 has {}", puppets.last(2)),
+        format!("the last index of n2 is {}", peers.last(2)),
     )
 }

@@ -1,12 +1,13 @@
-//! A leader and its followers (section 5.3): it appends, it sends, it counts.
+//! A leader and its followers (section 5.3): the leader appends entries, sends them, and counts
+//! their copies.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail;
+use crate::messages;
 use crate::notation;
 use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Puppets, Setup, World, expect};
+use crate::world::{Lab, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("replicate.rs":
@@ -21,17 +22,20 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A leader adds an empty entry of its own term at the start of its term (section 8), and sends it: only
-/// entries of its own term can be committed by counting, and everything before is committed with it.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// A new leader appends an empty entry of its own term and sends it to all followers (section 8).
 ///
-/// Hint: `become_leader` appends an entry without data; then broadcast.
+/// Only entries of its own term can be committed by counting copies. All earlier entries are
+/// committed with them.
+///
+/// Hint: `open_term` appends an entry without data.
 fn a_new_leader_opens_its_term_with_an_empty_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (log, term) in [(&[][..], 1), (&[1, 1, 2], 3)] {
         let setup = Setup::new(1, 3).log(log);
-        let mut puppets = Puppets::like(&setup, &[2, 3]);
+        let mut peers = ScriptedPeers::like(&setup, &[2, 3]);
         let mut node = lab.node(setup)?;
-        let sent = puppets.elect(&mut node)?;
+        let sent = peers.elect(&mut node)?;
         let why = format!("its log was {}, and it was elected in term {term}", notation::log(log));
         let last = log.len() as u64 + 1;
         expect::log(&mut node, &[log, &[term]].concat(), &why)?;
@@ -56,21 +60,23 @@ fn a_new_leader_opens_its_term_with_an_empty_entry(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// "The leader appends the command to its log as a new entry, then issues AppendEntries RPCs in parallel
-/// to each of the other servers", with index and term of the entry before it (section 5.3). Nobody has
-/// acknowledged it yet, so it is not committed.
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+/// A leader appends a proposal to its log and sends it to all followers, with index and term of the
+/// entry before it (section 5.3).
 ///
-/// Hint: give the entry the next index and your term; append; broadcast.
+/// No follower has acknowledged it yet, so it is not committed.
+///
+/// Hint: give the entry the next index and your term, and append it. The next Ready sends it.
 fn a_proposal_is_appended_and_sent(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let mut puppets = Puppets::new(&[2, 3]);
+    let mut peers = ScriptedPeers::new(&[2, 3]);
     let mut node = lab.node(Setup::new(1, 3))?;
-    puppets.elect(&mut node)?;
-    puppets.beats(&mut node, 2)?;
+    peers.elect(&mut node)?;
+    peers.beats(&mut node, 2)?;
     let mut sent = node.offer(b"some data")?;
-    // A leader may wait for the next heartbeat, or its answer.
-    sent.extend(puppets.beats(&mut node, 1)?);
-    let why = "it leads n2 and n3 in term 1, its log was [1@1], and \"some data\" was proposed";
+    // A leader may send the entry only with the next heartbeat, or after its answer.
+    sent.extend(peers.beats(&mut node, 1)?);
+    let why = "it leads n2 and n3 in term 1 with the log [1@1], and \"some data\" was proposed";
     expect::log(&mut node, &[1, 1], why)?;
     for to in [2, 3] {
         let m = expect::some(&sent, &format!("an Append with 2@1 to n{to}"), why, |m| {
@@ -84,7 +90,7 @@ fn a_proposal_is_appended_and_sent(run: &mut World) -> Outcome {
                 && m.index + 1 == first
                 && m.log_term == base
                 && m.term == 1,
-            "an append does not name what comes before its entries, or carries something else",
+            "an append has the wrong base, term or data",
             why,
             format!("{}, data {}", notation::message(m), sim::failure::show(&at.data)),
         )?;
@@ -92,10 +98,12 @@ fn a_proposal_is_appended_and_sent(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// "A log entry is committed once the leader that created the entry has replicated it on a majority of the
-/// servers" (section 5.3); the leader then applies it.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// An entry of the leader's term is committed as soon as a majority has stored it, and the leader
+/// then applies it (section 5.3).
 ///
-/// Hint: sort the match indexes, your own among them: which one have more than half reached?
+/// Hint: sort the match indexes of all voters, including your own. What is the highest index that
+/// more than half of them have reached?
 fn an_entry_on_a_majority_is_committed(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [(u64, &[u64], bool); 11] = [
@@ -112,22 +120,22 @@ fn an_entry_on_a_majority_is_committed(run: &mut World) -> Outcome {
         (5, &[2, 3, 4, 5], true),
     ];
     for (size, storing, committed) in rows {
-        let mut puppets = Puppets::new(&(2..=size).collect::<Vec<_>>());
+        let mut peers = ScriptedPeers::new(&(2..=size).collect::<Vec<_>>());
         let mut node = lab.node(Setup::new(1, size))?;
-        puppets.elect(&mut node)?;
-        puppets.beats(&mut node, 2)?;
-        expect::commit(&mut node, 1, "all stored the first entry of its term")?;
-        puppets.only(storing);
+        peers.elect(&mut node)?;
+        peers.beats(&mut node, 2)?;
+        expect::commit(&mut node, 1, "all nodes stored the first entry of its term")?;
+        peers.only(storing);
         let sent = node.offer(b"some data")?;
-        puppets.talk(&mut node, sent)?;
-        puppets.beats(&mut node, 2)?;
-        let why = format!("of {size} voters, the leader n1 and {storing:?} have stored 2@1");
+        peers.talk(&mut node, sent)?;
+        peers.beats(&mut node, 2)?;
+        let why = format!("the leader n1 and {storing:?} of {size} voters have stored 2@1");
         expect::commit(&mut node, if committed { 2 } else { 1 }, &why)?;
         let seen: Vec<u64> = node.executed.iter().map(|entry| entry.index).collect();
         let expected: &[u64] = if committed { &[1, 2] } else { &[1] };
         expect::that(
             seen == expected,
-            "the leader does not apply what it committed",
+            "the leader did not apply exactly the committed entries",
             why,
             format!("it applied {seen:?}"),
         )?;
@@ -135,9 +143,10 @@ fn an_entry_on_a_majority_is_committed(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A group of one commits what it has on disk.
+// graded: 2AB after 2AB.maybe_commit, chapter-2ab.md#replication
+/// In a group of one, an entry is committed as soon as it is on the node's disk.
 ///
-/// Hint: look at the commit index again when your own write is durable.
+/// Hint: check the commit index again when your own write is durable.
 fn a_lone_node_commits_by_itself(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1))?;
@@ -148,35 +157,38 @@ fn a_lone_node_commits_by_itself(run: &mut World) -> Outcome {
     let data: Vec<&[u8]> = node.executed.iter().map(|entry| &entry.data[..]).collect();
     expect::that(
         data == [&b""[..], b"one", b"two"],
-        "a lone node does not apply what it committed",
+        "the only node of a group did not apply its committed entries",
         "it was elected, and \"one\" and \"two\" were proposed",
         format!("it applied {}", notation::entries(&node.executed)),
     )
 }
 
-/// When a leader commits an entry, it commits all that precede it, including entries created by previous
-/// leaders (section 5.3), and applies them in log order.
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+/// When a leader commits an entry, it also commits all earlier entries, including those of earlier
+/// leaders (section 5.3).
 ///
-/// Hint: the commit index is one number; everything up to it is handed out.
+/// It applies them in log order.
+///
+/// Hint: the commit index is one number. All entries up to it are handed out.
 fn committing_an_entry_commits_all_before_it(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for log in [&[][..], &[2], &[1, 2], &[1], &[1, 1, 2, 2]] {
         let setup = Setup::new(1, 3).log(log).term(2);
-        let mut puppets = Puppets::new(&[2, 3]);
+        let mut peers = ScriptedPeers::new(&[2, 3]);
         let mut node = lab.node(setup)?;
-        puppets.elect(&mut node)?;
+        peers.elect(&mut node)?;
         let sent = node.offer(b"some data")?;
-        puppets.talk(&mut node, sent)?;
-        puppets.beats(&mut node, 3)?;
+        peers.talk(&mut node, sent)?;
+        peers.beats(&mut node, 3)?;
         let why = format!(
-            "its log was {}, it leads term 3, and all stored a proposal",
+            "its log was {}, it leads term 3, and all nodes stored a proposal",
             notation::log(log)
         );
         expect::commit(&mut node, log.len() as u64 + 2, &why)?;
         let seen: Vec<u64> = node.executed.iter().map(|entry| entry.term).collect();
         expect::that(
             seen == [log, &[3, 3]].concat(),
-            "the leader does not apply everything up to the commit index",
+            "the leader did not apply all entries up to the commit index",
             why,
             format!("it applied {}", notation::entries(&node.executed)),
         )?;
@@ -184,64 +196,68 @@ fn committing_an_entry_commits_all_before_it(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// "The leader keeps track of the highest index it knows to be committed, and it includes that index in
-/// future AppendEntries RPCs (including heartbeats) so that the other servers eventually find out"
-/// (section 5.3).
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// Followers learn the commit index from the leader's later appends and heartbeats (section 5.3).
 ///
-/// Hint: a heartbeat tells a follower no more than what it is known to have.
+/// Hint: the commit index in a heartbeat is never larger than the follower's match index.
 fn the_commit_index_reaches_the_followers(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let mut puppets = Puppets::new(&[2, 3]);
+    let mut peers = ScriptedPeers::new(&[2, 3]);
     let mut node = lab.node(Setup::new(1, 3))?;
-    puppets.elect(&mut node)?;
+    peers.elect(&mut node)?;
     for data in [b"one", b"two"] {
         let sent = node.offer(data)?;
-        puppets.talk(&mut node, sent)?;
+        peers.talk(&mut node, sent)?;
     }
-    puppets.beats(&mut node, 3)?;
+    peers.beats(&mut node, 3)?;
     for id in [2, 3] {
         expect::that(
-            puppets.commit(id) == 3,
-            "a follower never learns what is committed",
-            "all three nodes have stored 3 entries, and three heartbeat intervals went by",
-            format!("the messages to n{id} told it that {} is committed", puppets.commit(id)),
+            peers.commit(id) == 3,
+            "a follower did not learn the commit index",
+            "all three nodes have stored 3 entries, and three heartbeat intervals have passed",
+            format!("the highest commit index in the messages to n{id} is {}", peers.commit(id)),
         )?;
     }
     Ok(())
 }
 
-/// Only log entries from the leader's current term are committed by counting replicas (section 5.4.2). An
-/// entry of an earlier term may be on a majority and still be overwritten: that is figure 8.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// A leader commits only entries of its own term by counting copies (section 5.4.2).
 ///
-/// Hint: before you move the commit index, look at the term of the entry that it would move to.
+/// Figure 8 shows the reason: a majority may have an entry of an earlier term, and it can still be
+/// overwritten.
+///
+/// Hint: before you move the commit index, check the term of the entry at the new index.
 fn a_leader_commits_by_counting_only_entries_of_its_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (answered, expected) in [(1, 0), (2, 0), (3, 3)] {
         let setup = Setup::new(1, 2).log(&[1, 2]).term(2);
         let mut node = lab.node(setup)?;
         node.campaign()?;
-        node.tell(mail::vote(2, 1, 3, true))?;
+        node.tell(messages::vote(2, 1, 3, true))?;
         expect::role(&mut node, Role::Leader, 3, "n2 granted its vote")?;
         node.offer(b"some data")?;
         let why = format!(
-            "of two voters, the leader of term 3 has [1@1 2@2 3..4@3]; n2 acknowledged up to {answered}"
+            "the leader of term 3 has [1@1 2@2 3..4@3]; n2, the only other voter, acknowledged up to {answered}"
         );
-        node.tell(mail::accepted(2, 1, 3, answered))?;
+        node.tell(messages::accepted(2, 1, 3, answered))?;
         expect::commit(&mut node, expected, &why)?;
     }
     Ok(())
 }
-/// A leader counts itself as a follower that is always up to date: its own match is the last entry that is
-/// durable on its own disk, its own next comes after it.
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+/// A leader's match index for itself is the last entry that is durable on its own disk.
+///
+/// Its next index for itself is higher.
 ///
 /// Hint: update your own progress when your write is durable.
 fn a_leader_knows_its_own_progress(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let mut puppets = Puppets::new(&[2, 3]);
+    let mut peers = ScriptedPeers::new(&[2, 3]);
     let mut node = lab.node(Setup::new(1, 3))?;
-    puppets.elect(&mut node)?;
+    peers.elect(&mut node)?;
     for last in 1..=5 {
-        let why = format!("it leads, and its disk holds everything up to {last}");
+        let why = format!("it leads, and its disk holds all entries up to {last}");
         expect::status(&mut node, &format!("at match {last} for itself"), &why, |s| {
             let own = s.progress.iter().find(|(id, _, _)| *id == 1);
             s.last_index == last

@@ -1,11 +1,11 @@
-//! One step at a time: what each part of replication does by itself.
+//! One step at a time: the effect of each part of replication.
 
 use prost::Message as _;
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{append, entries, vote};
+use crate::messages::{append, entries, vote};
 use crate::notation;
 use crate::protocol::{Input, RaftNode};
 use crate::world::{Lab, Node, Setup, World, expect};
@@ -22,21 +22,25 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A log, the entry that an append goes behind, the terms of the append's entries, and how the log ends then.
+/// A log, the base of an append, the terms of its entries, and the last entry of the log
+/// afterwards.
 type Row = (&'static [u64], (u64, u64), &'static [u64], (u64, u64));
 
-/// The entry that an append goes behind, and the terms of the append's entries.
+/// The base of an append, and the terms of its entries.
 type Append = ((u64, u64), &'static [u64]);
 
-/// Says it, and takes no Ready.
+/// Sends an input without taking a Ready.
 fn only_say(node: &mut Node, input: Input) -> Outcome {
     node.order(input).map(drop)
 }
 
-/// An append that goes behind an entry which was committed here long ago is a late one. To refuse it would send
-/// the leader back for nothing: what is committed agrees with every leader's log.
+// graded: 2AB after 2AB.handle_append, chapter-2ab.md#the-log
+/// A follower accepts an append that starts before its commit index.
 ///
-/// Hint: answer with your commit index, before you look into the log.
+/// Such an append is late. The committed entries agree with every leader's log, so a refusal would
+/// make the leader go back unnecessarily.
+///
+/// Hint: answer with your commit index before you look at the log.
 fn a_late_append_is_not_refused(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 1]).term(1).applied(2))?;
@@ -47,16 +51,19 @@ fn a_late_append_is_not_refused(run: &mut World) -> Outcome {
     let answer = expect::one(&sent, MessageType::MsgAppendResponse, &why)?;
     expect::that(
         !answer.reject && (1..=3).contains(&answer.index),
-        "a late append is refused",
+        "a late append was refused",
         why,
         notation::message(answer),
     )
 }
 
-/// A late or doubled append holds less than the log does. It takes nothing away: the leader may have counted
-/// what comes behind it.
+// graded: 2AB after 2AB.maybe_append, chapter-2ab.md#the-log
+/// An append whose entries are all in the log changes nothing and is acknowledged.
 ///
-/// Hint: figure 2, AppendEntries 3: delete only from an entry on that *conflicts*.
+/// A late or duplicated append may end before the log does. The leader may have counted the later
+/// entries, so they must stay.
+///
+/// Hint: figure 2, AppendEntries 3: delete entries only from the first one that *conflicts*.
 fn an_append_of_what_is_there_changes_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 1]).term(1))?;
@@ -66,16 +73,20 @@ fn an_append_of_what_is_there_changes_nothing(run: &mut World) -> Outcome {
     let answer = expect::one(&sent, MessageType::MsgAppendResponse, &why)?;
     expect::that(
         !answer.reject && (2..=3).contains(&answer.index),
-        "an append of entries that are there is not acknowledged",
+        "an append of existing entries was not acknowledged",
         &why,
         notation::message(answer),
     )?;
     expect::log(&mut node, &[1, 1, 1], &why)
 }
 
-/// What a leader sends is part of the log as soon as it is taken; writing it is the next Ready's.
+// graded: 2AB after 2AB.replace_after, chapter-2ab.md#the-log
+/// New entries are part of a follower's log as soon as the append is handled, before they are on
+/// disk.
 ///
-/// Hint: the unstable part of the log.
+/// The next Ready hands them out to be written.
+///
+/// Hint: put them into the unstable part of the log.
 fn entries_stand_in_the_log_before_they_are_written(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [Row; 3] = [
@@ -95,13 +106,18 @@ fn entries_stand_in_the_log_before_they_are_written(run: &mut World) -> Outcome 
     Ok(())
 }
 
-/// A conflict is a conflict wherever it lies: among entries that no Ready has handed out, or on their border with the disk. A
-/// leader follows the next one here faster than anything is written.
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log
+/// Conflicting entries are replaced even if they are not on disk yet.
 ///
-/// Hint: the unstable part keeps what comes before the conflict, and the term before its first entry is that entry's neighbour's.
+/// They may be among the entries that no Ready has handed out, or at their border with the stored
+/// log. Here, one leader follows another before anything is written.
+///
+/// Hint: the unstable part keeps its entries before the conflict. `base_term` is the term of the
+/// entry before `offset`.
 fn what_is_not_written_yet_is_replaced_all_the_same(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    // The log on disk; base and terms of two appends, the first of term 2, the second of term 3; the log afterwards.
+    // The log on disk; base and terms of two appends, the first from term 2, the second from term
+    // 3; the log afterwards.
     let rows: [(&[u64], Append, Append, &[u64]); 4] = [
         (&[1, 1], ((2, 1), &[2, 2, 2]), ((3, 2), &[3]), &[1, 1, 2, 3]),
         (&[1, 1], ((2, 1), &[2, 2, 2]), ((4, 2), &[3, 3]), &[1, 1, 2, 2, 3, 3]),
@@ -122,9 +138,11 @@ fn what_is_not_written_yet_is_replaced_all_the_same(run: &mut World) -> Outcome 
     Ok(())
 }
 
-/// A leader's first act is an empty entry of its own term (section 8); it waits for nobody to write it.
+// graded: 2AB after 2AB.open_term, chapter-2ab.md#replication
+/// A new leader has an empty entry of its own term in its log at once, before anything is written
+/// (section 8).
 ///
-/// Hint: `open_term`.
+/// Hint: see `open_term`.
 fn a_leader_has_an_entry_of_its_own_at_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1).log(&[1, 1]).term(4))?;
@@ -135,9 +153,10 @@ fn a_leader_has_an_entry_of_its_own_at_once(run: &mut World) -> Outcome {
     })
 }
 
-/// A proposal is in the leader's log when it was taken.
+// graded: 2AB after 2AB.propose, chapter-2ab.md#replication
+/// A proposal is in the leader's log as soon as the leader has accepted it.
 ///
-/// Hint: `propose` appends, and leaves the rest to the next Ready.
+/// Hint: `append_proposals` appends the entry and leaves the rest to the next Ready.
 fn a_proposal_stands_in_the_log_at_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1))?;
@@ -157,10 +176,12 @@ fn a_proposal_stands_in_the_log_at_once(run: &mut World) -> Outcome {
     })
 }
 
-/// The entry that opens a term goes to all others at once: it is the leader's first word, and commits what
-/// earlier terms have left.
+// graded: 2AB after 2AB.send_append, chapter-2ab.md#replication
+/// A new leader sends the first entry of its term to all other nodes at once.
 ///
-/// Hint: index and term of the entry before, the entry, the commit index.
+/// That entry commits the entries of earlier terms.
+///
+/// Hint: an append has index and term of the entry before, the entries, and the commit index.
 fn a_new_leader_sends_its_entry_to_all(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1]).term(1))?;

@@ -1,4 +1,4 @@
-//! Replication where everything goes wrong.
+//! Replication under random faults.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
@@ -18,51 +18,68 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// Three nodes, small delays, no fault: every proposal is committed, all logs are one.
+// graded: 2AB after 2AB.refused, seeds 12, chapter-2aa.md#storms
+/// Without faults, three nodes commit every proposal and have equal logs.
 ///
-/// Hint: when this fails, look for the smaller test of the same step first; the monitors name the rule.
+/// Hint: if this test fails, first look for a smaller test of the same step. The monitors name the
+/// broken rule.
 fn replicas_agree_in_peace(run: &mut World) -> Outcome {
     chaos::run(run, Plan::calm(3, 200)).map(drop)
 }
 
-/// Messages are lost, arrive twice, overtake each other, or come an election timeout late. Nothing in the
-/// paper needs more from a network (section 5.1: RPCs are retried, and idempotent).
+// graded: 2AB after 2AB.refused, seeds 12, chapter-2aa.md#storms
+/// All logs agree even if messages are lost, duplicated, reordered, or late by an election timeout.
 ///
-/// Hint: what does your code do with a message that it has seen before, or that is older than the last
-/// one of its kind?
+/// Raft needs nothing more from a network (section 5.1: RPCs are retried, and idempotent).
+///
+/// Hint: what does your code do with a message that it has seen before, or that is older than the
+/// last one of its kind?
 fn replicas_agree_over_a_network_that_loses_and_doubles(run: &mut World) -> Outcome {
     chaos::run(run, Plan::lossy(3, 300)).map(drop)
 }
 
-/// Three nodes on a bad network that also die and come back with what was durable, and links that go dead
-/// in one direction. Figure 3 must hold at every moment, and when all is healed the group lives.
+// graded: 2AB after 2AB.refused, seeds 12, chapter-2aa.md#storms
+/// The properties of figure 3 hold for three nodes at every moment, even with crashes and network
+/// partitions.
 ///
-/// Hint: the failure names a property of figure 3, and two facts that contradict each other.
+/// Nodes restart from their durable state, and links fail in one direction. After all faults are
+/// repaired, the group must work again.
+///
+/// Hint: the failure names a property of figure 3 and two facts that contradict each other.
 fn three_replicas_agree_in_a_storm(run: &mut World) -> Outcome {
     chaos::run(run, Plan::stormy(3, 600)).map(drop)
 }
 
-/// As for three nodes: with five, a majority can be made of other nodes each time.
+// graded: 2AB after 2AB.refused, seeds 12, chapter-2aa.md#storms
+/// The properties of figure 3 also hold for five nodes, where two majorities can differ in two
+/// nodes.
 ///
 /// Hint: the failure names a property of figure 3, and two facts that contradict each other.
 fn five_replicas_agree_in_a_storm(run: &mut World) -> Outcome {
     chaos::run(run, Plan::stormy(5, 400)).map(drop)
 }
 
-/// Leaders are cut off or killed every few ticks, often just after their election and with entries that
-/// only some followers have: the ground on which figure 8 grows.
+// graded: 2AB after 2AB.refused, seeds 12, chapter-2aa.md#storms
+/// All logs agree even if leaders are cut off or crash every few ticks.
 ///
-/// Hint: section 5.4.2: which entries may a leader commit by counting copies?
+/// This often happens just after their election, when only some followers have their entries.
+/// Figure 8 is such a case.
+///
+/// Hint: section 5.4.2. Which entries may a leader commit by counting copies?
 fn replicas_agree_although_leaders_keep_falling(run: &mut World) -> Outcome {
     let plan = Plan { faults: 12, proposals: 2, straggle: 8, ..Plan::stormy(5, 400) };
     chaos::run(run, plan).map(drop)
 }
 
-/// Reads are asked of any node at any time in a storm. One that is released sees at least everything that
-/// was committed anywhere when it was asked (section 8): a deposed leader does not know what it missed.
+// graded: 2AB after 2AB.read_index, seeds 12, chapter-2aa.md#storms
+/// A released read sees every entry that was committed on any node when the read was requested
+/// (section 8).
 ///
-/// Hint: a leader may release a read only after a majority has confirmed, later than the question, that it
-/// still leads; and only when an entry of its own term is committed.
+/// Under random faults, any node may get a read request at any time. A deposed leader does not know
+/// the entries that it missed.
+///
+/// Hint: a leader releases a read only after a majority has confirmed it, later than the request.
+/// It must also have committed an entry of its own term.
 fn reads_in_a_storm_never_see_the_past(run: &mut World) -> Outcome {
     chaos::run(run, Plan { reads: 3, ..Plan::stormy(3, 500) }).map(drop)
 }

@@ -1,10 +1,10 @@
-//! The election restriction (section 5.4.1): who lacks committed entries cannot win.
+//! The election restriction (section 5.4.1): a candidate that lacks committed entries cannot win.
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{append, entries};
+use crate::messages::{append, entries};
 use crate::notation::{self, at};
 use crate::protocol::RaftNode;
 use crate::world::{Lab, Setup, World, expect};
@@ -15,10 +15,11 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// The RequestVote RPC includes information about the candidate's log: index and term of its last entry
-/// (section 5.4.1), and goes to all others.
+// graded: 2AB after 2AB.maybe_persist, chapter-2aa.md#votes
+/// A candidate sends index and term of its last entry in the vote request to every other voter
+/// (section 5.4.1).
 ///
-/// Hint: `index` and `log_term` of the message.
+/// Hint: set `index` and `log_term` in the message.
 fn a_vote_request_names_the_last_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for log in [&[1][..], &[1, 2], &[1, 2, 2, 5]] {
@@ -27,7 +28,7 @@ fn a_vote_request_names_the_last_entry(run: &mut World) -> Outcome {
         node.tell(append(2, 1, term, (0, 0), entries(1, log)))?;
         let sent = node.ticks(2 * node.config().election_tick)?;
         let (index, log_term) = (log.len() as u64, term);
-        let why = format!("its log is {}, and its election timeout passed", notation::log(log));
+        let why = format!("its log is {}, and its election timeout has passed", notation::log(log));
         for to in [2, 3] {
             let expected = format!("a RequestVote with last={} to n{to}", at(index, log_term));
             expect::some(&sent, &expected, &why, |m| {

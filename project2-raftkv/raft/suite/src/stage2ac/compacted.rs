@@ -1,10 +1,11 @@
-//! A node whose log begins behind a snapshot: what a restart finds, before this node can send or take one.
+//! A node whose log begins after a snapshot. These tests need only the restart, not sending or
+//! installing snapshots.
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{append, entries, install, request_vote, snapshot};
+use crate::messages::{append, entries, install, request_vote, snapshot};
 use crate::notation;
 use crate::protocol::RaftNode;
 use crate::stage2c::install::last_is;
@@ -19,30 +20,32 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A node that comes back finds a snapshot and the entries behind it: it hands out what is committed behind
-/// the snapshot, and nothing before.
+// graded: 2AC after 2AC.on_persist, chapter-2ab.md#restarts
+/// A restarted node hands out the committed entries after its snapshot, and none before.
 ///
-/// Hint: `first_index` of the storage is the snapshot's index plus one.
+/// Hint: the storage's `first_index` is the snapshot's index plus one.
 fn a_restart_goes_on_after_its_snapshot(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).snapshot(2, 1, b"x").log(&[1, 2, 2]).commit(4);
     let mut node = lab.node(setup)?;
-    let why = "its disk holds a snapshot up to 2@1, [3@1 4..5@2] behind it, and commit index 4";
+    let why = "its disk holds a snapshot up to 2@1, [3@1 4..5@2] after it, and commit index 4";
     node.settle()?;
     last_is(&mut node, 5, 2, 4, why)?;
     let seen: Vec<u64> = node.executed.iter().map(|entry| entry.index).collect();
     expect::that(
         seen == [3, 4],
-        "a restart does not go on behind its snapshot",
+        "a restarted node did not hand out the entries after its snapshot",
         why,
         format!("it handed out {seen:?}"),
     )
 }
 
-/// A log of which everything is compacted still has a last index and term: votes depend on them (section
-/// 5.4.1).
+// graded: 2AC after 2AC.on_persist, chapter-2c.md#snapshots
+/// A log whose entries are all compacted still has a last index and a last term (section 5.4.1).
 ///
-/// Hint: they come from the snapshot then.
+/// Votes depend on them.
+///
+/// Hint: they come from the snapshot.
 fn an_empty_log_still_knows_its_last_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (last, expected) in
@@ -74,10 +77,14 @@ fn an_empty_log_still_knows_its_last_term(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// An append that was sent before the cut arrives after it: its entries are committed here, so they agree.
-/// It is acknowledged with the commit index, or what it names; it is no conflict, and no reason to panic.
+// graded: 2AC after 2AC.on_persist, chapter-2c.md#snapshots
+/// A node accepts a late append whose entries it has already committed and compacted.
 ///
-/// Hint: `m.index < committed` is answered before any term is looked up.
+/// The append was sent before the compaction. Its entries are committed, so both logs agree on
+/// them. The answer names the commit index or the end of the append. There is no conflict and no
+/// reason to panic.
+///
+/// Hint: answer if `m.index < committed`, before you look up any term.
 fn a_late_append_from_before_the_cut_is_acknowledged(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).snapshot(8, 2, b"x").log(&[2, 2]).commit(9))?;
@@ -85,14 +92,14 @@ fn a_late_append_from_before_the_cut_is_acknowledged(run: &mut World) -> Outcome
     for (base, count) in [((2, 1), 3), ((7, 2), 1), ((6, 2), 4), ((0, 0), 1), ((8, 2), 1)] {
         let m = append(2, 1, 2, base, entries(base.0 + 1, &vec![2; count]));
         let why = format!(
-            "its log is [9..10@2] after 8@2, 9 is committed, and late came {}",
+            "its log is [9..10@2] after 8@2, 9 is committed, and it got the late {}",
             notation::message(&m)
         );
         let sent = node.tell(m)?;
         let answer = expect::one(&sent, MessageType::MsgAppendResponse, &why)?;
         expect::that(
             !answer.reject && answer.index <= 10,
-            "a late append is refused, or acknowledged with too much",
+            "a late append was refused, or acknowledged beyond the end of the log",
             &why,
             notation::message(answer),
         )?;
@@ -102,9 +109,10 @@ fn a_late_append_from_before_the_cut_is_acknowledged(run: &mut World) -> Outcome
     Ok(())
 }
 
-/// What comes from an older term is nothing (section 5.1); a snapshot is no exception.
+// graded: 2AC after 2AC.on_persist, chapter-2aa.md#terms
+/// A node ignores the snapshot of an older term (section 5.1).
 ///
-/// Hint: older terms are dropped before anything else.
+/// Hint: ignore messages of older terms before you do anything else.
 fn a_snapshot_of_an_older_term_is_ignored(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1]).term(5))?;
@@ -112,11 +120,11 @@ fn a_snapshot_of_an_older_term_is_ignored(run: &mut World) -> Outcome {
     let why = format!("it is in term 5, and got {}", notation::message(&m));
     let sent = node.tell(m)?;
     last_is(&mut node, 1, 1, 0, &why)?;
-    let ok = sent.iter().all(|mail| mail.msg.reject || mail.msg.index == 0);
+    let ok = sent.iter().all(|packet| packet.msg.reject || packet.msg.index == 0);
     expect::that(
         ok,
-        "a snapshot of an older term is acknowledged",
+        "a snapshot of an older term was acknowledged",
         why,
-        crate::mail::show_all(&sent),
+        crate::messages::show_all(&sent),
     )
 }

@@ -1,13 +1,13 @@
-//! What may leave before a Ready is durable, and what must wait.
+//! Messages that may leave before a Ready is durable, and messages that must wait.
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{Mail, accepted, append, entries, request_vote, show_all, vote};
+use crate::messages::{Packet, accepted, append, entries, request_vote, show_all, vote};
 use crate::notation;
 use crate::protocol::{Input, RaftNode, Role};
-use crate::world::{Lab, Node, Puppets, Setup, Taken, World, expect};
+use crate::world::{Lab, Node, ScriptedPeers, Setup, Taken, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("contract.rs":
@@ -22,7 +22,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// Takes Readys without making any durable.
+/// Takes Readys without making them durable.
 fn take_all(node: &mut Node) -> Outcome<Vec<Taken>> {
     let mut all = Vec::new();
     while let Some(taken) = node.ready()? {
@@ -34,7 +34,7 @@ fn take_all(node: &mut Node) -> Outcome<Vec<Taken>> {
     Ok(all)
 }
 
-fn at_once(all: &[Taken]) -> Vec<Mail> {
+fn at_once(all: &[Taken]) -> Vec<Packet> {
     all.iter().flat_map(|taken| taken.messages.clone()).collect()
 }
 
@@ -50,16 +50,16 @@ fn waits_for_the_disk(
     let last = all.last().map_or(0, |taken| taken.number);
     let sent = node.persisted(last)?;
     let settled = [sent, node.settle()?].concat();
-    let found = settled.iter().find(|mail| mail.kind() == kind && !mail.msg.reject);
+    let found = settled.iter().find(|packet| packet.kind() == kind && !packet.msg.reject);
     expect::that(
         found.is_some(),
-        format!("{} never leaves", notation::kind(kind)),
+        format!("{} was never sent", notation::kind(kind)),
         format!("{why}; every Ready is durable"),
         format!("sent: {}", show_all(&settled)),
     )?;
     expect::that(
         on_disk(node),
-        format!("{} leaves, and what it promises is not on disk", notation::kind(kind)),
+        format!("{} was sent, but its promise is not on disk", notation::kind(kind)),
         why,
         format!(
             "its disk holds {}, {}",
@@ -69,10 +69,13 @@ fn waits_for_the_disk(
     )
 }
 
-/// A vote that is told and then forgotten in a crash can be given twice. So the answer waits in
-/// `persisted_messages` until the hard state with the vote is durable (figure 2).
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// A vote leaves a node only after it is durable (figure 2).
 ///
-/// Hint: a follower's messages are all of this kind.
+/// A vote that is sent and then forgotten in a crash could be given twice. So the answer waits in
+/// `persisted_messages` until the hard state with the vote is durable.
+///
+/// Hint: a new term or a new vote makes all messages of the Ready wait.
 fn a_vote_leaves_only_when_it_is_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -84,10 +87,13 @@ fn a_vote_leaves_only_when_it_is_durable(run: &mut World) -> Outcome {
     })
 }
 
-/// A candidate's own vote is a vote: if it asked, crashed, and forgot that it had voted for itself, it
-/// could vote for another candidate of the same term.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// A candidate's vote requests leave only after its own vote is durable.
 ///
-/// Hint: a candidate's messages wait as a follower's do.
+/// Otherwise, it could forget that vote in a crash, and then vote for another candidate of the same
+/// term.
+///
+/// Hint: a new term or a new vote makes all messages of the Ready wait.
 fn a_candidate_asks_only_when_its_own_vote_is_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -99,10 +105,13 @@ fn a_candidate_asks_only_when_its_own_vote_is_durable(run: &mut World) -> Outcom
     })
 }
 
-/// The leader counts an acknowledged entry as stored; so the acknowledgement waits until it is (figure 2:
-/// the log is persistent state).
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// An acknowledgement leaves a follower only after its entries are durable (figure 2: the log is
+/// persistent state).
 ///
-/// Hint: a follower's messages are all in `persisted_messages`.
+/// The leader counts acknowledged entries as stored.
+///
+/// Hint: a MsgAppendResponse always goes into `persisted_messages`.
 fn an_acknowledgement_leaves_only_when_it_is_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let kind = MessageType::MsgAppendResponse;
@@ -111,27 +120,30 @@ fn an_acknowledgement_leaves_only_when_it_is_durable(run: &mut World) -> Outcome
     waits_for_the_disk(&mut node, kind, "n2 sent it [1..2@1]", |node| {
         node.disk.durable().terms() == [1, 1]
     })?;
-    // The same append once more, while nothing is written: the old write is durable, so this may leave.
+    // Now an append that repeats an entry. Its first entry is already durable, but the
+    // acknowledgement still waits for the new one.
     node.deliver(&append(2, 1, 1, (1, 1), entries(2, &[1, 1])).into())?;
     waits_for_the_disk(&mut node, kind, "n2 sent it [2..3@1], and it had [1..2@1]", |node| {
         node.disk.durable().terms() == [1, 1, 1]
     })
 }
 
-/// A leader need not wait for its own disk to send its entries to the others: it "can write to its disk in
-/// parallel with replicating to the followers" (thesis 10.2.1). That halves the latency of a write.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// A leader sends new entries to its followers without waiting for its own disk (thesis 10.2.1).
 ///
-/// Hint: a leader's messages are in `messages`.
+/// All disks then write in parallel, which halves the latency of a write.
+///
+/// Hint: a leader's appends are in `messages`.
 fn a_leader_sends_before_its_own_write_is_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let mut puppets = Puppets::new(&[2, 3]);
+    let mut peers = ScriptedPeers::new(&[2, 3]);
     let mut node = lab.node(Setup::new(1, 3))?;
-    puppets.elect(&mut node)?;
-    puppets.beats(&mut node, 3)?;
+    peers.elect(&mut node)?;
+    peers.beats(&mut node, 3)?;
     let _ = node.propose(b"some data")?;
     let sent = at_once(&take_all(&mut node)?);
     for to in [2, 3] {
-        let why = "it leads, all have 1@1, and a proposal was made; nothing of it is durable yet";
+        let why = "it leads, all nodes have 1@1, and a proposal was made that is not durable yet";
         expect::some(&sent, &format!("an Append with 2@1 to n{to}"), why, |m| {
             m.to == to && m.entries.iter().any(|entry| entry.index == 2)
         })?;
@@ -139,17 +151,20 @@ fn a_leader_sends_before_its_own_write_is_durable(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A leader may send early, but it may not count early: its own copy makes part of a majority only when it
-/// is durable. Else an entry is committed that, after one crash, is on a minority.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// A leader counts its own copy of an entry only after that copy is durable.
+///
+/// It may send early, but not count early. Otherwise, one crash could leave a committed entry on a
+/// minority.
 ///
 /// Hint: your own `match` moves when the write is durable.
 fn a_leader_counts_itself_only_when_it_is_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (size, followers) in [(1, &[][..]), (3, &[2]), (5, &[2, 3])] {
-        let mut puppets = Puppets::new(&(2..=size).collect::<Vec<_>>());
+        let mut peers = ScriptedPeers::new(&(2..=size).collect::<Vec<_>>());
         let mut node = lab.node(Setup::new(1, size))?;
-        puppets.elect(&mut node)?;
-        puppets.beats(&mut node, 3)?;
+        peers.elect(&mut node)?;
+        peers.beats(&mut node, 3)?;
         let _ = node.propose(b"some data")?;
         let mut last = take_all(&mut node)?.last().map_or(0, |taken| taken.number);
         for from in followers {
@@ -157,7 +172,7 @@ fn a_leader_counts_itself_only_when_it_is_durable(run: &mut World) -> Outcome {
         }
         last = take_all(&mut node)?.last().map_or(last, |taken| taken.number);
         let why = format!(
-            "of {size} voters, {followers:?} have stored 2@1; the leader's own write is under way"
+            "{followers:?} of {size} voters have stored 2@1; the leader's own write is not finished"
         );
         expect::commit(&mut node, 1, &why)?;
         node.persisted(last)?;
@@ -165,16 +180,19 @@ fn a_leader_counts_itself_only_when_it_is_durable(run: &mut World) -> Outcome {
         expect::commit(
             &mut node,
             2,
-            &format!("of {size} voters, {followers:?} and the leader have stored 2@1"),
+            &format!("{followers:?} of {size} voters and the leader have stored 2@1"),
         )?;
     }
     Ok(())
 }
 
-/// An entry is applied only when it is durable in this node's own log, however many others have it: else
-/// the state machine is ahead of the log after a crash.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// A node applies an entry only after the entry is durable in its own log, even if all others have
+/// it.
 ///
-/// Hint: hand out up to the smaller of the commit index and what is durable here.
+/// Otherwise, its state machine could be ahead of its log after a crash.
+///
+/// Hint: hand out entries up to the smaller of the commit index and the last durable index.
 fn only_durable_entries_are_applied(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -185,7 +203,7 @@ fn only_durable_entries_are_applied(run: &mut World) -> Outcome {
     let early: Vec<u64> = all.iter().flat_map(|t| &t.committed).map(|e| e.index).collect();
     expect::that(
         early.is_empty(),
-        "entries are handed out to be applied before they are durable",
+        "entries were handed out to be applied before they were durable",
         why,
         format!("nothing is durable yet, and {early:?} were handed out"),
     )?;
@@ -195,28 +213,34 @@ fn only_durable_entries_are_applied(run: &mut World) -> Outcome {
     let seen: Vec<u64> = node.executed.iter().map(|entry| entry.index).collect();
     expect::that(
         seen == [1, 2, 3],
-        "committed entries are not handed out when they are durable",
+        "committed entries were not handed out after they became durable",
         why,
-        format!("everything is durable, and {seen:?} were handed out"),
+        format!("all entries are durable, and {seen:?} were handed out"),
     )
 }
 
-/// The commit index may be lost in a crash: it is found again from the leader. So a Ready with nothing else
-/// to write does not say `must_sync`, and costs no fsync.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// A Ready that stores only a new commit index does not set `must_sync`.
 ///
-/// Hint: `must_sync` is for entries, snapshots, term and vote.
+/// The commit index may be lost in a crash, because the leader sends it again. So such a Ready
+/// needs no fsync.
+///
+/// Hint: set `must_sync` for entries, snapshots, the term and the vote.
 fn a_commit_alone_needs_no_sync(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
     node.tell(append(2, 1, 1, (0, 0), entries(1, &[1, 1])))?;
     for commit in 1..=2 {
-        node.deliver(&crate::mail::heartbeat(2, 1, 1, commit).into())?;
+        node.deliver(&crate::messages::heartbeat(2, 1, 1, commit).into())?;
         for taken in take_all(&mut node)? {
             expect::that(
                 !taken.must_sync,
-                "a Ready that needs no fsync asks for one",
-                format!("n2 told it that {commit} is committed; its entries are durable"),
-                format!("Ready {} says `must_sync`, with {:?}", taken.number, taken.hard_state),
+                "a Ready that needs no fsync has `must_sync` set",
+                format!("n2 sent it the commit index {commit}; its entries are durable"),
+                format!(
+                    "Ready {} has `must_sync` set and contains {:?}",
+                    taken.number, taken.hard_state
+                ),
             )?;
             node.persisted(taken.number)?;
         }
@@ -226,23 +250,25 @@ fn a_commit_alone_needs_no_sync(run: &mut World) -> Outcome {
     let synced = take_all(&mut node)?.iter().any(|taken| taken.must_sync);
     expect::that(
         synced,
-        "a Ready with entries needs no fsync",
+        "a Ready with entries does not have `must_sync` set",
         "n2 sent it 3@1",
-        "no Ready says `must_sync`",
+        "no Ready has `must_sync` set",
     )?;
     let mut node = lab.node(Setup::new(1, 3).term(3))?;
     node.deliver(&request_vote(2, 1, 3, (0, 0)).into())?;
     let synced = take_all(&mut node)?.iter().any(|taken| taken.must_sync);
     expect::that(
         synced,
-        "a Ready with a vote needs no fsync",
-        "n2 asked for its vote in term 3, in which it was already",
-        "no Ready says `must_sync`",
+        "a Ready with a new vote does not have `must_sync` set",
+        "it was already in term 3, and n2 asked for its vote in that term",
+        "no Ready has `must_sync` set",
     )
 }
 
-/// A crash between a Ready and the disk loses all that this Ready says; none of its messages has left, so
-/// nobody misses it.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// After a crash, a node has nothing from a Ready that was not durable, and can still be elected.
+///
+/// None of the Ready's waiting messages has left, so no other node depends on the lost data.
 ///
 /// Hint: this is why messages wait.
 fn a_crash_before_the_write_forgets_all_of_it(run: &mut World) -> Outcome {
@@ -254,7 +280,7 @@ fn a_crash_before_the_write_forgets_all_of_it(run: &mut World) -> Outcome {
     take_all(&mut node)?;
     node.crash()?;
     let why =
-        "it got an append in term 2 and a vote request in term 3; both Readys were lost in a crash";
+        "it got an append in term 2 and a vote request in term 3; it lost both Readys in a crash";
     expect::role(&mut node, Role::Follower, 1, why)?;
     expect::log(&mut node, &[1], why)?;
     node.tell(request_vote(2, 1, 3, (9, 2)))?;

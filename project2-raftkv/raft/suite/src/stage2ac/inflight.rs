@@ -1,13 +1,13 @@
-//! Several Readys under way: a disk takes its time, and the world goes on.
+//! Several unfinished Readys: a disk is slow, and new inputs arrive in the meantime.
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{accepted, append, entries, heartbeat, request_vote};
+use crate::messages::{accepted, append, entries, heartbeat, request_vote};
 use crate::notation;
 use crate::protocol::RaftNode;
-use crate::world::{Lab, Node, Puppets, Setup, World, expect};
+use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("inflight.rs":
@@ -26,52 +26,51 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-fn leader<'l>(lab: &'l Lab<'l>, size: u64) -> Outcome<(Node<'l>, Puppets)> {
-    let mut puppets = Puppets::new(&(2..=size).collect::<Vec<_>>());
+fn leader<'l>(lab: &'l Lab<'l>, size: u64) -> Outcome<(Node<'l>, ScriptedPeers)> {
+    let mut peers = ScriptedPeers::new(&(2..=size).collect::<Vec<_>>());
     let mut node = lab.node(Setup::new(1, size))?;
-    puppets.elect(&mut node)?;
-    puppets.beats(&mut node, 3)?;
-    Ok((node, puppets))
+    peers.elect(&mut node)?;
+    peers.beats(&mut node, 3)?;
+    Ok((node, peers))
 }
 
-/// Takes the one Ready that must be there, and stores it; its number.
+/// Takes and stores the Ready that must be there, and returns its number.
 fn take(node: &mut Node, why: &str) -> Outcome<u64> {
     let number = take_only(node, why)?;
     node.advance()?;
     Ok(number)
 }
 
-/// Takes the one Ready that must be there; its number.
+/// Takes the Ready that must be there, and returns its number.
 fn take_only(node: &mut Node, why: &str) -> Outcome<u64> {
     let taken = node.take()?;
     expect::that(
         taken.is_some(),
         "there is no Ready",
         why,
-        "something has happened that must be written",
+        "there are changes that must be written",
     )?;
     Ok(taken.map_or(0, |taken| taken.number))
 }
 
-/// The durable log must have these terms.
+/// Checks that the durable log has these terms.
 fn on_disk(node: &Node, terms: &[u64], why: &str) -> Outcome {
     let image = node.disk.durable();
     expect::that(
         image.terms() == terms,
-        format!("the log on n{}'s disk is not as it must be", node.id),
+        format!("the log on n{}'s disk is wrong", node.id),
         format!("{why}: expected {}", notation::log(terms)),
-        format!(
-            "everything is durable now, and its disk holds {}",
-            notation::entries(&image.entries)
-        ),
+        format!("all writes are durable, and its disk holds {}", notation::entries(&image.entries)),
     )
 }
 
-/// Between taking a Ready and advancing it the driver writes, and the world goes on: new entries come. They were not
-/// in that Ready, so they are not stored with it. A node that takes them for stored never hands them out, and
-/// acknowledges what is on no disk.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// Entries that arrive between taking and advancing a Ready are handed out in the next one.
 ///
-/// Hint: `advance` moves each cursor by what the Ready held, not by how things are now.
+/// They were not in that Ready, so they are not stored with it. A node that considers them stored
+/// never hands them out, and acknowledges entries that are not on its disk.
+///
+/// Hint: `advance` marks only the contents of the Ready as stored, not the current state.
 fn what_comes_while_a_ready_is_stored_comes_with_the_next(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 1)?;
@@ -88,7 +87,7 @@ fn what_comes_while_a_ready_is_stored_comes_with_the_next(run: &mut World) -> Ou
             &node,
             &expected,
             &format!(
-                "{round} times a proposal came before a Ready, and one before it was advanced"
+                "{round} times, one proposal arrived before a Ready was taken, and one before it was advanced"
             ),
         )?;
     }
@@ -99,14 +98,20 @@ fn what_comes_while_a_ready_is_stored_comes_with_the_next(run: &mut World) -> Ou
     node.advance()?;
     node.persisted(number)?;
     node.settle()?;
-    on_disk(&node, &[1, 1, 1], "[1@1] came before a Ready, [2..3@1] before it was advanced")
+    on_disk(
+        &node,
+        &[1, 1, 1],
+        "[1@1] arrived before a Ready was taken, [2..3@1] before it was advanced",
+    )
 }
 
-/// While a Ready is stored, the commit index rises. What is committed since was not handed out with that Ready, so it
-/// comes with the next one. A node that takes it for handed out never applies it: the replicas drift apart, and
-/// nobody says a word.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// Entries that are committed between taking and advancing a Ready are handed out in the next one.
 ///
-/// Hint: remember in the Ready's record how far it went.
+/// A node that considers them handed out never applies them. Its state then differs from the other
+/// replicas, without any error.
+///
+/// Hint: store in the Ready's record the last index that it handed out.
 fn commits_that_come_while_a_ready_is_stored_come_with_the_next(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -122,18 +127,24 @@ fn commits_that_come_while_a_ready_is_stored_come_with_the_next(run: &mut World)
         let expected: Vec<u64> = (1..=commit + 1).collect();
         expect::that(
             seen == expected,
-            "entries that were committed while a Ready was stored are not handed out",
-            format!("{commit} was committed before a Ready, {} before it was advanced", commit + 1),
-            format!("handed out were {seen:?}"),
+            "entries that were committed while a Ready was stored were not handed out",
+            format!(
+                "{commit} was committed before a Ready was taken, {} before it was advanced",
+                commit + 1
+            ),
+            format!("it handed out {seen:?}"),
         )?;
     }
     Ok(())
 }
 
-/// While a Ready is stored, a new leader replaces what is in it. The old entries are stored then, the new ones are not: a
-/// node that compares indices alone never writes them.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// Entries that replace those of a Ready before it is advanced are still written.
 ///
-/// Hint: index *and* term of the Ready's last entry.
+/// The storage then has the old entries, not the new ones. A node that compares only indexes never
+/// writes the new ones.
+///
+/// Hint: compare index *and* term of the Ready's last entry.
 fn an_entry_that_is_replaced_while_it_is_stored_is_written_anew(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1]))?;
@@ -143,14 +154,16 @@ fn an_entry_that_is_replaced_while_it_is_stored_is_written_anew(run: &mut World)
     node.advance()?;
     node.persisted(number)?;
     node.settle()?;
-    let why = "[2..3@2] came before a Ready, and [2..3@3] in their place before it was advanced";
+    let why = "[2..3@2] arrived before a Ready was taken, and [2..3@3] replaced them before it was advanced";
     on_disk(&node, &[1, 3, 3], why)
 }
 
-/// While a Ready is stored, a message brings a higher term. It was not in that Ready: it has to be written before
-/// anything is said in it.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// A term or a vote that changes between taking and advancing a Ready is written with the next one.
 ///
-/// Hint: what the driver knows is the hard state of the Ready that it advanced, not the node's own.
+/// It was not in the first Ready. No message may leave under it before it is durable.
+///
+/// Hint: the driver knows the hard state of the Ready that it advanced, not the node's current one.
 fn a_term_that_comes_while_a_ready_is_stored_comes_with_the_next(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -163,40 +176,44 @@ fn a_term_that_comes_while_a_ready_is_stored_comes_with_the_next(run: &mut World
     let hard = node.disk.durable().hard;
     expect::that(
         (hard.term, hard.vote) == (5, 3),
-        "a vote that was given while a Ready was stored is on no disk",
-        "[1@1] came before a Ready; n3 asked for its vote in term 5 before it was advanced",
+        "a vote that was given while a Ready was stored is not on disk",
+        "[1@1] arrived before a Ready was taken; n3 asked for its vote in term 5 before that Ready was advanced",
         format!("its disk holds {}", notation::hard_state(&hard)),
     )
 }
 
-/// A driver may drop a Ready: its write failed, and it tries again. Taking is not storing: what the dropped one asked
-/// to be stored comes again with the next one.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// If a driver drops a Ready, the next one contains the same data to store.
 ///
-/// Hint: the cursors move in `advance`, not in `ready`.
+/// A driver may do this after a failed write. Taking a Ready does not store it.
+///
+/// Hint: a Ready counts as stored when it is advanced, not when it is taken.
 fn a_ready_that_was_dropped_comes_again(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1]))?;
     node.deliver(&append(2, 1, 4, (1, 1), entries(2, &[4, 4])).into())?;
     take_only(&mut node, "it got [2..3@4]")?;
-    let number = take_only(&mut node, "its Ready was dropped")?;
+    let number = take_only(&mut node, "its first Ready was dropped")?;
     node.advance()?;
     node.persisted(number)?;
     node.settle()?;
-    let why = "[2..3@4] came, its Ready was dropped, and the next one was stored";
+    let why = "[2..3@4] arrived, its Ready was dropped, and the next one was stored";
     on_disk(&node, &[1, 4, 4], why)?;
     let hard = node.disk.durable().hard;
     expect::that(
         hard.term == 4,
-        "a term is on no disk: it was in a Ready that was dropped",
+        "a term from a dropped Ready was not written with the next one",
         why,
         format!("its disk holds {}", notation::hard_state(&hard)),
     )
 }
 
-/// Between a Ready and the word that it is durable, new entries come. They are not durable with it: they
-/// come with the next Ready.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// Entries that arrive after a Ready was stored, but before it is durable, come with the next one.
 ///
-/// Hint: mark as stable what the Ready held, not what the log holds by now.
+/// They do not become durable with the first Ready.
+///
+/// Hint: mark the entries of the Ready as stable, not the whole current log.
 fn entries_that_come_after_a_ready_come_with_the_next(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 1)?;
@@ -209,14 +226,14 @@ fn entries_that_come_after_a_ready_come_with_the_next(run: &mut World) -> Outcom
         node.settle()?;
         expected.extend([1, 1]);
         let why = format!(
-            "in each of {} rounds one proposal came before a Ready, and one after it",
+            "in each of {} rounds, one proposal arrived before a Ready, and one after it",
             round + 1
         );
         expect::log(&mut node, &expected, &why)?;
         let seen = node.executed.len();
         expect::that(
             seen == expected.len(),
-            "entries that came after a Ready are lost",
+            "entries that arrived after a Ready are lost",
             why,
             format!("{seen} of {} entries were handed out to be applied", expected.len()),
         )?;
@@ -227,13 +244,16 @@ fn entries_that_come_after_a_ready_come_with_the_next(run: &mut World) -> Outcom
     node.deliver(&append(2, 1, 1, (1, 1), entries(2, &[1, 1])).into())?;
     node.persisted(number)?;
     node.settle()?;
-    expect::log(&mut node, &[1, 1, 1], "it got [1@1] before a Ready, and [2..3@1] after it")
+    expect::log(&mut node, &[1, 1, 1], "[1@1] arrived before a Ready, and [2..3@1] after it")
 }
 
-/// Between a Ready and the word that its entries are applied, more is committed. That is not applied with
-/// it: it comes with the next Ready.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// Entries that are committed after a Ready, but before its entries are applied, come with the next
+/// one.
 ///
-/// Hint: mark as applied what the driver says, not what is committed by now.
+/// They do not count as applied with the first Ready.
+///
+/// Hint: the applied index is the one that the driver reports, not the commit index.
 fn commits_that_come_after_a_ready_come_with_the_next(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -242,34 +262,41 @@ fn commits_that_come_after_a_ready_come_with_the_next(run: &mut World) -> Outcom
         node.deliver(&heartbeat(2, 1, 1, commit).into())?;
         let number = take(&mut node, "the commit index has risen")?;
         let handed_out = node.executed.len() as u64;
-        // Before the state machine has caught up, the leader tells that more is committed.
+        // The leader sends a higher commit index before the state machine has caught up.
         node.deliver(&heartbeat(2, 1, 1, commit + 1).into())?;
         node.persisted(number)?;
         node.applied(handed_out.min(commit))?;
         let status = node.status()?;
         expect::that(
             status.applied <= commit,
-            "more counts as applied than the driver said",
-            format!("the driver said that {} is applied", handed_out.min(commit)),
-            format!("it says that {} is applied", status.applied),
+            "the applied index is higher than the driver reported",
+            format!("the driver reported the applied index {}", handed_out.min(commit)),
+            format!("the node reports the applied index {}", status.applied),
         )?;
         node.settle()?;
         let seen: Vec<u64> = node.executed.iter().map(|entry| entry.index).collect();
         let expected: Vec<u64> = (1..=commit + 1).collect();
         expect::that(
             seen == expected,
-            "entries that were committed after a Ready are not handed out",
-            format!("{commit} was committed before a Ready, {} before it was applied", commit + 1),
-            format!("handed out were {seen:?}"),
+            "entries that were committed after a Ready were not handed out",
+            format!(
+                "{commit} was committed before a Ready was taken, {} before it was applied",
+                commit + 1
+            ),
+            format!("it handed out {seen:?}"),
         )?;
     }
     Ok(())
 }
 
-/// The word that a Ready is durable is for what *it* held: a leader that has taken two Readys counts its
-/// own copy of the second only when that one is durable, too.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// When a Ready becomes durable, only the entries of *that* Ready and earlier ones count as
+/// durable.
 ///
-/// Hint: remember for each Ready number the last entry that it held.
+/// A leader that has taken two Readys counts its own copy of the second only when that one is
+/// durable, too.
+///
+/// Hint: store the last entry of each Ready with its number.
 fn a_confirmation_counts_for_its_own_ready(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 3)?;
@@ -278,33 +305,36 @@ fn a_confirmation_counts_for_its_own_ready(run: &mut World) -> Outcome {
     let _ = node.propose(b"second")?;
     let second = take(&mut node, "a proposal was made")?;
     node.deliver(&accepted(2, 1, 1, 3).into())?;
-    expect::commit(&mut node, 1, "n2 has stored 2 and 3, the leader none of them")?;
+    expect::commit(&mut node, 1, "n2 has stored 2 and 3, and the leader neither of them")?;
     node.persisted(first)?;
-    expect::commit(&mut node, 2, "n2 has stored 2 and 3, the leader only the Ready with 2")?;
+    expect::commit(&mut node, 2, "n2 has stored 2 and 3, and the leader only 2")?;
     node.persisted(second)?;
-    expect::commit(&mut node, 3, "n2 has stored 2 and 3, the leader, too")
+    expect::commit(&mut node, 3, "n2 and the leader have stored 2 and 3")
 }
 
-/// Takes and stores every Ready that there is: none may hand out an entry behind the first. The number of the last one, or
-/// `last` if there is none.
+/// Takes and stores all Readys, and checks that none hands out an entry after the first. Returns
+/// the number of the last one, or `last` if there is none.
 fn nothing_to_apply(node: &mut Node, mut last: u64, why: &str) -> Outcome<u64> {
     while let Some(taken) = node.ready()? {
         last = taken.number;
     }
     expect::that(
         node.executed.iter().all(|entry| entry.index < 2),
-        "an entry is handed out to be applied although its write is under way",
+        "an entry was handed out to be applied, but its write is not finished",
         why,
-        format!("handed out: {}", notation::entries(&node.executed)),
+        format!("it handed out {}", notation::entries(&node.executed)),
     )?;
     Ok(last)
 }
 
-/// While a write is under way, what it writes may be replaced: index 2 was written in term 2, and is
-/// written again in term 3. The word that the first write is durable says nothing about the second. Marked
-/// by index alone, the new entry counts as durable, is acknowledged, and is gone after a crash.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// When a write finishes, entries that have replaced its own do not count as durable.
 ///
-/// Hint: remember the term of the last entry as well, and compare.
+/// Here, index 2 is written in term 2, and again in term 3 before the first write is durable. The
+/// end of the first write says nothing about the second. A node that compares only indexes
+/// acknowledges the new entry, which is gone after a crash.
+///
+/// Hint: store the term of the last entry as well, and compare it.
 fn a_write_that_was_overtaken_confirms_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1]))?;
@@ -314,21 +344,22 @@ fn a_write_that_was_overtaken_confirms_nothing(run: &mut World) -> Outcome {
     node.deliver(&Message { commit: 3, ..newer }.into())?;
     let second = take(&mut node, "it got [2..3@3]")?;
     let sent = node.persisted(first)?;
-    let why = "the write of [2..3@2] is durable; that of [2..3@3], which replaces it, is under way";
+    let why = "the write of [2..3@2] is durable; the write of [2..3@3], which replaces them, is not finished";
     let early = sent.iter().find(|m| m.msg.term == 3 && m.kind() == MessageType::MsgAppendResponse);
     expect::that(
         early.is_none(),
-        "an entry is acknowledged although its write is under way",
+        "an entry was acknowledged, but its write is not finished",
         why,
-        early.map_or_else(String::new, crate::mail::Mail::show),
+        early.map_or_else(String::new, crate::messages::Packet::show),
     )?;
     let last = nothing_to_apply(&mut node, second, why)?;
     node.persisted(last)?;
     node.settle()?;
     expect::log(&mut node, &[1, 3, 3], "both writes are durable")?;
-    expect::commit(&mut node, 3, "n3, the leader of term 3, told it that 3 is committed")?;
+    expect::commit(&mut node, 3, "n3, the leader of term 3, sent it the commit index 3")?;
 
-    // What was replaced comes back, with the same terms (A-B-A): the disk, which lost it in between, has to take it again.
+    // The replaced entries return with the same terms (A-B-A). The disk has lost them in between
+    // and must write them again.
     let mut node = lab.node(Setup::new(1, 3).log(&[1]))?;
     node.deliver(&append(2, 1, 2, (1, 1), entries(2, &[2, 2])).into())?;
     let first = take(&mut node, "it got [2..3@2]")?;
@@ -337,50 +368,54 @@ fn a_write_that_was_overtaken_confirms_nothing(run: &mut World) -> Outcome {
     let back = append(2, 1, 4, (1, 1), entries(2, &[2, 2]));
     node.deliver(&Message { commit: 3, ..back }.into())?;
     node.persisted(first)?;
-    let why =
-        "the first write of [2..3@2] is durable; [2@3], and then [2..3@2] again, are under way";
+    let why = "the first write of [2..3@2] is durable; the writes of [2@3] and then [2..3@2] again are not finished";
     let last = nothing_to_apply(&mut node, first, why)?;
     node.persisted(last)?;
     node.settle()?;
     expect::log(&mut node, &[1, 2, 2], "all writes are durable")?;
-    expect::commit(&mut node, 3, "n2, the leader of term 4, told it that 3 is committed")
+    expect::commit(&mut node, 3, "n2, the leader of term 4, sent it the commit index 3")
 }
 
-/// A leader goes on taking proposals, and giving out Readys, while its disk is slow.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// A leader accepts proposals and hands out new Readys while earlier ones are still being written.
 ///
-/// Hint: `advance_append_async`: the next Ready does not wait for the last.
+/// Hint: after `advance_append_async`, the next Ready does not wait for the last one.
 fn several_readys_may_be_under_way(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 3)?;
     let mut numbers = Vec::new();
     for _ in 0..6 {
         let _ = node.propose(b"some data")?;
-        numbers.push(take(&mut node, "a proposal was made, and earlier Readys are under way")?);
+        numbers
+            .push(take(&mut node, "a proposal was made, and earlier Readys are not durable yet")?);
     }
     node.deliver(&accepted(2, 1, 1, 7).into())?;
     for (index, number) in (2..).zip(numbers) {
         node.persisted(number)?;
         while let Some(taken) = node.ready()? {
-            // Commit and messages only: nothing of these must be written.
+            // These Readys contain only the commit index and messages. There is nothing to write.
             expect::that(
                 taken.entries.is_empty(),
-                "entries are handed out twice",
-                "six proposals were made, each was in a Ready",
+                "entries were handed out twice",
+                "six proposals were made, and each was in a Ready",
                 format!("Ready {} has {}", taken.number, notation::entries(&taken.entries)),
             )?;
         }
         expect::commit(
             &mut node,
             index,
-            &format!("n2 has stored 2 to 7, the leader up to {index}"),
+            &format!("n2 has stored 2 to 7, and the leader up to {index}"),
         )?;
     }
     Ok(())
 }
 
-/// Writes are durable in order, so one word covers all Readys up to a number.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// One call of `on_persist_ready` covers all Readys up to its number.
 ///
-/// Hint: go through the records up to the number; the last one decides.
+/// Writes become durable in order.
+///
+/// Hint: go through the records up to that number.
 fn one_confirmation_covers_all_before_it(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 3)?;
@@ -390,22 +425,23 @@ fn one_confirmation_covers_all_before_it(run: &mut World) -> Outcome {
         last = take(&mut node, "a proposal was made")?;
     }
     node.deliver(&accepted(3, 1, 1, 6).into())?;
-    expect::commit(&mut node, 1, "n3 has stored 2 to 6, the leader none of them")?;
+    expect::commit(&mut node, 1, "n3 has stored 2 to 6, and the leader none of them")?;
     node.persisted(last)?;
     expect::commit(&mut node, 6, "n3 has stored 2 to 6, and the leader's last Ready is durable")?;
     node.settle()?;
     let seen = node.executed.len();
     expect::that(
         seen == 6,
-        "not everything is handed out",
+        "not all committed entries were handed out",
         "six entries are committed",
-        format!("{seen} were"),
+        format!("{seen} were handed out"),
     )
 }
 
-/// Three appends, three Readys, a slow disk: each acknowledgement waits for its own write, and no longer.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// Each acknowledgement leaves when its own entries are durable, without waiting for later writes.
 ///
-/// Hint: messages that wait belong to the Ready in which they were handed out.
+/// Hint: waiting messages belong to the Ready in which they were handed out.
 fn a_follower_acknowledges_in_the_order_of_its_disk(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -413,7 +449,7 @@ fn a_follower_acknowledges_in_the_order_of_its_disk(run: &mut World) -> Outcome 
     for index in 0..3 {
         let base = (index, u64::from(index > 0));
         node.deliver(&append(2, 1, 1, base, entries(index + 1, &[1])).into())?;
-        numbers.push(take(&mut node, "an append came")?);
+        numbers.push(take(&mut node, "an append arrived")?);
     }
     for (index, number) in (1..).zip(numbers) {
         let sent = node.persisted(number)?;
@@ -424,8 +460,10 @@ fn a_follower_acknowledges_in_the_order_of_its_disk(run: &mut World) -> Outcome 
             .max();
         expect::that(
             highest == Some(index),
-            "an acknowledgement does not go with its own write",
-            format!("three appends with one entry each came; the write of {index} is durable now"),
+            "an acknowledgement was not sent when its own write was durable",
+            format!(
+                "three appends with one entry each arrived; the write of {index} is durable now"
+            ),
             format!("the highest index acknowledged with it is {highest:?}"),
         )?;
     }

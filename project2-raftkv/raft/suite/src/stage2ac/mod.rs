@@ -1,12 +1,14 @@
-//! Stage 2AC: the Ready contract, between consensus and who drives it.
+//! Stage 2AC: the Ready contract between Raft and its driver.
 //!
-//! A Ready says what to write, what to send and what to apply; the driver says when it is done. What may
-//! leave before the write is durable, what must wait, and what happens in between, is what the paper means
-//! by "updated on stable storage before responding to RPCs".
+//! A Ready says what to write, what to send and what to apply. The driver reports when each part is
+//! done. The paper says that state must be "updated on stable storage before responding to RPCs".
+//! For an implementation, that means: some messages may leave before the write is durable, others
+//! must wait, and new inputs may arrive in the meantime.
 
 mod compacted;
 mod contract;
 mod inflight;
+mod replaced;
 mod start;
 mod steps;
 mod storm;
@@ -15,7 +17,7 @@ use sim::harness::Test;
 
 use crate::protocol::RaftNode;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<RaftNode>> {
     [
         steps::tests(),
@@ -23,6 +25,7 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         compacted::tests(),
         contract::tests(),
         inflight::tests(),
+        replaced::tests(),
         storm::tests(),
     ]
     .into_iter()

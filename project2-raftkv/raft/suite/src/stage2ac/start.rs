@@ -1,12 +1,12 @@
-//! Start, restart, rest.
+//! Start, restart, and idle nodes.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{self, append, entries, heartbeat, request_vote};
+use crate::messages::{self, append, entries, heartbeat, request_vote};
 use crate::notation;
 use crate::protocol::{Input, RaftNode, Role};
-use crate::world::{Lab, Node, Puppets, Setup, World, expect};
+use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("start.rs":
@@ -25,14 +25,15 @@ fn is_quiet(node: &mut Node, why: &str) -> Outcome {
         ready.is_none(),
         "a node that has nothing to do still has a Ready",
         why,
-        format!("n{} gave {ready:?}", node.id),
+        format!("n{} returned {ready:?}", node.id),
     )
 }
 
-/// The shortest life of a node: it starts, is elected, takes a proposal, and applies it, all through
-/// Readys. Then there is nothing left to do.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// A node that is driven only through Readys wins an election, applies a proposal, and then has no
+/// further Ready.
 ///
-/// Hint: `has_ready` compares with what the last Ready gave out.
+/// Hint: `has_ready` compares the current state with the last Ready.
 fn a_node_starts_and_commits_through_readys(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1))?;
@@ -42,24 +43,26 @@ fn a_node_starts_and_commits_through_readys(run: &mut World) -> Outcome {
     let seen: Vec<(u64, &[u8])> = node.executed.iter().map(|e| (e.index, &e.data[..])).collect();
     expect::that(
         seen == [(1, &b""[..]), (2, b"foo")],
-        "a proposal is not handed out to be applied",
+        "a proposal was not handed out to be applied",
         "the only voter was elected, and \"foo\" was proposed; every Ready was made durable",
-        format!("it was given {}", notation::entries(&node.executed)),
+        format!("it handed out {}", notation::entries(&node.executed)),
     )?;
     let written = node.disk.durable().terms();
     expect::that(
         written == [1, 1],
-        "a proposal is not handed out to be written",
+        "a proposal was not handed out to be written",
         "the only voter was elected, and \"foo\" was proposed; every Ready was made durable",
         format!("its disk holds {}", notation::log(&written)),
     )?;
-    is_quiet(&mut node, "everything is written and applied")
+    is_quiet(&mut node, "all entries are written and applied")
 }
 
-/// A node that comes back hands out what its disk knows to be committed and its state machine has not
-/// seen, and no more: the rest waits for a leader.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// A restarted node hands out exactly the committed entries that its state machine has not applied.
 ///
-/// Hint: commit index from the hard state; applied from the configuration.
+/// Its disk says which entries are committed. Later entries wait for a leader.
+///
+/// Hint: the commit index is in the hard state, and the applied index in the configuration.
 fn a_restart_hands_out_what_was_committed(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (log, commit) in [(&[1, 1][..], 1), (&[1, 1, 2], 3), (&[1, 1, 2], 0), (&[1, 2, 2, 2], 2)] {
@@ -72,25 +75,27 @@ fn a_restart_hands_out_what_was_committed(run: &mut World) -> Outcome {
         let upto = usize::try_from(commit).unwrap_or(0);
         expect::that(
             node.executed == entries(1, &log[..upto]),
-            "a restart does not hand out exactly what was committed",
+            "a restarted node did not hand out exactly the committed entries",
             &why,
             format!("it handed out {}", notation::entries(&node.executed)),
         )?;
         expect::that(
             sent.is_empty(),
-            "a node speaks before it was spoken to",
+            "a restarted node sent a message without any input",
             &why,
-            mail::show_all(&sent),
+            messages::show_all(&sent),
         )?;
         is_quiet(&mut node, &why)?;
     }
     Ok(())
 }
 
-/// What the state machine had applied, and remembers, is not handed out again: applied twice, a counter
-/// counts twice.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// A restarted node does not hand out entries again that its state machine has already applied.
 ///
-/// Hint: begin after `Config::applied`.
+/// If entries were applied twice, a counter would count twice.
+///
+/// Hint: start after `Config::applied`.
 fn a_restart_hands_out_nothing_twice(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (commit, applied) in [(3, 1), (3, 3), (4, 2)] {
@@ -101,18 +106,23 @@ fn a_restart_hands_out_nothing_twice(run: &mut World) -> Outcome {
         let expected: Vec<u64> = (applied + 1..=commit).collect();
         expect::that(
             seen == expected,
-            "a restart does not go on where the state machine stands",
-            format!("up to {commit} is committed, up to {applied} was applied before"),
+            "a restarted node did not continue after the applied index",
+            format!(
+                "the commit index is {commit}, and entries up to {applied} were applied before"
+            ),
             format!("it handed out {seen:?}"),
         )?;
     }
     Ok(())
 }
 
-/// What a Ready has given out, the next one does not give out again: there is none, unless something new
-/// has happened.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// A Ready contains only changes that no earlier Ready has handed out.
 ///
-/// Hint: entries, messages, committed entries, hard state: note for each what was given out.
+/// If nothing has changed since the last one, there is no Ready.
+///
+/// Hint: remember which entries, messages, committed entries and hard state were already handed
+/// out.
 fn a_ready_is_taken_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -124,52 +134,72 @@ fn a_ready_is_taken_once(run: &mut World) -> Outcome {
         let why = format!("it got {}, and one Ready was taken", notation::message(&m));
         node.deliver(&m.into())?;
         let first = node.ready()?;
-        expect::that(first.is_some(), "a message leads to no Ready", &why, "there was none")?;
-        is_quiet(&mut node, &format!("{why}, and nothing else happened, not even the disk"))?;
+        expect::that(first.is_some(), "there is no Ready after a message", &why, "there was none")?;
+        is_quiet(
+            &mut node,
+            &format!("{why}; there was no other input, and this Ready is not durable yet"),
+        )?;
         let number = first.map_or(0, |taken| taken.number);
         node.persisted(number)?;
-        is_quiet(&mut node, &format!("{why}, and is durable"))?;
+        is_quiet(&mut node, &format!("{why}, which is durable"))?;
     }
     Ok(())
 }
 
-/// A node that nobody speaks to has no Ready, however often it is asked; nor has one after a tick that
-/// changes nothing. Who loops "while there is a Ready" would never stop.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// A node has no Ready if it got no new input, or only a tick that changes nothing.
 ///
-/// Hint: compare the hard state with the one in the last Ready, and remember that one.
+/// Otherwise, a driver that loops "while there is a Ready" would never stop.
+///
+/// Hint: store the hard state of each Ready, and compare the current one with it.
 fn an_idle_node_is_quiet(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1]).term(3).vote(2).applied(1))?;
     for _ in 0..5 {
-        is_quiet(&mut node, "it has just started, and nobody spoke to it")?;
+        is_quiet(&mut node, "it has just started and received no message")?;
     }
     node.tell(heartbeat(2, 1, 3, 2))?;
-    is_quiet(&mut node, "it answered a heartbeat, and everything is durable and applied")?;
+    is_quiet(&mut node, "it answered a heartbeat, and all its entries are durable and applied")?;
     for _ in 1..node.config().election_tick {
         let _ = node.order(Input::Tick)?;
-        is_quiet(&mut node, "it is a follower, and one tick went by")?;
+        is_quiet(&mut node, "it is a follower, and one tick has passed")?;
     }
     let mut node = lab.node(Setup::new(1, 3))?;
-    let mut puppets = Puppets::new(&[2, 3]);
-    puppets.elect(&mut node)?;
-    puppets.beats(&mut node, 3)?;
-    is_quiet(&mut node, "it leads, its followers have everything, and all is applied")
+    let mut peers = ScriptedPeers::new(&[2, 3]);
+    peers.elect(&mut node)?;
+    peers.beats(&mut node, 3)?;
+    is_quiet(&mut node, "it leads, its followers have all entries, and it has applied them")
 }
 
-/// Term, vote and commit index are in a Ready whenever they have changed, with `must_sync` for term and
-/// vote: what is not in a Ready is not on disk.
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+/// Each change of term, vote or commit index is in a Ready, and a new term or vote sets
+/// `must_sync`.
+///
+/// Data that is not in a Ready is never written to disk.
 ///
 /// Hint: compare the hard state with the one in the last Ready.
 fn every_change_of_the_hard_state_is_in_a_ready(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
     let steps: [(&str, Input); 6] = [
-        ("it heard of term 2", Input::Step(mail::Mail::from(heartbeat(2, 1, 2, 0)).bytes)),
-        ("it voted in term 3", Input::Step(mail::Mail::from(request_vote(3, 1, 3, (0, 0))).bytes)),
+        (
+            "it received a heartbeat of term 2",
+            Input::Step(messages::Packet::from(heartbeat(2, 1, 2, 0)).bytes),
+        ),
+        (
+            "it voted in term 3",
+            Input::Step(messages::Packet::from(request_vote(3, 1, 3, (0, 0))).bytes),
+        ),
         ("it campaigned", Input::Campaign),
         ("it campaigned again", Input::Campaign),
-        ("it lost", Input::Step(mail::Mail::from(append(2, 1, 5, (0, 0), Vec::new())).bytes)),
-        ("it voted in term 9", Input::Step(mail::Mail::from(request_vote(2, 1, 9, (0, 0))).bytes)),
+        (
+            "it lost the election",
+            Input::Step(messages::Packet::from(append(2, 1, 5, (0, 0), Vec::new())).bytes),
+        ),
+        (
+            "it voted in term 9",
+            Input::Step(messages::Packet::from(request_vote(2, 1, 9, (0, 0))).bytes),
+        ),
     ];
     for (why, input) in steps {
         let before = node.disk.written().hard;
@@ -183,7 +213,7 @@ fn every_change_of_the_hard_state_is_in_a_ready(run: &mut World) -> Outcome {
         let hard = node.disk.durable().hard;
         expect::that(
             (hard.term, hard.vote) == (status.term, status.vote),
-            "term or vote have changed, and no Ready says so",
+            "the term or the vote has changed, but no Ready contains it",
             format!(
                 "{why}: {}, vote {}",
                 notation::status(1, &status),
@@ -193,9 +223,9 @@ fn every_change_of_the_hard_state_is_in_a_ready(run: &mut World) -> Outcome {
         )?;
         expect::that(
             synced || (before.term, before.vote) == (hard.term, hard.vote),
-            "a new term or vote need not be synced",
+            "a Ready with a new term or vote does not have `must_sync` set",
             format!("{why}: {}", notation::hard_state(&hard)),
-            "no Ready with a hard state said `must_sync`",
+            "no Ready with a hard state had `must_sync` set",
         )?;
     }
     expect::role(&mut node, Role::Follower, 9, "it voted in term 9")

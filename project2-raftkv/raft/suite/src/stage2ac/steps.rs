@@ -1,11 +1,11 @@
-//! One step at a time: the Ready, before anything is durable.
+//! Tests whether there is a Ready, and which messages it contains.
 
 use prost::Message as _;
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::mail::{heartbeat, show_all};
+use crate::messages::{heartbeat, show_all};
 use crate::protocol::{Input, RaftNode};
 use crate::world::{Lab, Setup, World, expect};
 
@@ -16,10 +16,13 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A node that has just started has nothing to say, to write or to apply. One that says it has makes its driver
-/// run in circles.
+// graded: 2AC after 2AC.has_ready, chapter-2ac.md#ready
+/// A node that has just started has no Ready.
 ///
-/// Hint: compare with what the driver knows already.
+/// It has no data to write, to send or to apply. If it had a Ready, its driver would loop without
+/// any work.
+///
+/// Hint: compare with the state that the driver already knows.
 fn who_has_nothing_to_do_has_no_ready(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for setup in [Setup::new(1, 3), Setup::new(1, 3).log(&[1, 2]).term(3).vote(2).applied(2)] {
@@ -28,17 +31,20 @@ fn who_has_nothing_to_do_has_no_ready(run: &mut World) -> Outcome {
         expect::that(
             ready.is_none(),
             "a node that has nothing to do has a Ready",
-            "it has just started, everything that is committed was applied, and nothing has happened",
-            format!("it gave {ready:?}"),
+            "it has just started, all committed entries were applied, and there was no input",
+            format!("it returned {ready:?}"),
         )?;
     }
     Ok(())
 }
 
-/// What a node wants to say is in its next Ready, among the messages that leave at once or among those that
-/// wait for the disk; and when the Ready was taken, it is quiet again.
+// graded: 2AC after 2AC.ready, chapter-2ac.md#ready
+/// The answer to a message is in the next Ready, and only there.
 ///
-/// Hint: the outbox is emptied by `ready`; the cursors move when the Ready is advanced.
+/// It is either in `messages`, which leave at once, or in `persisted_messages`, which wait for the
+/// disk.
+///
+/// Hint: `ready` empties the outbox. The other contents count as stored when the Ready is advanced.
 fn an_answer_is_in_the_next_ready(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(3))?;
@@ -49,7 +55,12 @@ fn an_answer_is_in_the_next_ready(run: &mut World) -> Outcome {
     while let Some(taken) = node.ready()? {
         sent.extend(taken.messages);
         sent.extend(taken.persisted_messages);
-        expect::that(sent.len() < 9, "a node is never quiet", why, show_all(&sent))?;
+        expect::that(
+            sent.len() < 9,
+            "a node returns new messages without end",
+            why,
+            show_all(&sent),
+        )?;
     }
     expect::one(&sent, MessageType::MsgHeartbeatResponse, why).map(drop)
 }

@@ -1,4 +1,4 @@
-//! The contract where everything goes wrong.
+//! The Ready contract under random faults.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
@@ -14,20 +14,26 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// A write takes up to a heartbeat interval and more, many are under way at once, drivers come late to take
-/// their Readys; nobody crashes. Every acknowledgement is durable when it leaves, and every entry is
-/// applied everywhere.
+// graded: 2AC after 2AC.on_persist, seeds 12, chapter-2aa.md#storms
+/// With slow disks and late drivers, every acknowledgement is durable when it leaves, and every
+/// node applies every entry.
 ///
-/// Hint: what does your node take for durable, and since when?
+/// A write takes a heartbeat interval or more, and many are unfinished at the same time. Drivers
+/// take their Readys late. No node crashes.
+///
+/// Hint: which data does your node consider durable, and since when?
 fn slow_disks_and_late_drivers_lose_nothing(run: &mut World) -> Outcome {
     let plan = Plan { disk: 400, lazy: 40, proposals: 1, ..Plan::lossy(3, 300) };
     chaos::run(run, plan).map(drop)
 }
 
-/// Nodes die with Readys on the way to the disk, and with messages that wait for it; each comes back with
-/// what was durable.
+// graded: 2AC after 2AC.on_persist, seeds 12, chapter-2aa.md#storms
+/// No promise is broken if nodes crash while Readys are being written and messages wait for the
+/// disk.
 ///
-/// Hint: the monitors name the promise that was broken: a vote, an acknowledgement, a commit.
+/// Each node restarts from its durable state.
+///
+/// Hint: the monitors name the broken promise: a vote, an acknowledgement, or a commit.
 fn crashes_between_ready_disk_and_network_lose_nothing(run: &mut World) -> Outcome {
     let plan = Plan {
         disk: 300,

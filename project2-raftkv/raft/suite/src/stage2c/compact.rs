@@ -1,4 +1,4 @@
-//! A log that forgets its beginning (section 7).
+//! Log compaction (section 7): the log drops its oldest entries.
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
@@ -6,7 +6,7 @@ use sim::harness::Test;
 
 use crate::notation;
 use crate::protocol::{Input, RaftNode};
-use crate::world::{Lab, Node, Puppets, Setup, World, expect};
+use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("compact.rs":
@@ -23,10 +23,14 @@ fn compact(node: &mut Node, index: u64) -> Outcome {
     node.settle().map(drop)
 }
 
-/// After the storage has dropped everything up to an index, the log says so: entries before are
-/// "compacted", each one behind is there. A log that keeps its own copy in memory grows for ever.
+// graded: 2CA after 2CA.compact, chapter-2c.md#snapshots
+/// After a compaction, the log no longer has the entries up to that index, and still has all later
+/// ones.
 ///
-/// Hint: what the storage holds durably need not be kept in memory.
+/// For compacted entries, the log answers "compacted". A log that keeps its own copy in memory
+/// grows forever.
+///
+/// Hint: entries that the storage holds durably need not stay in memory.
 fn what_is_compacted_is_gone_and_the_rest_is_there(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1))?;
@@ -40,10 +44,10 @@ fn what_is_compacted_is_gone_and_the_rest_is_there(run: &mut World) -> Outcome {
         let before = node.log(cut, cut + 1)?;
         expect::that(
             before.is_err(),
-            "an entry that was compacted is still there",
+            "a compacted entry is still in the log",
             &why,
             format!(
-                "asked for {cut} it shows {}",
+                "asked for entry {cut}, it returns {}",
                 before.map_or_else(|e| e, |e| notation::entries(&e))
             ),
         )?;
@@ -52,9 +56,9 @@ fn what_is_compacted_is_gone_and_the_rest_is_there(run: &mut World) -> Outcome {
             let there = seen.as_ref().is_ok_and(|e| e.len() == 1 && e[0].index == index);
             expect::that(
                 there,
-                "an entry behind the cut is gone",
+                "an entry after the compacted part is gone",
                 &why,
-                format!("asked for {index}: {seen:?}"),
+                format!("asked for entry {index}, it returns {seen:?}"),
             )?;
         }
         expect::status(&mut node, "at 20@1, all committed", &why, |s| {
@@ -65,26 +69,29 @@ fn what_is_compacted_is_gone_and_the_rest_is_there(run: &mut World) -> Outcome {
     expect::commit(&mut node, 21, "a log was compacted up to 19, then a proposal was made")
 }
 
-/// A follower that has everything up to the cut needs the first entry behind it: for that the leader must
-/// still know the *term* at the cut. It sends entries, not a snapshot.
+// graded: 2CA after 2CA.compact, chapter-2c.md#snapshots
+/// A follower whose log ends at the last compacted entry gets entries, not a snapshot.
+///
+/// It needs the first entry that the leader still has. To send that one, the leader must still know
+/// the *term* of the last compacted entry.
 ///
 /// Hint: `term(first_index - 1)` is known.
 fn a_follower_just_before_the_cut_gets_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).log(&[1, 1, 1, 2, 2]).commit(5);
-    let mut puppets = Puppets::like(&setup, &[2, 3]);
-    puppets.shorten(3, 3);
+    let mut peers = ScriptedPeers::like(&setup, &[2, 3]);
+    peers.shorten(3, 3);
     let mut node = lab.node(setup)?;
     node.settle()?;
     compact(&mut node, 3)?;
-    let mut sent = puppets.elect(&mut node)?;
-    sent.extend(puppets.beats(&mut node, 4)?);
+    let mut sent = peers.elect(&mut node)?;
+    sent.extend(peers.beats(&mut node, 4)?);
     let why = "n1's log was compacted up to 3@1, n3 has [1..3@1], and n1 was elected";
     expect::that(
-        puppets.last(3) == 6,
-        "a follower that stands at the cut is not served",
+        peers.last(3) == 6,
+        "a follower whose log ends at the last compacted entry gets no entries",
         why,
-        format!("n3 ends at {}", puppets.last(3)),
+        format!("the log of n3 ends at {}", peers.last(3)),
     )?;
     expect::none(&sent, MessageType::MsgSnapshot, why)
 }

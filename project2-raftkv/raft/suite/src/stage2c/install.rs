@@ -1,10 +1,10 @@
-//! A follower that gets a snapshot (section 7; figure 13, InstallSnapshot RPC).
+//! A follower that receives a snapshot (section 7; figure 13, InstallSnapshot RPC).
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::{Outcome, show};
 use sim::harness::Test;
 
-use crate::mail::{append, entries, install, snapshot};
+use crate::messages::{append, entries, install, snapshot};
 use crate::notation;
 use crate::protocol::{RaftNode, Role};
 use crate::world::{Lab, Node, Setup, World, expect};
@@ -12,6 +12,7 @@ use crate::world::{Lab, Node, Setup, World, expect};
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("install.rs":
         a_snapshot_replaces_a_log_that_lacks_its_end,
+        a_snapshot_replaces_entries_that_are_not_written_yet,
         an_old_snapshot_changes_nothing,
         an_ignored_snapshot_is_answered_with_the_commit_index,
         a_snapshot_that_the_log_reaches_beyond_keeps_the_rest,
@@ -31,11 +32,13 @@ pub(crate) fn last_is(node: &mut Node, index: u64, term: u64, commit: u64, why: 
     })
 }
 
-/// A snapshot that reaches beyond the log, or conflicts with it, replaces all of it: the follower's log then
-/// begins after the snapshot (section 7). It goes to the driver in a Ready, and is acknowledged with its
-/// index.
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+/// If the log lacks the last entry of a snapshot, the snapshot replaces the whole log (section 7).
 ///
-/// Hint: the log becomes empty, with the snapshot's index and term before its first entry.
+/// The follower's log then begins after the snapshot. A Ready hands the snapshot to the driver, and
+/// the answer acknowledges its index.
+///
+/// Hint: the log becomes empty. The entry before its first one has the snapshot's index and term.
 fn a_snapshot_replaces_a_log_that_lacks_its_end(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for log in [&[][..], &[1, 1], &[1, 1, 1, 2, 2], &[4; 9], &[2; 20]] {
@@ -50,7 +53,7 @@ fn a_snapshot_replaces_a_log_that_lacks_its_end(run: &mut World) -> Outcome {
             disk.truncated == (11, 11)
                 && disk.snapshot_data == b"the state"
                 && disk.entries.is_empty(),
-            "the snapshot was not handed to the driver",
+            "the snapshot was not handed out to the driver",
             &why,
             format!(
                 "on disk: {} after {}, data {}",
@@ -62,7 +65,7 @@ fn a_snapshot_replaces_a_log_that_lacks_its_end(run: &mut World) -> Outcome {
         let answer = expect::one(&sent, MessageType::MsgAppendResponse, &why)?;
         expect::that(
             !answer.reject && answer.index == 11,
-            "a snapshot is not acknowledged with its index",
+            "a snapshot was not acknowledged with its index",
             &why,
             notation::message(answer),
         )?;
@@ -70,8 +73,37 @@ fn a_snapshot_replaces_a_log_that_lacks_its_end(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A snapshot that is older than what is committed here is a late message: it must not take the state
-/// machine back.
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+/// A snapshot also replaces entries that no Ready has handed out yet.
+///
+/// An append and a snapshot may arrive between two Readys.
+///
+/// Hint: the unstable part of the log starts again after the snapshot.
+fn a_snapshot_replaces_entries_that_are_not_written_yet(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3))?;
+    node.deliver(&append(2, 1, 1, (0, 0), entries(1, &[1, 1, 1])).into())?;
+    node.deliver(&install(3, 1, 4, snapshot(11, 4, &[1, 2, 3], b"the state")).into())?;
+    node.settle()?;
+    let why = "[1..3@1] and a snapshot up to 11@4 arrived before the next Ready";
+    last_is(&mut node, 11, 4, 11, why)?;
+    let disk = node.disk.durable();
+    expect::that(
+        disk.truncated == (11, 4) && disk.entries.is_empty(),
+        "entries that a snapshot replaced were written after it",
+        why,
+        format!(
+            "its disk holds {} after {}",
+            notation::entries(&disk.entries),
+            notation::at(disk.truncated.0, disk.truncated.1)
+        ),
+    )
+}
+
+// graded: 2CA after 2CA.restore, chapter-2c.md#snapshots
+/// A snapshot whose entries are all committed here changes nothing.
+///
+/// It is a late message and must not return the state machine to an older state.
 ///
 /// Hint: compare its index with the commit index first.
 fn an_old_snapshot_changes_nothing(run: &mut World) -> Outcome {
@@ -87,7 +119,8 @@ fn an_old_snapshot_changes_nothing(run: &mut World) -> Outcome {
         last_is(&mut node, 4, 1, 3, &why)?;
         expect::log(&mut node, &[1, 1, 1, 1], &why)?;
     }
-    // Of what is compacted here no term is known any more: only the index tells that it is old.
+    // The terms of compacted entries are unknown, so only the index shows that this snapshot is
+    // old.
     for (index, term) in [(5, 1), (7, 2), (8, 1)] {
         let setup = Setup::new(1, 3).snapshot(8, 2, b"newer").log(&[2, 2]).commit(9);
         let mut node = lab.node(setup)?;
@@ -102,10 +135,12 @@ fn an_old_snapshot_changes_nothing(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// An ignored snapshot is answered, too, with what is committed here: else the leader thinks that the
-/// follower still needs it, and sends it for ever.
+// graded: 2CA after 2CA.restore, chapter-2c.md#snapshots
+/// A node acknowledges an ignored snapshot with its commit index.
 ///
-/// Hint: an acknowledgement with your commit index; what is committed is in every leader's log.
+/// Otherwise, the leader assumes that the follower still needs the snapshot, and sends it forever.
+///
+/// Hint: the committed entries are in every leader's log.
 fn an_ignored_snapshot_is_answered_with_the_commit_index(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (index, committed) in [(1, 3), (2, 4)] {
@@ -116,7 +151,7 @@ fn an_ignored_snapshot_is_answered_with_the_commit_index(run: &mut World) -> Out
         let answer = expect::one(&sent, MessageType::MsgAppendResponse, &why)?;
         expect::that(
             !answer.reject && answer.index == committed,
-            format!("an ignored snapshot is not answered with the commit index {committed}"),
+            format!("an ignored snapshot was not acknowledged with the commit index {committed}"),
             &why,
             notation::message(answer),
         )?;
@@ -124,10 +159,12 @@ fn an_ignored_snapshot_is_answered_with_the_commit_index(run: &mut World) -> Out
     Ok(())
 }
 
-/// "If existing log entry has same index and term as snapshot's last included entry, retain log entries
-/// following it" (figure 13, rule 6): they may have been acknowledged.
+// graded: 2CA after 2CA.restore, chapter-2c.md#snapshots
+/// If the log has the last entry of a snapshot, it keeps all later entries (figure 13, rule 6).
 ///
-/// Hint: if the log has the snapshot's last entry, only the commit index moves.
+/// They may have been acknowledged.
+///
+/// Hint: in this case, only the commit index moves.
 fn a_snapshot_that_the_log_reaches_beyond_keeps_the_rest(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 2, 2, 2]).applied(1))?;
@@ -144,21 +181,24 @@ fn a_snapshot_that_the_log_reaches_beyond_keeps_the_rest(run: &mut World) -> Out
     let kept = node.log(4, 6)?;
     expect::that(
         kept.as_ref().is_ok_and(|kept| kept.iter().map(|e| e.term).eq([2, 2])),
-        "entries behind a snapshot are lost",
+        "entries after a snapshot are lost",
         &why,
-        format!("asked for 4 to 5 it shows {kept:?}"),
+        format!("asked for entries 4 to 5, it returns {kept:?}"),
     )?;
     let answer = expect::one(&sent, MessageType::MsgAppendResponse, &why)?;
     expect::that(
         !answer.reject && (3..=5).contains(&answer.index),
-        "the snapshot is not acknowledged",
+        "the snapshot was not acknowledged",
         why,
         notation::message(answer),
     )
 }
-/// A snapshot is a leader's word: it sets term and leader, and makes a candidate a follower.
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+/// A node that receives a snapshot follows its sender, as after any other message from a leader.
 ///
-/// Hint: as an append.
+/// The snapshot sets the term and the leader, and makes a candidate a follower.
+///
+/// Hint: treat it like an append.
 fn a_snapshot_tells_who_leads(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (campaigns, term) in [(0, 2), (2, 2), (1, 5)] {
@@ -176,8 +216,10 @@ fn a_snapshot_tells_who_leads(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// A snapshot brings the members of the group as of its index, "since cluster membership changes may have
-/// been compacted" (section 7): from then on these vote.
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+/// After a snapshot, the members of the group are those in the snapshot (section 7).
+///
+/// Earlier membership changes may have been compacted. From then on, only these members vote.
 ///
 /// Hint: the snapshot's `ConfState` replaces the configuration.
 fn a_snapshot_brings_its_configuration(run: &mut World) -> Outcome {
@@ -186,37 +228,39 @@ fn a_snapshot_brings_its_configuration(run: &mut World) -> Outcome {
     node.tell(install(1, 2, 2, snapshot(11, 2, &[2, 3, 4], b"x")))?;
     expect::status(&mut node, "following n1", "n1 sent it the snapshot", |s| s.leader == 1)?;
     let sent = node.campaign()?;
-    let why = "it was in the group n1 to n3; a snapshot told it that the group is n2 to n4; then it campaigned";
+    let why = "its group was n1 to n3; it installed a snapshot with the members n2 to n4, and then it campaigned";
     let asked: std::collections::BTreeSet<u64> = sent
         .iter()
-        .filter(|mail| mail.kind() == MessageType::MsgRequestVote)
-        .map(|mail| mail.msg.to)
+        .filter(|packet| packet.kind() == MessageType::MsgRequestVote)
+        .map(|packet| packet.msg.to)
         .collect();
     expect::that(
         asked == [3, 4].into(),
-        "the members of the snapshot do not count",
+        "a node does not use the members in the snapshot",
         why,
         format!("it asked {asked:?} for their votes"),
     )?;
-    node.tell(crate::mail::vote(1, 2, 3, true))?;
-    expect::role(&mut node, Role::Candidate, 3, "n1 granted its vote, and is no member any more")?;
-    node.tell(crate::mail::vote(4, 2, 3, true))?;
+    node.tell(crate::messages::vote(1, 2, 3, true))?;
+    expect::role(&mut node, Role::Candidate, 3, "n1 granted its vote, but is no longer a member")?;
+    node.tell(crate::messages::vote(4, 2, 3, true))?;
     expect::role(&mut node, Role::Leader, 3, "n4, a member, granted its vote")?;
     let mut node = lab.node(Setup::new(2, 3))?;
     node.tell(install(1, 2, 2, snapshot(11, 2, &[1, 3, 4], b"x")))?;
     let last = node.status()?.last_index;
     expect::that(
         last == 0,
-        "a node installs a snapshot of a group that it does not belong to",
+        "a node installed a snapshot of a group that it does not belong to",
         "n1 sent n2 a snapshot up to 11; its members are n1, n3 and n4",
         format!("the log of n2 ends at {last}"),
     )
 }
 
-/// The acknowledgement of a snapshot promises everything up to its index: it waits until the snapshot is
-/// durable.
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+/// A node acknowledges a snapshot only after the snapshot is durable.
 ///
-/// Hint: a follower's messages are in `persisted_messages`.
+/// The acknowledgement promises that the node has all entries up to the snapshot's index.
+///
+/// Hint: a MsgAppendResponse always goes into `persisted_messages`.
 fn a_snapshot_is_durable_before_it_is_acknowledged(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -234,9 +278,9 @@ fn a_snapshot_is_durable_before_it_is_acknowledged(run: &mut World) -> Outcome {
     }
     expect::that(
         must_sync,
-        "a snapshot need not be synced",
+        "a Ready with a snapshot does not have `must_sync` set",
         why,
-        "no Ready with a snapshot says `must_sync`",
+        "no Ready with a snapshot had `must_sync` set",
     )?;
     let sent = [node.persisted(last)?, node.settle()?].concat();
     expect::some(&sent, "an acknowledgement of 11", why, |m| {
@@ -245,10 +289,12 @@ fn a_snapshot_is_durable_before_it_is_acknowledged(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Networks double messages: the second one finds the snapshot installed, and is answered like one that is
-/// old.
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+/// A snapshot that arrives twice is installed once.
 ///
-/// Hint: its index is committed already.
+/// Networks duplicate messages. The second one is handled like any old snapshot.
+///
+/// Hint: its index is already committed.
 fn a_snapshot_that_arrives_twice_is_installed_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -260,19 +306,21 @@ fn a_snapshot_that_arrives_twice_is_installed_once(run: &mut World) -> Outcome {
     while let Some(taken) = node.ready()? {
         expect::that(
             taken.snapshot.is_none(),
-            "a snapshot is installed twice",
+            "a snapshot was installed twice",
             why,
-            format!("Ready {} installs one", taken.number),
+            format!("Ready {} contains it again", taken.number),
         )?;
         node.persisted(taken.number)?;
     }
     last_is(&mut node, 13, 2, 11, why)
 }
 
-/// After a snapshot the log goes on: the next append finds index and term of the snapshot's end, its
-/// entries are written, committed and applied from there.
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+/// Entries that follow a snapshot are stored, committed and applied as usual.
 ///
-/// Hint: `term(snapshot index)` must be known.
+/// The next append names index and term of the snapshot's last entry.
+///
+/// Hint: the term at the snapshot's index must be known.
 fn entries_go_on_after_a_snapshot(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 1]))?;
@@ -291,21 +339,22 @@ fn entries_go_on_after_a_snapshot(run: &mut World) -> Outcome {
     let seen: Vec<u64> = node.executed.iter().map(|entry| entry.index).collect();
     expect::that(
         seen == [12],
-        "what comes after a snapshot is not applied",
+        "a node did not apply exactly the committed entries after a snapshot",
         why,
-        format!("applied: {seen:?}"),
+        format!("it applied {seen:?}"),
     )?;
     node.crash()?;
     node.settle()?;
     expect::log(&mut node, &[3, 3], &format!("{why}; then it crashed"))?;
-    expect::status(&mut node, "at 13@3", "it crashed and came back", |s| {
+    expect::status(&mut node, "at 13@3", "it crashed and restarted", |s| {
         (s.last_index, s.last_term) == (13, 3)
     })
 }
-/// A snapshot that was not durable when the power went is gone, with everything else of its Ready: the
-/// node comes back with its old log, and can get it again.
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+/// A node that crashes before a snapshot is durable restarts with its old log, and can install the
+/// snapshot again.
 ///
-/// Hint: nothing of it was acknowledged.
+/// Hint: the snapshot was not acknowledged, so no other node depends on it.
 fn a_crash_before_the_snapshot_is_durable_forgets_it(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1]).applied(1))?;
@@ -313,7 +362,7 @@ fn a_crash_before_the_snapshot_is_durable_forgets_it(run: &mut World) -> Outcome
     node.deliver(&m.clone().into())?;
     while node.ready()?.is_some() {}
     node.crash()?;
-    last_is(&mut node, 2, 1, 1, "it got a snapshot, and crashed before it was durable")?;
+    last_is(&mut node, 2, 1, 1, "it got a snapshot and crashed before the snapshot was durable")?;
     node.tell(m)?;
     last_is(&mut node, 11, 2, 11, "it got the snapshot again")
 }

@@ -1,4 +1,4 @@
-//! Stage 2C, the half of it that is Raft's: snapshots and log compaction (section 7 of the paper).
+//! Stage 2C, the part in the Raft core: snapshots and log compaction (section 7 of the paper).
 
 mod compact;
 pub(crate) mod install;
@@ -9,7 +9,7 @@ use sim::harness::Test;
 
 use crate::protocol::RaftNode;
 
-/// The tests, in course order.
+/// Returns the tests in course order.
 pub fn tests() -> Vec<Test<RaftNode>> {
     [install::tests(), send::tests(), compact::tests(), storm::tests()]
         .into_iter()

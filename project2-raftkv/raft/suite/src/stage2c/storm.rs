@@ -1,4 +1,4 @@
-//! Snapshots and compaction where everything goes wrong.
+//! Snapshots and compaction under random faults.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
@@ -18,18 +18,21 @@ fn compacting(plan: Plan) -> Plan {
     Plan { compact: true, keep: 2, proposals: 1, ..plan }
 }
 
-/// Logs are compacted all the time, and the network loses, doubles and delays snapshots as anything else.
-/// A follower that has fallen behind the leader's log is brought up by a snapshot, and goes on with
-/// entries.
+// graded: 2CA after 2CA.log_restore, seeds 12, chapter-2aa.md#storms
+/// All logs agree even if they are compacted all the time and snapshots are lost, duplicated and
+/// delayed.
 ///
-/// Hint: a snapshot may arrive late, when the log is already longer; or twice.
+/// A follower that needs compacted entries gets a snapshot, and then continues with entries.
+///
+/// Hint: a snapshot may arrive late, when the log is already longer, or twice.
 fn snapshots_over_a_network_that_loses_and_doubles(run: &mut World) -> Outcome {
     chaos::run(run, compacting(Plan { loss: 25, ..Plan::lossy(3, 300) })).map(drop)
 }
 
-/// The same, with nodes that die before or after a snapshot is durable, and links that go dead.
+// graded: 2CA after 2CA.log_restore, seeds 12, chapter-2aa.md#storms
+/// All logs agree even if nodes also crash before or after a snapshot is durable, and links fail.
 ///
-/// Hint: the failure names a property of figure 3, and two facts that contradict each other.
+/// Hint: the failure names a property of figure 3 and two facts that contradict each other.
 fn snapshots_in_a_storm(run: &mut World) -> Outcome {
     chaos::run(run, compacting(Plan::stormy(3, 600))).map(drop)
 }

@@ -1,14 +1,14 @@
-//! CheckQuorum (thesis 6.2): a leader that hears from no majority steps down, and who hears from a leader
-//! listens to no candidate.
+//! CheckQuorum (thesis 6.2): a leader that hears from no majority steps down, and a node that hears
+//! from its leader ignores candidates.
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::{Failure, Outcome};
 use sim::harness::Test;
 
-use crate::mail::{self, Mail, heartbeat, request_vote};
+use crate::messages::{self, Packet, heartbeat, request_vote};
 use crate::notation;
 use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Puppets, Setup, World, expect};
+use crate::world::{Lab, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("check_quorum.rs":
@@ -24,59 +24,66 @@ fn with_check_quorum(setup: Setup) -> Setup {
     setup.with(|c| c.check_quorum = true)
 }
 
-/// A leader that has not heard from a majority for an election timeout steps down: others may have elected
-/// another, and clients that wait here wait in vain.
+// graded: 2X after 2X.check_quorum, chapter-2x.md#prevote-and-checkquorum
+/// A leader that has not heard from a majority for an election timeout steps down.
 ///
-/// Hint: note who was heard; look once in an election timeout, and begin anew.
+/// The other nodes may have elected another leader, and requests to this one can no longer succeed.
+///
+/// Hint: record which members have answered. Check once per election timeout, and start again.
 fn a_leader_without_a_quorum_steps_down(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for answering in [&[][..], &[2]] {
-        let mut puppets = Puppets::new(&[2, 3, 4, 5]);
+        let mut peers = ScriptedPeers::new(&[2, 3, 4, 5]);
         let mut node = lab.node(with_check_quorum(Setup::new(1, 5)))?;
-        puppets.elect(&mut node)?;
-        puppets.beats(&mut node, 5)?;
-        puppets.only(answering);
-        puppets.beats(&mut node, 30)?;
+        peers.elect(&mut node)?;
+        peers.beats(&mut node, 5)?;
+        peers.only(answering);
+        peers.beats(&mut node, 30)?;
         let why =
-            format!("it led n2 to n5; for three election timeouts only {answering:?} answered");
+            format!("it led n2 to n5, and only {answering:?} answered for three election timeouts");
         expect::status(&mut node, "without leadership", &why, |s| s.role != Role::Leader)?;
     }
     Ok(())
 }
 
-/// A majority that answers is enough, be it another one each time.
+// graded: 2X after 2X.check_quorum, chapter-2x.md#prevote-and-checkquorum
+/// A leader stays the leader as long as any majority answers once per election timeout.
+///
+/// It may be a different majority each time.
 ///
 /// Hint: an answer of any kind counts.
 fn a_leader_with_a_quorum_leads_on(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let mut puppets = Puppets::new(&[2, 3, 4, 5]);
+    let mut peers = ScriptedPeers::new(&[2, 3, 4, 5]);
     let mut node = lab.node(with_check_quorum(Setup::new(1, 5)))?;
-    puppets.elect(&mut node)?;
+    peers.elect(&mut node)?;
     for round in 0..6 {
         let pair = if round % 2 == 0 { [2, 3] } else { [4, 5] };
-        puppets.only(&pair);
-        puppets.beats(&mut node, 20)?;
-        let why = format!("of n2 to n5, {pair:?} answered for two election timeouts");
+        peers.only(&pair);
+        peers.beats(&mut node, 20)?;
+        let why = format!("only {pair:?} of n2 to n5 answered for two election timeouts");
         expect::role(&mut node, Role::Leader, 1, &why)?;
     }
-    // Once in an election timeout is enough.
+    // One answer per election timeout is enough.
     for _ in 0..8 {
-        puppets.only(&[2, 3]);
-        puppets.beats(&mut node, 2)?;
-        puppets.only(&[]);
-        puppets.beats(&mut node, 6)?;
-        let why =
-            "of n2 to n5, n2 and n3 answered two of eight heartbeats; an election timeout is ten";
+        peers.only(&[2, 3]);
+        peers.beats(&mut node, 2)?;
+        peers.only(&[]);
+        peers.beats(&mut node, 6)?;
+        let why = "only n2 and n3 of n2 to n5 answered, and only two of eight heartbeats; the election timeout is ten ticks";
         expect::role(&mut node, Role::Leader, 1, why)?;
     }
     Ok(())
 }
 
-/// "If a server receives a RequestVote request within the minimum election timeout of hearing from a
-/// current leader, it does not update its term or grant its vote" (section 6; thesis 4.2.3): a node that
-/// cannot hear the leader does not depose it.
+// graded: 2X after 2X.check_quorum, chapter-2x.md#prevote-and-checkquorum
+/// A node that has heard from its leader within the minimum election timeout ignores vote requests
+/// (section 6; thesis 4.2.3).
 ///
-/// Hint: drop the request before the term is looked at.
+/// It changes neither its term nor its vote. So a node that cannot hear the leader does not depose
+/// it. Only a candidate that the leader itself has asked to campaign still gets votes.
+///
+/// Hint: ignore the request before you look at its term.
 fn a_follower_in_touch_with_its_leader_ignores_candidates(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(with_check_quorum(Setup::new(1, 3)))?;
@@ -88,34 +95,36 @@ fn a_follower_in_touch_with_its_leader_ignores_candidates(run: &mut World) -> Ou
             sent.iter().find(|m| m.kind() == MessageType::MsgRequestVoteResponse && !m.msg.reject);
         expect::that(
             granted.is_none(),
-            "a candidate gets a vote although there is a leader",
+            "a candidate got a vote although there is a leader",
             why,
-            granted.map_or_else(String::new, Mail::show),
+            granted.map_or_else(String::new, Packet::show),
         )?;
         expect::role(&mut node, Role::Follower, 1, why)?;
         expect::status(&mut node, "following n2", why, |s| s.leader == 2)?;
         node.ticks(2)?;
     }
-    // But for the one that the leader itself has asked to run: it says so in the request.
+    // The exception is a candidate that the leader itself has asked to campaign. Its request says
+    // so.
     let context = b"CampaignTransfer".to_vec().into();
     let sent = node.tell(Message { context, ..request_vote(3, 1, 2, (9, 1)) })?;
     expect::that(
         sent.iter().any(|m| m.kind() == MessageType::MsgRequestVoteResponse && !m.msg.reject),
-        "the candidate that the leader hands over to gets no vote",
-        "n3 asked for a vote in term 2, and said that the leader hands over to it",
-        format!("it sent {}", mail::show_all(&sent)),
+        "the candidate that the leader has asked to campaign got no vote",
+        "n3 asked for a vote in term 2, and its request says that the leader has asked it to campaign",
+        format!("it sent {}", messages::show_all(&sent)),
     )
 }
 
-/// When the leader has been silent for an election timeout, its lease is over, and votes are given again.
+// graded: 2X after 2X.check_quorum, chapter-2x.md#prevote-and-checkquorum
+/// A node votes again when its leader has been silent for the minimum election timeout.
 ///
-/// Hint: the *minimum* election timeout, not the one that was drawn.
+/// Hint: use the *minimum* election timeout, not the random one.
 fn a_follower_without_a_leader_listens_to_candidates(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(with_check_quorum(Setup::new(1, 3)))?;
     node.tell(heartbeat(2, 1, 1, 0))?;
     let silent = node.config().election_tick;
-    // It may be a candidate of its own by then, in term 2.
+    // By then, the node may be a candidate itself, in term 2.
     node.ticks(silent)?;
     let sent = node.tell(request_vote(3, 1, 7, (9, 6)))?;
     let why = format!(
@@ -124,18 +133,21 @@ fn a_follower_without_a_leader_listens_to_candidates(run: &mut World) -> Outcome
     let answer = expect::one(&sent, MessageType::MsgRequestVoteResponse, &why)?;
     expect::that(
         !answer.reject,
-        "a vote is refused although there is no leader",
+        "a vote was refused although there is no leader",
         &why,
         notation::message(answer),
     )?;
     expect::role(&mut node, Role::Follower, 7, &why)
 }
 
-/// A node that has a higher term than the leader (it campaigned while it was cut off) rejoins: its requests
-/// are ignored, so it must tell the leader by its answers that there is a higher term. Else it would hear
-/// the leader for ever and follow it never.
+// graded: 2X after 2X.check_quorum, chapter-2x.md#prevote-and-checkquorum
+/// A node with a higher term than the leader joins its group again.
 ///
-/// Hint: with CheckQuorum or PreVote on, an append or heartbeat of a lower term is answered.
+/// It may have raised its term while it was cut off. The others ignore its vote requests, so it
+/// must tell the leader the higher term in its answers. Otherwise, it would hear from the leader
+/// forever but never follow it.
+///
+/// Hint: with CheckQuorum or PreVote, answer appends and heartbeats of lower terms.
 fn a_node_with_a_higher_term_is_not_stuck(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for pre_vote in [false, true] {
@@ -149,8 +161,8 @@ fn a_node_with_a_higher_term_is_not_stuck(run: &mut World) -> Outcome {
         }
         expect::that(
             leader != 0,
-            "no leader",
-            "n1 and n2 of three had ten election timeouts",
+            "two of three nodes did not elect a leader",
+            "n1 and n2 of three nodes had ten election timeouts",
             "none was elected",
         )?;
         net.heal();
@@ -161,9 +173,9 @@ fn a_node_with_a_higher_term_is_not_stuck(run: &mut World) -> Outcome {
         let leader = status.leader;
         if leader == 0 || net.status(leader)?.role != Role::Leader {
             return Err(Failure::broke(
-                "a node with a higher term never joins its group",
+                "a node with a higher term does not join its group again",
                 format!(
-                    "n3, in term 20, came back to n1 and n2, PreVote is {pre_vote}; 60 election timeouts went by"
+                    "n3 is in term 20 and has been back for 60 election timeouts; PreVote is {pre_vote}"
                 ),
                 notation::status(3, &status),
             ));
@@ -173,8 +185,8 @@ fn a_node_with_a_higher_term_is_not_stuck(run: &mut World) -> Outcome {
         let commit = net.status(leader)?.committed;
         net.expect_commit(3, commit, "n3 is back")?;
     }
-    // By itself: the answer to a request of the past carries the term that it is in.
-    for m in [mail::append(2, 1, 3, (0, 0), Vec::new()), heartbeat(2, 1, 3, 0)] {
+    // The same on a single node: its answer to a request of an older term carries its own term.
+    for m in [messages::append(2, 1, 3, (0, 0), Vec::new()), heartbeat(2, 1, 3, 0)] {
         let mut node = lab.node(with_check_quorum(Setup::new(1, 3).term(20)))?;
         let why = format!("it is in term 20, and got {}", notation::message(&m));
         let sent = node.tell(m)?;

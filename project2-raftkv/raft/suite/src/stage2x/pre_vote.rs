@@ -1,10 +1,10 @@
-//! PreVote (thesis 9.6): ask whether you would win before you disturb anybody.
+//! PreVote (thesis 9.6): a node asks whether it could win before it disturbs the group.
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::{Failure, Outcome};
 use sim::harness::Test;
 
-use crate::mail::{append, entries, heartbeat, message, of_kind, vote};
+use crate::messages::{append, entries, heartbeat, message, of_kind, vote};
 use crate::notation;
 use crate::protocol::{RaftNode, Role};
 use crate::world::{Lab, Setup, World, expect};
@@ -38,15 +38,18 @@ fn ask(from: u64, to: u64, term: u64, last: (u64, u64)) -> Message {
     Message { index: last.0, log_term: last.1, ..message(kind, from, to, term) }
 }
 
-/// A node whose election timeout passes asks in the *next* term, and stays in its own: term and vote on
-/// disk do not change, however long nobody answers.
+// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+/// A node that starts a pre-vote keeps its term and its vote, even if it never gets an answer.
+///
+/// It asks for votes in the *next* term.
 ///
 /// Hint: `RequestPreVote` carries `term + 1`.
 fn a_pre_candidate_changes_no_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(with_pre_vote(Setup::new(1, 3).log(&[1, 3]).vote(2)))?;
     let sent = node.ticks(100)?;
-    let why = "in term 3, with the log [1@1 2@3], it heard nothing for ten election timeouts";
+    let why =
+        "it is in term 3 with the log [1@1 2@3], and received nothing for ten election timeouts";
     expect::none(&sent, MessageType::MsgRequestVote, why)?;
     for to in [2, 3] {
         expect::some(&sent, &format!("a RequestPreVote of term 4 to n{to}"), why, |m| {
@@ -58,16 +61,16 @@ fn a_pre_candidate_changes_no_term(run: &mut World) -> Outcome {
     let hard = node.disk.durable().hard;
     expect::that(
         (hard.term, hard.vote) == (3, 2),
-        "a pre-vote changes the disk",
+        "a pre-vote changed the term or the vote on disk",
         why,
         notation::hard_state(&hard),
     )
 }
 
-/// With a majority that would vote for it, a pre-candidate begins a real election in the next term. A
-/// majority that would not keeps it out.
+// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+/// A pre-candidate starts a real election in the next term only if a majority would vote for it.
 ///
-/// Hint: count pre-votes as votes; then `campaign` for real.
+/// Hint: count pre-votes like votes, then call `ask_for_votes`.
 fn a_majority_of_pre_votes_starts_the_election(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(with_pre_vote(Setup::new(1, 5).term(2)))?;
@@ -78,43 +81,46 @@ fn a_majority_of_pre_votes_starts_the_election(run: &mut World) -> Outcome {
         &mut node,
         Role::PreCandidate,
         2,
-        "of five, n2 would vote for it; its answer came twice",
+        "only n2 of five nodes would vote for it; its answer came twice",
     )?;
     let sent = node.tell(pre_vote(3, 1, 3, true))?;
-    let why = "of five, n2 and n3 would vote for it";
+    let why = "n2 and n3 of five nodes would vote for it";
     expect::role(&mut node, Role::Candidate, 3, why)?;
     expect::that(
         of_kind(&sent, MessageType::MsgRequestVote).len() == 4,
-        "the real election does not begin",
+        "the real election did not start",
         why,
-        format!("sent: {}", crate::mail::show_all(&sent)),
+        format!("sent: {}", crate::messages::show_all(&sent)),
     )?;
     node.tell(vote(2, 1, 3, true))?;
     node.tell(vote(3, 1, 3, true))?;
     expect::role(&mut node, Role::Leader, 3, "n2 and n3 voted for it")?;
-    // Who refuses says why: a higher term is believed, as in any other message.
+    // A refusal carries the voter's term. As in any other message, a higher term is adopted.
     let mut node = lab.node(with_pre_vote(Setup::new(1, 5).term(2)))?;
     node.campaign()?;
     node.tell(pre_vote(2, 1, 7, false))?;
-    expect::role(&mut node, Role::Follower, 7, "n2 would not vote for it, and is in term 7")
+    expect::role(&mut node, Role::Follower, 7, "n2 is in term 7 and would not vote for it")
 }
 
-/// Who says that it would vote has not voted: it says so to several, changes neither term nor vote, and
-/// does not start its timeout anew.
+// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+/// A node that grants a pre-vote changes neither its term nor its vote, and may grant it to several
+/// nodes.
 ///
-/// Hint: nothing of a pre-vote is remembered.
+/// It does not restart its election timer either.
+///
+/// Hint: a pre-vote changes nothing on the voter.
 fn a_pre_vote_binds_nobody(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(with_pre_vote(Setup::new(1, 5).log(&[1]).term(2)))?;
     for candidate in [2, 3, 4, 2] {
         let sent = node.tell(ask(candidate, 1, 3, (1, 1)))?;
         let why = format!(
-            "it is in term 2, knows no leader, and n{candidate}, with an equal log, asks for term 3"
+            "it is in term 2 and knows no leader, and n{candidate}, which has an equal log, asks for term 3"
         );
         let answer = expect::one(&sent, MessageType::MsgRequestPreVoteResponse, &why)?;
         expect::that(
             !answer.reject && answer.to == candidate && answer.term == 3,
-            "a pre-vote is refused, or answered in a wrong term",
+            "a pre-vote was refused, or answered with the wrong receiver or term",
             &why,
             notation::message(answer),
         )?;
@@ -125,15 +131,16 @@ fn a_pre_vote_binds_nobody(run: &mut World) -> Outcome {
     let hard = node.disk.durable().hard;
     expect::that(
         hard.vote == 0 && hard.term == 2,
-        "a pre-vote is remembered",
-        "four were granted",
+        "a pre-vote changed the term or the vote on disk",
+        "it granted four pre-votes in term 2",
         notation::hard_state(&hard),
     )
 }
 
-/// A pre-vote is granted to whom a vote would be granted: the log decides (section 5.4.1).
+// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+/// A pre-vote is granted only to a node whose log is up to date, like a vote (section 5.4.1).
 ///
-/// Hint: one function for both.
+/// Hint: use one function for both.
 fn a_pre_vote_is_refused_to_a_log_behind(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (last, expected) in
@@ -153,10 +160,10 @@ fn a_pre_vote_is_refused_to_a_log_behind(run: &mut World) -> Outcome {
                 if expected { "granted" } else { "refused" }
             ),
             why,
-            crate::mail::show_all(&sent),
+            crate::messages::show_all(&sent),
         )?;
     }
-    // Whoever asks in the past is told so.
+    // A request for an older term is answered with the current one.
     let mut node = lab.node(with_pre_vote(Setup::new(1, 3).log(&[1]).term(20)))?;
     let sent = node.tell(ask(2, 1, 5, (9, 4)))?;
     let why = "it is in term 20, and n2 asked for term 5";
@@ -166,9 +173,12 @@ fn a_pre_vote_is_refused_to_a_log_behind(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// Somebody may ask for a term in which this node is already: it says yes if it would vote so in that term.
+// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+/// A voter grants a pre-vote for its own current term only if it could also vote for that node in
+/// this term.
 ///
-/// Hint: to whom it has given its vote; or to anybody, if it has given none and knows no leader.
+/// Hint: grant it if the voter has already voted for that node, or if the voter has not voted and
+/// knows no leader.
 fn a_pre_vote_in_ones_own_term_follows_the_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (voted, leader, expected) in
@@ -181,7 +191,7 @@ fn a_pre_vote_in_ones_own_term_follows_the_vote(run: &mut World) -> Outcome {
         }
         let m = ask(2, 1, 5, (1, 1));
         let why = format!(
-            "in term 5 it has voted for {} and follows {}, and it got {}",
+            "in term 5, its vote is for {}, its leader is {}, and it got {}",
             notation::node(voted),
             notation::node(leader),
             notation::message(&m)
@@ -195,13 +205,14 @@ fn a_pre_vote_in_ones_own_term_follows_the_vote(run: &mut World) -> Outcome {
             granted == expected,
             format!("the pre-vote should have been {should}"),
             why,
-            crate::mail::show_all(&sent),
+            crate::messages::show_all(&sent),
         )?;
     }
     Ok(())
 }
 
-/// When a majority has said no, there is nothing to wait for: the pre-candidate is a follower again, in its own term.
+// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+/// A pre-candidate becomes a follower in its own term when a majority has refused it.
 ///
 /// Hint: count the refusals, too.
 fn a_majority_of_refusals_ends_the_question(run: &mut World) -> Outcome {
@@ -210,16 +221,19 @@ fn a_majority_of_refusals_ends_the_question(run: &mut World) -> Outcome {
     node.campaign()?;
     for (from, role) in [(2, Role::PreCandidate), (3, Role::PreCandidate), (4, Role::Follower)] {
         node.tell(pre_vote(from, 1, 2, false))?;
-        let why = format!("of five members, those from n2 to n{from} have refused their pre-vote");
+        let why = format!("the nodes from n2 to n{from} of five have refused their pre-vote");
         expect::role(&mut node, role, 2, &why)?;
     }
     Ok(())
 }
 
-/// The real election has begun, and more answers to the question before it come in. They are no votes: whoever gave one may
-/// vote otherwise.
+// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+/// Answers to a pre-vote do not count as votes in the real election.
 ///
-/// Hint: in which role does an answer to which question count?
+/// The answers may arrive after the real election has begun. A node that granted a pre-vote may
+/// still vote for another candidate.
+///
+/// Hint: in which role does which kind of answer count?
 fn a_late_answer_is_no_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(with_pre_vote(Setup::new(1, 5).log(&[1]).term(2)))?;
@@ -227,27 +241,28 @@ fn a_late_answer_is_no_vote(run: &mut World) -> Outcome {
     for from in [2, 3] {
         node.tell(pre_vote(from, 1, 3, true))?;
     }
-    expect::role(&mut node, Role::Candidate, 3, "n2 and n3 said yes to the pre-vote")?;
+    expect::role(&mut node, Role::Candidate, 3, "n2 and n3 granted their pre-votes")?;
     for (from, granted) in [(4, true), (5, true), (2, false), (3, false)] {
         node.tell(pre_vote(from, 1, 3, granted))?;
     }
-    let why = "late answers to its pre-vote came in: yes from n4 and n5, no from n2 and n3; nobody has voted";
+    let why = "late answers to its pre-vote arrived: yes from n4 and n5, no from n2 and n3";
     expect::role(&mut node, Role::Candidate, 3, why)?;
     for from in [2, 3] {
         node.tell(vote(from, 1, 3, true))?;
     }
-    expect::role(&mut node, Role::Leader, 3, &format!("{why} but n2 and n3, with yes"))
+    expect::role(&mut node, Role::Leader, 3, &format!("{why}; then n2 and n3 granted their votes"))
 }
 
-/// A pre-candidate that hears from a leader of its own term was wrong about it, and follows.
+// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+/// A pre-candidate that hears from a leader of its own term follows that leader.
 ///
-/// Hint: as a candidate does.
+/// Hint: handle it like a candidate.
 fn a_pre_candidate_yields_to_a_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for word in [heartbeat(2, 1, 2, 0), append(2, 1, 2, (0, 0), entries(1, &[2]))] {
         let mut node = lab.node(with_pre_vote(Setup::new(1, 3).term(2)))?;
         node.campaign()?;
-        let why = format!("it was a pre-candidate in term 2, and got {}", notation::message(&word));
+        let why = format!("it was a pre-candidate in term 2 and got {}", notation::message(&word));
         node.tell(word)?;
         expect::role(&mut node, Role::Follower, 2, &why)?;
         expect::status(&mut node, "following n2", &why, |s| s.leader == 2)?;
@@ -255,10 +270,12 @@ fn a_pre_candidate_yields_to_a_leader(run: &mut World) -> Outcome {
     Ok(())
 }
 
-/// The reason for all this: a node that was cut off for long comes back, and the leader leads on, in its
-/// term. Without PreVote its high term would depose the leader for nothing.
+// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+/// A node that returns after a long partition does not depose the leader.
 ///
-/// Hint: it cannot win, and learns so without raising its term.
+/// This is the purpose of PreVote. Without it, the node's high term would depose a healthy leader.
+///
+/// Hint: the node cannot win, and learns that without raising its term.
 fn a_node_that_returns_does_not_depose_the_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.net((1..=3).map(|id| with_pre_vote(Setup::new(id, 3))).collect())?;
@@ -277,13 +294,13 @@ fn a_node_that_returns_does_not_depose_the_leader(run: &mut World) -> Outcome {
         net.tick_all()?;
     }
     let why = format!(
-        "n1 led term {term}; n3, cut off for ten election timeouts, lacks an entry and came back"
+        "n1 led term {term}; n3 was cut off for ten election timeouts, lacks an entry, and is back"
     );
     for id in 1..=3 {
         let status = net.status(id)?;
         if (status.leader, status.term) != (1, term) {
             return Err(Failure::broke(
-                "a node that returns deposes the leader",
+                "a node that returned has deposed the leader",
                 why,
                 notation::status(id, &status),
             ));
@@ -292,9 +309,11 @@ fn a_node_that_returns_does_not_depose_the_leader(run: &mut World) -> Outcome {
     net.expect_commit(3, 2, &why)
 }
 
-/// PreVote must not keep a group from electing a leader when it needs one; not when terms differ, either.
+// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+/// A group with PreVote still elects a leader when it needs one, even if the terms of its nodes
+/// differ.
 ///
-/// Hint: an answer that refuses brings the higher term along.
+/// Hint: a refusal carries the higher term.
 fn a_group_with_pre_vote_elects_a_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for terms in [[0, 0, 0], [1, 5, 9], [7, 2, 2]] {
@@ -311,9 +330,9 @@ fn a_group_with_pre_vote_elects_a_leader(run: &mut World) -> Outcome {
         }
         expect::that(
             leads,
-            "a group with PreVote never elects a leader",
+            "a group with PreVote did not elect a leader",
             format!("three nodes in terms {terms:?}, no message lost, 60 election timeouts"),
-            "nobody leads",
+            "there is no leader",
         )?;
     }
     Ok(())

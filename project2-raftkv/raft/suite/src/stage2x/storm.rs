@@ -1,4 +1,4 @@
-//! The extras where everything goes wrong.
+//! The extra features under random faults.
 
 use sim::failure::Outcome;
 use sim::harness::Test;
@@ -14,17 +14,25 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     )
 }
 
-/// PreVote changes who campaigns when, and nothing else: figure 3 holds, and a group that is well again
-/// lives.
+// graded: 2X after 2X.pre_vote, seeds 12, chapter-2aa.md#storms
+/// With PreVote, the properties of figure 3 still hold under random faults, and the group works
+/// again afterwards.
 ///
-/// Hint: no deadlock: somebody must be able to win a pre-vote.
+/// PreVote changes only when nodes campaign.
+///
+/// Hint: avoid a deadlock. Some node must always be able to win a pre-vote.
 fn pre_vote_in_a_storm(run: &mut World) -> Outcome {
     chaos::run(run, Plan { pre_vote: true, ..Plan::stormy(5, 400) }).map(drop)
 }
 
-/// Both together, with reads: figure 3 holds, no read sees the past, and a group that is well again lives.
+// graded: 2X after 2X.check_quorum, seeds 12, chapter-2aa.md#storms
+/// With PreVote and CheckQuorum, the properties of figure 3 still hold, and every read sees all
+/// committed writes.
 ///
-/// Hint: who ignores a higher term must tell it in another way.
+/// After all faults are repaired, the group must work again.
+///
+/// Hint: if vote requests of a higher term are ignored, that term must reach the leader in another
+/// way.
 fn pre_vote_and_check_quorum_in_a_storm(run: &mut World) -> Outcome {
     let plan = Plan { pre_vote: true, check_quorum: true, reads: 4, ..Plan::stormy(3, 600) };
     chaos::run(run, plan).map(drop)

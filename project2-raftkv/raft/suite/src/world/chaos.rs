@@ -1,13 +1,15 @@
-//! Several nodes, a bad network, slow disks and crashes, all drawn from one seed.
+//! Several nodes with an unreliable network, slow disks and crashes, all from one seed.
 //!
-//! [`Chaos::run`] plays a [`Plan`]: a queue of events in virtual time (a tick is 100 units), from which
-//! the earliest is taken, over and over. Messages are lost, delayed past each other, doubled; links go
-//! dead in one direction; a node dies between its Ready and its disk, or between its disk and its
-//! messages, and comes back with what was durable. After each event all monitors look. Then everything
-//! heals, and the group has to show that it is alive: a leader within a bounded number of election
-//! timeouts, all proposals decided, all logs equal.
+//! [`Chaos::run`] executes a [`Plan`]. It has a queue of events in virtual time (a tick is 100
+//! units) and always takes the earliest one. Messages are lost, duplicated, delayed and reordered.
+//! Links fail in one direction. A node may crash before a Ready is on its disk, or after that but
+//! before its messages leave. It restarts from its durable state.
 //!
-//! What a run exercised is counted in [`Coverage`]: a run that met no fault proves nothing.
+//! After each event, all monitors check the group. At the end, all faults are repaired, and the
+//! group must show that it works. It must elect a leader within a bounded number of election
+//! timeouts, apply a new proposal on every node, and have equal logs.
+//!
+//! [`Coverage`] counts the events of a run: a run without any fault proves nothing.
 
 mod clients;
 mod coverage;
@@ -27,30 +29,31 @@ pub use coverage::Coverage;
 pub use plan::Plan;
 use shorter::Disturbance;
 
-use crate::mail::Mail;
+use crate::messages::Packet;
 use crate::monitor::{Monitors, Nodes};
 use crate::protocol::{Input, Role, Status};
 use crate::world::recorder::Recorder;
 use crate::world::{Lab, Setup, World};
 
-/// So many units of virtual time are a tick.
+/// The number of units of virtual time in a tick.
 pub const TICK: u64 = 100;
 
-/// More does not happen in a run: in the worst storm of the reference it is a tenth of that. Nodes that ask each other without a
-/// pause would keep a core busy for minutes, and whether that ends in time would be for the clock to say.
+/// The maximum number of events in a run. The busiest storm of the reference solution has a tenth
+/// of that. Without a limit, nodes that exchange messages without end would keep a core busy for
+/// minutes, and the result would depend on a wall-clock timeout.
 const EVENTS: u64 = 100_000;
 
 #[derive(Debug)]
 enum Event {
     Tick(u64),
-    Deliver(Box<Mail>),
-    // A Ready of this life of a node reaches the platter.
+    Deliver(Box<Packet>),
+    // A Ready becomes durable. Valid only in this run of the node.
     Persisted { node: u64, life: u64, number: u64 },
-    // The state machine of this life of a node has caught up.
+    // The state machine has applied the entries. Valid only in this run of the node.
     Applied { node: u64, life: u64, index: u64 },
     Report { node: u64, life: u64, to: u64, arrived: bool },
     Restart(u64),
-    // A node is told that it was removed.
+    // A node learns that it was removed.
     Tombstone(u64),
     Change,
     Transfer,
@@ -61,7 +64,7 @@ enum Event {
     Housekeeping,
 }
 
-/// A run under way.
+/// A run in progress.
 pub struct Chaos<'l> {
     lab: &'l Lab<'l>,
     rng: Rng,
@@ -71,34 +74,34 @@ pub struct Chaos<'l> {
     events: BTreeMap<(u64, u64), Event>,
     nodes: Nodes<'l>,
     monitors: Monitors,
-    // How often a node was started; an event for an earlier life is void.
+    // node -> the number of its starts. Events of earlier runs are ignored.
     lives: BTreeMap<u64, u64>,
-    // What the state machine of a node would still have after a crash.
+    // node -> the applied index that its state machine would still have after a crash.
     flushed: BTreeMap<u64, u64>,
-    // Until when the disk of a node is busy: it writes one thing after the other.
+    // node -> the time until which its disk is busy. A disk does one write after the other.
     disk_free: BTreeMap<u64, u64>,
     // The same for its state machine.
     apply_free: BTreeMap<u64, u64>,
     cut: BTreeSet<(u64, u64)>,
-    // They were removed, and are destroyed. Their disks are kept for the monitors.
+    // Nodes that were removed and destroyed. The monitors still need their disks.
     gone: BTreeSet<u64>,
     healed: bool,
-    // What was proposed at a node that thought it led, and was taken.
+    // The number of proposals that were accepted by a node that considered itself the leader.
     proposed: u64,
     statuses: BTreeMap<u64, Status>,
     coverage: Coverage,
-    // What was done to the group, by number, and what is to be left out (see `shorter`).
+    // The number of disturbances so far, and those to leave out (see `shorter`).
     disturbances: u64,
     skip: BTreeSet<u64>,
     told: Vec<Disturbance>,
-    // A run that is tried on the way to a shorter one ends here.
+    // The time at which a trial run ends, in the search for a shorter run.
     stop: u64,
 }
 
-/// Plays a plan to its end.
+/// Executes a plan.
 ///
 /// # Errors
-/// When a property is broken, on the way or at the end.
+/// A rule is broken, during the run or at the end.
 pub fn run(world: &mut World, plan: Plan) -> Outcome<Coverage> {
     let (outcome, ended, restless) = {
         let lab = Lab::new(world);
@@ -115,10 +118,10 @@ pub fn run(world: &mut World, plan: Plan) -> Outcome<Coverage> {
     }
 }
 
-/// Plays a plan twice with the same seed: a node under test that is deterministic leaves the same trace.
+/// Executes a plan twice with the same seed. A deterministic node leaves the same trace both times.
 ///
 /// # Errors
-/// As [`run`], and when the traces differ.
+/// See [`run`]. Also if the traces differ.
 pub fn run_twice(world: &mut World, plan: Plan) -> Outcome {
     let mut traces = Vec::new();
     for _ in 0..2 {
@@ -127,24 +130,25 @@ pub fn run_twice(world: &mut World, plan: Plan) -> Outcome {
         traces.push(lab.trace());
     }
     sim::failure::expect_eq(
-        || "the same seed twice gave two different runs: the node is not deterministic".into(),
+        || "two runs with the same seed are different: the node is not deterministic".into(),
         &traces[0],
         &traces[1],
     )
 }
 
 impl<'l> Chaos<'l> {
-    /// A group as the plan has it, before its first tick.
+    /// Starts the group of a plan, before its first tick.
     ///
     /// # Errors
-    /// When a node does not start.
+    /// A node does not start.
     pub fn new(lab: &'l Lab<'l>, plan: Plan) -> Outcome<Self> {
         lab.set_clock(0);
         let mut nodes = BTreeMap::new();
         for id in 1..=plan.nodes {
             let mut setup = Setup::new(id, plan.nodes).with(|c| plan.configure(c));
             if plan.changes > 0 {
-                // As every region's: so whoever joins gets a snapshot, and learns from it who the others are.
+                // Start from a snapshot, like every region. A new member then gets a snapshot and
+                // learns the other members from it.
                 setup = setup.snapshot(5, 1, b"state at 5");
             }
             nodes.insert(id, lab.node(setup)?);
@@ -194,10 +198,11 @@ impl<'l> Chaos<'l> {
         Ok(chaos)
     }
 
-    /// Plays the plan, then heals everything and waits until the group has shown that it is alive.
+    /// Executes the plan. Then repairs all faults, and waits until the group has shown that it
+    /// works.
     ///
     /// # Errors
-    /// When a property is broken.
+    /// A rule is broken.
     pub fn run(&mut self) -> Outcome<Coverage> {
         while self.now < self.plan.ticks * TICK {
             self.next()?;
@@ -233,7 +238,7 @@ impl<'l> Chaos<'l> {
         match event {
             Event::Tick(id) if self.gone.contains(&id) => {}
             Event::Tick(id) => {
-                // Clocks differ a little, and they wander.
+                // Clocks run at slightly different speeds, which also change.
                 let drift = self.draw(7);
                 self.at(TICK - 3 + drift, Event::Tick(id));
                 self.order(id, Input::Tick)?;
@@ -241,7 +246,7 @@ impl<'l> Chaos<'l> {
                     self.go_if_all_know(id);
                 }
             }
-            Event::Deliver(mail) => self.deliver(&mail)?,
+            Event::Deliver(packet) => self.deliver(&packet)?,
             Event::Persisted { node, life, number } => {
                 if self.lives[&node] == life {
                     self.persisted(node, number)?;
@@ -313,7 +318,7 @@ impl<'l> Chaos<'l> {
         Ok(())
     }
 
-    /// Counts a disturbance, and notes it; false if this one is to be left out.
+    /// Counts and records a disturbance. Returns false if it is to be left out.
     fn disturb(&mut self) -> bool {
         let number = self.disturbances;
         self.disturbances += 1;
@@ -324,7 +329,7 @@ impl<'l> Chaos<'l> {
         wanted
     }
 
-    /// What the disturbance of this moment was.
+    /// Records the description of the current disturbance.
     fn say(&mut self, what: String) {
         if let Some(last) = self.told.last_mut() {
             last.what = what;
@@ -334,16 +339,17 @@ impl<'l> Chaos<'l> {
     fn restless(&self) -> Failure {
         let (sent, nodes) = (self.coverage.messages, self.nodes.len());
         Failure::broke(
-            "the nodes never come to rest: they ask and answer without a pause",
+            "the nodes exchange messages without end",
             format!(
-                "{EVENTS} events by tick {}; a storm like this one has some thousands",
+                "there were {EVENTS} events by tick {}; a run like this one usually has some thousands",
                 self.now / TICK
             ),
-            format!("{nodes} nodes have sent {sent} messages, and go on"),
+            format!("{nodes} nodes have sent {sent} messages, and continue"),
         )
     }
 
-    /// Says something to a node that may be down; then takes what it has to give.
+    /// Sends an input to a node, unless it is down, and takes its Readys. Returns the node's
+    /// answer.
     fn order(&mut self, id: u64, input: Input) -> Outcome<Option<Result<(), String>>> {
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.is_up()) else {
             return Ok(None);
@@ -353,29 +359,30 @@ impl<'l> Chaos<'l> {
         Ok(Some(result))
     }
 
-    fn deliver(&mut self, mail: &Mail) -> Outcome {
-        let (from, to) = (mail.msg.from, mail.msg.to);
+    fn deliver(&mut self, packet: &Packet) -> Outcome {
+        let (from, to) = (packet.msg.from, packet.msg.to);
         let up = self.nodes.get(&to).is_some_and(crate::world::Node::is_up);
         let mut through = up && !self.cut.contains(&(from, to));
-        if through && self.plan.changes > 0 && self.speaks_from_the_grave(mail) {
+        if through && self.plan.changes > 0 && self.is_from_removed_member(packet) {
             through = false;
         }
-        if mail.kind() == MessageType::MsgSnapshot {
+        if packet.kind() == MessageType::MsgSnapshot {
             let delay = TICK + self.draw(5 * TICK);
             let life = self.lives[&from];
             self.at(delay, Event::Report { node: from, life, to, arrived: through });
         }
         if through && let Some(node) = self.nodes.get_mut(&to) {
-            node.deliver(mail)?;
+            node.deliver(packet)?;
             self.after(to)?;
         } else {
             let why = if up { "the link is dead" } else { "down" };
-            self.lab.tell(|told, now| told.lost(now, mail, why));
+            self.lab.tell(|told, now| told.lost(now, packet, why));
         }
         Ok(())
     }
 
-    /// Takes the Readys of a node, or leaves them for the next time: a driver may be late.
+    /// Takes the Readys of a node, or sometimes leaves them for the next time, because a driver may
+    /// be late.
     fn after(&mut self, id: u64) -> Outcome {
         let when = self.lab.when();
         let Some(node) = self.nodes.get_mut(&id) else { return Ok(()) };
@@ -411,7 +418,7 @@ impl<'l> Chaos<'l> {
             self.coverage.snapshots += 1;
             let index = snapshot.metadata.map_or(0, |place| place.index);
             expect_data(id, index, &snapshot.data)?;
-            // The snapshot is the state machine once it is on disk.
+            // The snapshot is applied as soon as it is on disk.
             free = free.max(done + 1);
             applied = applied.or(Some(index));
         }
@@ -424,7 +431,8 @@ impl<'l> Chaos<'l> {
         Ok(true)
     }
 
-    // When a disk that is free at `free` has done one more thing. With much waiting it does all at once.
+    // Returns the time at which a disk that is free at `free` has finished one more write. If many
+    // writes are waiting, it does them all at once.
     fn busy_until(&mut self, free: u64) -> u64 {
         let pace = if self.healed { 1 } else { self.plan.disk };
         if free > self.now + 3 * pace { free } else { free.max(self.now) + 1 + self.draw(pace) }
@@ -432,30 +440,30 @@ impl<'l> Chaos<'l> {
 
     fn persisted(&mut self, id: u64, number: u64) -> Outcome {
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.is_up()) else { return Ok(()) };
-        let mails = node.persisted(number)?;
+        let packets = node.persisted(number)?;
         self.flushed_by_snapshot(id);
-        if !self.healed && !mails.is_empty() && self.rng.chance(self.plan.crash_at_persist) {
+        if !self.healed && !packets.is_empty() && self.rng.chance(self.plan.crash_at_persist) {
             self.coverage.crashes_between_persist_and_send += 1;
             self.lab.tell(|to, now| {
-                for mail in &mails {
-                    to.lost(now, mail, "its sender died first");
+                for packet in &packets {
+                    to.lost(now, packet, "its sender crashed first");
                 }
             });
             self.kill(id, 0);
             return Ok(());
         }
-        self.post(mails)?;
+        self.post(packets)?;
         self.after(id)
     }
 
-    // A restored snapshot is data, and it is as durable as the log that starts with it.
+    // A restored snapshot is as durable as the log that starts after it.
     fn flushed_by_snapshot(&mut self, id: u64) {
         let base = self.nodes[&id].disk.durable().truncated.0;
         self.flush_at_least(id, base);
     }
 
     fn flush(&mut self, id: u64, index: u64) {
-        // The state machine's own disk is behind: what it loses is applied again.
+        // The disk of the state machine may be behind. Entries that it loses are applied again.
         if self.rng.chance(50) {
             self.flush_at_least(id, index);
         }
@@ -466,19 +474,19 @@ impl<'l> Chaos<'l> {
         *flushed = (*flushed).max(index);
     }
 
-    fn post(&mut self, mails: Vec<Mail>) -> Outcome {
-        for mail in mails {
-            self.monitors.on_leave(self.lab.when(), &self.nodes, &mail)?;
+    fn post(&mut self, packets: Vec<Packet>) -> Outcome {
+        for packet in packets {
+            self.monitors.on_leave(self.lab.when(), &self.nodes, &packet)?;
             self.coverage.messages += 1;
-            if mail.kind() == MessageType::MsgTimeoutNow {
+            if packet.kind() == MessageType::MsgTimeoutNow {
                 self.coverage.transfers += 1;
             }
-            self.travel(mail);
+            self.travel(packet);
         }
         Ok(())
     }
 
-    /// The largest term that any node has reached, and who leads it.
+    /// Returns the leader of the highest term that any node has reached.
     fn leader(&self) -> Option<u64> {
         let term = self.statuses.values().map(|status| status.term).max()?;
         let mut leaders = self
@@ -494,7 +502,7 @@ fn expect_data(id: u64, index: u64, data: &[u8]) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        "a snapshot holds the state of another index than it says",
+        "the data of a snapshot does not match its index",
         format!("n{id} installs a snapshot up to {index}"),
         format!("its data is {}", show(data)),
     ))

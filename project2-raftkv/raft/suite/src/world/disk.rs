@@ -1,8 +1,9 @@
-//! What a node was told to keep, and what of it is durable.
+//! The data that a node asked to store, and the part of it that is durable.
 //!
-//! A Ready goes into a queue when it is taken, and onto the platter when the suite says so, in order.
-//! Between the two a crash loses it. So [`Disk`] has two images: [`Disk::durable`], which a restart
-//! finds, and [`Disk::written`], which the running node may read.
+//! The data of a Ready goes into a queue when the Ready is advanced. The test decides when it
+//! becomes durable, in order. A crash before that loses it. So a [`Disk`] has two images:
+//! [`Disk::durable`], which a restart finds, and [`Disk::written`], which the running node can
+//! read.
 
 use std::collections::VecDeque;
 
@@ -14,27 +15,28 @@ use crate::protocol::Durable;
 /// The contents of a disk at one moment.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Image {
-    /// Term, vote, commit.
+    /// Term, vote and commit index.
     pub hard: HardState,
     /// The members.
     pub conf: ConfState,
-    /// The last entry that changed them; 0: they are those of the start.
+    /// The index of the last entry that changed the members, or 0 if no entry has changed them.
     pub conf_index: u64,
-    /// Index and term of the last entry that is only in a snapshot.
+    /// Index and term of the last entry that exists only in a snapshot.
     pub truncated: (u64, u64),
     /// The data of that snapshot.
     pub snapshot_data: Vec<u8>,
-    /// The log after it.
+    /// The log after the snapshot.
     pub entries: Vec<Entry>,
 }
 
 impl Image {
-    /// Index and term of the last entry.
+    /// Returns index and term of the last entry.
     pub fn last(&self) -> (u64, u64) {
         self.entries.last().map_or(self.truncated, |entry| (entry.index, entry.term))
     }
 
-    /// The term of the entry at `index`; `None` beyond the log, or before the snapshot's end.
+    /// Returns the term of the entry at `index`. Returns `None` after the end of the log and before
+    /// the last entry of the snapshot.
     pub fn term(&self, index: u64) -> Option<u64> {
         if index == self.truncated.0 {
             return Some(self.truncated.1);
@@ -42,18 +44,18 @@ impl Image {
         self.entry(index).map(|entry| entry.term)
     }
 
-    /// The entry at `index`.
+    /// Returns the entry at `index`.
     pub fn entry(&self, index: u64) -> Option<&Entry> {
         let offset = index.checked_sub(self.truncated.0 + 1)?;
         self.entries.get(usize::try_from(offset).ok()?)
     }
 
-    /// Whether the entry `index@term` is here, or under the snapshot.
+    /// Returns whether the entry `index@term` is in the log or covered by the snapshot.
     pub fn holds(&self, index: u64, term: u64) -> bool {
         index <= self.truncated.0 || self.term(index) == Some(term)
     }
 
-    /// The terms from the first entry on.
+    /// Returns the terms of all entries, from the first one on.
     pub fn terms(&self) -> Vec<u64> {
         self.entries.iter().map(|entry| entry.term).collect()
     }
@@ -88,7 +90,7 @@ impl Image {
         }
     }
 
-    /// As a node is told it at its start.
+    /// Returns the contents in the form that a node receives when it starts.
     pub fn to_durable(&self) -> Durable {
         Durable {
             hard_state: self.hard.encode_to_vec().into(),
@@ -100,18 +102,18 @@ impl Image {
     }
 }
 
-/// What one Ready asks to be written.
+/// The data that one Ready asks to store.
 #[derive(Debug, Clone, Default)]
 pub struct Write {
     /// The new hard state.
     pub hard_state: Option<HardState>,
-    /// Entries; they replace what the log holds from the first one's index on.
+    /// The new entries. They replace the log from the index of the first one on.
     pub entries: Vec<Entry>,
-    /// A snapshot, which comes before the entries.
+    /// A snapshot to install before the entries.
     pub snapshot: Option<Snapshot>,
 }
 
-/// A disk with a queue in front of it.
+/// A disk with a queue of writes.
 #[derive(Debug, Clone, Default)]
 pub struct Disk {
     durable: Image,
@@ -120,33 +122,47 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// A disk with these contents, durable.
+    /// Creates a disk with these durable contents.
     pub fn new(image: Image) -> Self {
         Disk { durable: image.clone(), written: image, queue: VecDeque::new() }
     }
 
-    /// What survives a crash for certain.
+    /// Returns the contents that certainly survive a crash.
     pub fn durable(&self) -> &Image {
         &self.durable
     }
 
-    /// What survives if everything that waits gets through.
+    /// Returns the contents after all queued writes.
     pub fn written(&self) -> &Image {
         &self.written
     }
 
-    /// How many Readys wait.
+    /// Returns the number of Readys in the queue.
     pub fn waiting(&self) -> usize {
         self.queue.len()
     }
 
-    /// Ready `number` is under way.
+    /// Returns the number of the first queued Ready whose write removes this entry. A crash right
+    /// after that write loses the entry.
+    pub fn removed_by(&self, entry: &Entry) -> Option<u64> {
+        let removes = |write: &Write| {
+            let place =
+                write.entries.first().and_then(|first| entry.index.checked_sub(first.index));
+            place.is_some_and(|place| {
+                let place = usize::try_from(place).unwrap_or(usize::MAX);
+                write.entries.get(place) != Some(entry)
+            })
+        };
+        self.queue.iter().find(|(_, write)| removes(write)).map(|(number, _)| *number)
+    }
+
+    /// Adds the data of Ready `number` to the queue.
     pub fn write(&mut self, number: u64, write: Write) {
         self.written.write(&write);
         self.queue.push_back((number, write));
     }
 
-    /// Ready `number` and all before it are durable.
+    /// Makes Ready `number` and all earlier ones durable.
     pub fn persist(&mut self, number: u64) {
         while self.queue.front().is_some_and(|(first, _)| *first <= number) {
             if let Some((_, write)) = self.queue.pop_front() {
@@ -155,7 +171,8 @@ impl Disk {
         }
     }
 
-    /// The power goes. The first `lucky` of the Readys that wait had just reached the platter.
+    /// Simulates a power failure. The first `lucky` queued Readys have just become durable; the
+    /// others are lost.
     pub fn crash(&mut self, lucky: usize) {
         for (_, write) in std::mem::take(&mut self.queue).iter().take(lucky) {
             self.durable.write(write);
@@ -163,14 +180,14 @@ impl Disk {
         self.written = self.durable.clone();
     }
 
-    /// The log up to `index` is in a snapshot with this data, and dropped.
+    /// Compacts the log up to `index`, which is covered by a snapshot with this data.
     pub fn compact(&mut self, index: u64, data: &[u8]) {
         self.durable.compact(index, data.to_vec());
         self.written.compact(index, data.to_vec());
     }
 
-    /// The entry at `index` was applied, and changed the members. That is durable with the apply state, which says
-    /// that everything up to there is applied.
+    /// Records that the entry at `index` was applied and changed the members. This is durable at
+    /// once, like the applied index.
     pub fn change(&mut self, index: u64, conf: &ConfState) {
         for image in [&mut self.durable, &mut self.written] {
             image.conf = conf.clone();
@@ -179,7 +196,8 @@ impl Disk {
         self.know_committed(index);
     }
 
-    /// The apply state on the same disk says that `index` was applied: it was committed, then.
+    /// Records that `index` was applied and is therefore committed. The applied index is on the
+    /// same disk.
     pub fn know_committed(&mut self, index: u64) {
         for image in [&mut self.durable, &mut self.written] {
             image.hard.commit = image.hard.commit.max(index);

@@ -1,17 +1,17 @@
-//! What the tests of single nodes expect, and how they say what they saw instead.
+//! Checks for tests of single nodes, and the text of their failures.
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::{Failure, Outcome};
 
-use crate::mail::{self, Mail};
+use crate::messages::{self, Packet};
 use crate::notation;
 use crate::protocol::{Role, Status};
 use crate::world::Node;
 
-/// Passes if `ok`; else what broke, and two facts.
+/// Passes if `ok` is true. Otherwise, fails with the broken rule and two facts.
 ///
 /// # Errors
-/// When `ok` is false.
+/// `ok` is false.
 pub fn that(
     ok: bool,
     what: impl Into<String>,
@@ -21,10 +21,10 @@ pub fn that(
     if ok { Ok(()) } else { Err(Failure::broke(what, fact, seen)) }
 }
 
-/// What the node says of itself must satisfy `ok`, which is `expected` in words.
+/// Checks the state that the node reports. `expected` describes the condition `ok`.
 ///
 /// # Errors
-/// When it does not, or the node fails; the same holds for everything below.
+/// The condition is false, or the node fails. This also applies to the functions below.
 pub fn status(
     node: &mut Node<'_>,
     expected: &str,
@@ -33,44 +33,45 @@ pub fn status(
 ) -> Outcome {
     let seen = node.status()?;
     let text = notation::status(node.id, &seen);
-    let text = format!("it says: {text}, vote {}", notation::node(seen.vote));
+    let text = format!("it reports: {text}, vote {}", notation::node(seen.vote));
     that(ok(&seen), format!("n{} is not {expected}", node.id), why, text)
 }
 
-/// It must have this role, in this term.
+/// Checks that the node has this role and this term.
 ///
 /// # Errors
-/// As [`status`].
+/// See [`status`].
 pub fn role(node: &mut Node<'_>, role: Role, term: u64, why: &str) -> Outcome {
     let expected = format!("a {} in term {term}", notation::role(role));
     status(node, &expected, why, |s| s.role == role && s.term == term)
 }
 
-/// It must know exactly this index to be committed.
+/// Checks that the node's commit index is exactly `index`.
 ///
 /// # Errors
-/// As [`status`].
+/// See [`status`].
 pub fn commit(node: &mut Node<'_>, index: u64, why: &str) -> Outcome {
     let expected = format!("at commit index {index}");
     status(node, &expected, why, |s| s.committed == index)
 }
 
-/// Its log must have these terms from its first entry on, and end there; on its disk, too.
+/// Checks that the node's log, and the log on its disk, have exactly these terms from the first
+/// entry on.
 ///
 /// # Errors
-/// As [`status`].
+/// See [`status`].
 pub fn log(node: &mut Node<'_>, terms: &[u64], why: &str) -> Outcome {
     let base = node.disk.written().truncated.0;
     let last = node.status()?.last_index;
     let shown = node.log(base + 1, last + 1)?.map_err(|why| {
         Failure::broke(
-            "a node does not show its own log",
-            format!("n{} says that its log ends at {last}", node.id),
+            "a node does not return its own log",
+            format!("n{} reports that its log ends at {last}", node.id),
             format!("asked for {}..={last}, it answers: {why}", base + 1),
         )
     })?;
-    let wanted = notation::entries(&mail::entries(base + 1, terms));
-    for (place, seen) in [("shows", &shown), ("has told its disk", &node.disk.written().entries)] {
+    let wanted = notation::entries(&messages::entries(base + 1, terms));
+    for (place, seen) in [("shows", &shown), ("has stored", &node.disk.written().entries)] {
         that(
             seen.iter().map(|entry| entry.term).eq(terms.iter().copied()),
             format!("the log of n{} is not {wanted}", node.id),
@@ -81,21 +82,21 @@ pub fn log(node: &mut Node<'_>, terms: &[u64], why: &str) -> Outcome {
     Ok(())
 }
 
-/// Of these mails none may be of this kind.
+/// Checks that no message has this kind.
 ///
 /// # Errors
-/// When one is.
-pub fn none(mails: &[Mail], kind: MessageType, why: &str) -> Outcome {
-    let found = mails.iter().find(|mail| mail.kind() == kind);
+/// There is such a message.
+pub fn none(packets: &[Packet], kind: MessageType, why: &str) -> Outcome {
+    let found = packets.iter().find(|packet| packet.kind() == kind);
     that(
         found.is_none(),
-        format!("{} was sent, and must not be", in_words(kind)),
+        format!("{} was sent, but must not be sent here", in_words(kind)),
         why,
-        format!("sent: {}", found.map_or_else(String::new, Mail::show)),
+        format!("sent: {}", found.map_or_else(String::new, Packet::show)),
     )
 }
 
-/// What `Vote` alone leaves open: who asks, or who answers.
+/// Returns a name for the failure text. `Vote` alone could mean the request or the answer.
 fn in_words(kind: MessageType) -> String {
     match kind {
         MessageType::MsgRequestVote => "a request for votes (Vote)".into(),
@@ -103,33 +104,33 @@ fn in_words(kind: MessageType) -> String {
     }
 }
 
-/// Of these mails exactly one must be of this kind; that one.
+/// Returns the only message of this kind.
 ///
 /// # Errors
-/// When there is none, or are several.
-pub fn one<'m>(mails: &'m [Mail], kind: MessageType, why: &str) -> Outcome<&'m Message> {
-    let found = mail::of_kind(mails, kind);
+/// There is none, or more than one.
+pub fn one<'m>(packets: &'m [Packet], kind: MessageType, why: &str) -> Outcome<&'m Message> {
+    let found = messages::of_kind(packets, kind);
     that(
         found.len() == 1,
         format!("exactly one {} should have been sent", notation::kind(kind)),
         why,
-        format!("sent: {}", mail::show_all(mails)),
+        format!("sent: {}", messages::show_all(packets)),
     )?;
     Ok(found[0])
 }
 
-/// Of these mails at least one must satisfy `ok`, which is `expected` in words; the first that does.
+/// Returns the first message that satisfies `ok`. `expected` describes that message.
 ///
 /// # Errors
-/// When none does.
+/// There is none.
 pub fn some<'m>(
-    mails: &'m [Mail],
+    packets: &'m [Packet],
     expected: &str,
     why: &str,
     ok: impl Fn(&Message) -> bool,
 ) -> Outcome<&'m Message> {
-    mails.iter().map(|mail| &mail.msg).find(|m| ok(m)).ok_or_else(|| {
-        let sent = format!("sent: {}", mail::show_all(mails));
+    packets.iter().map(|packet| &packet.msg).find(|m| ok(m)).ok_or_else(|| {
+        let sent = format!("sent: {}", messages::show_all(packets));
         Failure::broke(format!("{expected} should have been sent"), why, sent)
     })
 }

@@ -1,4 +1,4 @@
-//! Where a test happens.
+//! One run of a test.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -12,15 +12,15 @@ use sim::link::Link;
 use sim::rng::Rng;
 use sim::trace::Trace;
 
-use crate::mail::Mail;
+use crate::messages::Packet;
 use crate::protocol::{Level, RaftNode, Status};
 use crate::world::recorder::Recorder;
 use crate::world::{Disk, Net, Node, Setup};
 
-/// One run of a test.
+/// One run of a test, as the harness sees it.
 pub type World<'a> = Run<'a, RaftNode>;
 
-/// A moment; shown as `at tick 41.20, `, or as nothing where time stands still.
+/// A moment, printed as `at tick 41.20, `, or as an empty string if the test has no clock.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct When(Option<u64>);
 
@@ -33,10 +33,10 @@ impl fmt::Display for When {
     }
 }
 
-/// The room of one run. Nodes borrow it to start anew after a crash.
+/// The environment of one run. Nodes borrow it, so that they can restart after a crash.
 pub struct Lab<'w> {
-    // Boxed functions and not the `Run` itself: so a `&Lab` is good for any shorter time, and whoever
-    // borrows it needs to name one lifetime, not three.
+    // Boxed functions instead of the `Run`. With them, a `&Lab` can be shortened to any lifetime,
+    // and its users name one lifetime instead of three.
     launch: Box<dyn Fn() -> Outcome<Box<dyn Link<RaftNode>>> + 'w>,
     count: Box<dyn Fn() + 'w>,
     deposit: Box<dyn Fn(Trace) + 'w>,
@@ -48,7 +48,7 @@ pub struct Lab<'w> {
 }
 
 impl<'w> Lab<'w> {
-    /// The room of this run.
+    /// Creates the environment of this run.
     pub fn new(run: &'w mut World<'_>) -> Self {
         let seed = run.seed;
         let level = match run.test.split("::").next() {
@@ -73,27 +73,27 @@ impl<'w> Lab<'w> {
         }
     }
 
-    /// A node in the state that `setup` describes.
+    /// Starts a node in the state that `setup` describes.
     ///
     /// # Errors
-    /// When it does not start.
+    /// The node does not start.
     pub fn node(&self, setup: Setup) -> Outcome<Node<'_>> {
         Node::start(self, setup)
     }
 
-    /// A group of `size` nodes that were never started before.
+    /// Starts a group of `size` new nodes.
     ///
     /// # Errors
-    /// As [`Lab::node`].
+    /// See [`Lab::node`].
     pub fn group(&self, size: u64) -> Outcome<Net<'_>> {
         self.net((1..=size).map(|id| Setup::new(id, size)).collect())
     }
 
-    /// A group of nodes, each in the state that its setup describes. Members of the configuration that
-    /// have no setup are never up.
+    /// Starts a group of nodes, each in the state that its setup describes. Members of the
+    /// configuration without a setup are always down.
     ///
     /// # Errors
-    /// As [`Lab::node`].
+    /// See [`Lab::node`].
     pub fn net(&self, setups: Vec<Setup>) -> Outcome<Net<'_>> {
         let mut nodes = BTreeMap::new();
         for setup in setups {
@@ -102,38 +102,38 @@ impl<'w> Lab<'w> {
         Net::new(self, nodes)
     }
 
-    /// The seed of this run.
+    /// Returns the seed of this run.
     pub fn seed(&self) -> u64 {
         self.seed
     }
 
-    /// How much of a node this test needs: its stage says it.
+    /// Returns the parts of a node that this test needs. They depend on the stage.
     pub fn level(&self) -> Level {
         self.level
     }
 
-    /// A generator of its own for the part called `name`.
+    /// Returns a separate random number generator for the part called `name`.
     pub fn rng(&self, name: &str) -> Rng {
         Rng::fork(self.seed, name)
     }
 
-    /// A number that depends on everything which was said and answered so far, in order. The same seed
-    /// twice gives the same number, or the node under test is not deterministic.
+    /// Returns a checksum over all inputs and answers so far, in order. If two runs with the same
+    /// seed give different checksums, the node under test is not deterministic.
     pub fn trace(&self) -> u64 {
         self.trace.get()
     }
 
-    /// Sets the virtual time that failure texts name, in hundredths of a tick.
+    /// Sets the virtual time for failure texts, in hundredths of a tick.
     pub fn set_clock(&self, now: u64) {
         self.clock.set(Some(now));
     }
 
-    /// The virtual time, for failure texts.
+    /// Returns the virtual time for failure texts.
     pub fn when(&self) -> When {
         When(self.clock.get())
     }
 
-    /// What happens in this room is told to the trace, with the time.
+    /// Adds an event to the trace, with the current time.
     pub(super) fn tell(&self, what: impl FnOnce(&mut Recorder, Option<u64>)) {
         let mut recorder = self.recorder.borrow_mut();
         if recorder.on() {
@@ -141,17 +141,17 @@ impl<'w> Lab<'w> {
         }
     }
 
-    /// Messages leave a node; each gets its number in the trace.
-    pub(super) fn leave(&self, mails: &mut [Mail]) {
-        self.tell(|to, now| mails.iter_mut().for_each(|mail| to.leaves(now, mail)));
+    /// Records messages that leave a node. Each gets its number in the trace.
+    pub(super) fn leave(&self, packets: &mut [Packet]) {
+        self.tell(|to, now| packets.iter_mut().for_each(|packet| to.leaves(now, packet)));
     }
 
-    /// A node shows itself to the trace.
+    /// Records the state of a node.
     pub(super) fn shows(&self, id: u64, status: &Status, disk: &Disk) {
         self.tell(|to, now| to.shows(now, id, status, disk));
     }
 
-    /// Whether a trace is kept.
+    /// Returns whether a trace is recorded.
     pub(super) fn recording(&self) -> bool {
         self.recorder.borrow().on()
     }
@@ -164,13 +164,13 @@ impl<'w> Lab<'w> {
         (self.count)();
     }
 
-    /// Mixes a fact into the trace.
+    /// Mixes a number into the checksum.
     pub(super) fn note(&self, number: u64) {
         let mixed = (self.trace.get() ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         self.trace.set(mixed ^ (mixed >> 29));
     }
 
-    /// Mixes bytes into the trace.
+    /// Mixes bytes into the checksum.
     pub(super) fn note_bytes(&self, bytes: &[u8]) {
         self.note(bytes.len() as u64);
         for chunk in bytes.chunks(8) {

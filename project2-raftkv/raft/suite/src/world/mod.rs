@@ -1,12 +1,13 @@
-//! What the tests hold in their hands.
+//! The test environment.
 //!
-//! - [`Lab`]: where a test happens; it starts nodes and counts what they are asked.
-//! - [`Disk`]: what a node was told to keep, and what of it is durable.
-//! - [`Node`]: one node that can be asked, crashed and restarted, with the rules that it must keep by
-//!   itself checked on every answer.
-//! - [`Puppets`]: peers that answer as the paper says, so that one real node can be led through a story.
-//! - [`Net`]: several nodes and a network without delay, for stories that are told step by step.
-//! - [`chaos`]: several nodes, a bad network, slow disks and crashes, all drawn from one seed.
+//! - [`Lab`]: one run of a test. It starts nodes and counts their inputs.
+//! - [`Disk`]: the data that a node asked to store, and the part of it that is durable.
+//! - [`Node`]: one node, which can be controlled, crashed and restarted. Every answer is checked
+//!   against the rules for a single node.
+//! - [`ScriptedPeers`]: peers that answer as the paper says, so that a test can control a single
+//!   real node.
+//! - [`Net`]: several nodes and a network without delay, for tests that go step by step.
+//! - [`chaos`]: several nodes, an unreliable network, slow disks and crashes, all from one seed.
 
 mod lab;
 mod recorder;
@@ -16,12 +17,12 @@ pub mod disk;
 pub mod expect;
 pub mod net;
 pub mod node;
-pub mod puppets;
+pub mod scripted_peers;
 pub mod setup;
 
 pub use disk::Disk;
 pub use lab::{Lab, When, World};
 pub use net::Net;
 pub use node::{Node, Taken};
-pub use puppets::Puppets;
+pub use scripted_peers::ScriptedPeers;
 pub use setup::Setup;

@@ -1,19 +1,19 @@
 //! Several nodes and a network without delay.
 //!
-//! A message that leaves a node is at the end of one queue, first in, first out, until nobody says
-//! anything. Links can be cut, kinds of messages lost. Every Ready is durable at once. So a story can be
-//! told step by step: `net.campaign(1)`, `net.isolate(1)`, `net.propose(2, b"x")`.
+//! Messages wait in one queue, first in, first out. Each call delivers messages until none is left.
+//! Links can be cut, and messages of some kinds can be dropped. Every Ready is durable at once. So
+//! a test can go step by step: `net.campaign(1)`, `net.isolate(1)`, `net.propose(2, b"x")`.
 //!
-//! When a leader tells its followers what is committed is its own affair (at once, with the next
-//! append, with the next heartbeat): ask for it with [`Net::beats`].
+//! A leader may tell its followers the commit index at once, with the next append, or with the next
+//! heartbeat. Call [`Net::beats`] to make sure that they know it.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use proto::eraftpb::{ConfState, Entry, Message, MessageType};
 use sim::failure::{Failure, Outcome, show};
 
-use crate::mail::Mail;
 use crate::members::{self, Change};
+use crate::messages::Packet;
 use crate::monitor::{Monitors, Nodes};
 use crate::notation;
 use crate::protocol::{Input, Role, Status};
@@ -23,24 +23,24 @@ use crate::world::{Lab, Node, Setup};
 /// A group on a network without delay.
 pub struct Net<'l> {
     lab: &'l Lab<'l>,
-    /// The nodes that were started; a member of the group that is not here is down for good.
+    /// The nodes that were started. A member of the group that is missing here is always down.
     pub nodes: Nodes<'l>,
-    /// What must hold, checked after every step.
+    /// The rules that must hold, checked after every step.
     pub monitors: Monitors,
-    queue: VecDeque<Mail>,
+    queue: VecDeque<Packet>,
     cut: BTreeSet<(u64, u64)>,
     ignored: BTreeSet<i32>,
-    // (from, to): a transport tells a leader what became of its snapshot, but not in no time.
+    // (from, to) of lost snapshots. The transport reports them to the leader at its next tick.
     lost_snapshots: Vec<(u64, u64)>,
-    /// These apply nothing, until they are told to ([`Net::apply`]).
+    /// Nodes that apply nothing until the test calls [`Net::apply`].
     pub late: BTreeSet<u64>,
-    /// Appends are shortened by this, as if their leader had sent less at a time.
+    /// Shortens each append, as if its leader had sent fewer entries.
     pub shorten: Option<fn(&mut Message)>,
-    /// Everything that was sent, delivered or not.
-    pub sent: Vec<Mail>,
+    /// All messages that were sent, delivered or not.
+    pub sent: Vec<Packet>,
 }
 
-/// So many messages after one step are too many.
+/// The maximum number of messages after one step.
 const DELIVERIES: usize = 20_000;
 
 impl<'l> Net<'l> {
@@ -61,54 +61,54 @@ impl<'l> Net<'l> {
         Ok(net)
     }
 
-    /// The ids of the nodes that were started.
+    /// Returns the ids of the nodes that were started.
     pub fn ids(&self) -> Vec<u64> {
         self.nodes.keys().copied().collect()
     }
 
-    /// A node.
+    /// Returns a node.
     ///
     /// # Errors
-    /// When there is no such node: the test is wrong.
+    /// There is no such node: the test is wrong.
     pub fn node(&mut self, id: u64) -> Outcome<&mut Node<'l>> {
         self.nodes
             .get_mut(&id)
             .ok_or_else(|| Failure::Undecided { why: format!("the test has no node {id}") })
     }
 
-    /// What a node says of itself.
+    /// Returns the state that a node reports.
     ///
     /// # Errors
-    /// When the node fails, or a rule is broken; the same holds for everything below.
+    /// The node fails, or a rule is broken. This also applies to the functions below.
     pub fn status(&mut self, id: u64) -> Outcome<Status> {
         self.node(id)?.status()
     }
 
-    /// Nothing goes from `from` to `to` any more.
+    /// Drops all messages from `from` to `to` from now on.
     pub fn cut_one_way(&mut self, from: u64, to: u64) {
         self.cut.insert((from, to));
         self.lab.tell(|told, now| told.cuts(now, &self.cut));
     }
 
-    /// Nothing goes between these two any more.
+    /// Drops all messages between these two nodes from now on.
     pub fn cut(&mut self, a: u64, b: u64) {
         self.cut.extend([(a, b), (b, a)]);
         self.lab.tell(|told, now| told.cuts(now, &self.cut));
     }
 
-    /// Nothing goes to or from this node any more.
+    /// Drops all messages to and from this node from now on.
     pub fn isolate(&mut self, id: u64) {
         let others = self.ids().into_iter().filter(|other| *other != id);
         self.cut.extend(others.flat_map(|other| [(id, other), (other, id)]));
         self.lab.tell(|told, now| told.cuts(now, &self.cut));
     }
 
-    /// Messages of this kind are lost.
+    /// Drops all messages of this kind from now on.
     pub fn ignore(&mut self, kind: MessageType) {
         self.ignored.insert(kind.into());
     }
 
-    /// All links work again, and no kind of message is lost.
+    /// Repairs all links, and delivers all kinds of messages again.
     pub fn heal(&mut self) {
         self.cut.clear();
         self.lab.tell(Recorder::heals);
@@ -116,50 +116,50 @@ impl<'l> Net<'l> {
         self.shorten = None;
     }
 
-    /// Makes a node campaign, and delivers until nobody says anything.
+    /// Asks a node to start a campaign, and delivers all messages.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn campaign(&mut self, id: u64) -> Outcome {
         self.order(id, Input::Campaign).map(drop)
     }
 
-    /// Proposes at a node; the result is the node's own.
+    /// Proposes an entry at a node. Returns the node's answer.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn try_propose(&mut self, id: u64, data: &[u8]) -> Outcome<Result<(), String>> {
         self.order(id, Input::Propose(data.to_vec().into()))
     }
 
-    /// Proposes at a leader, which must take it.
+    /// Proposes an entry at a leader, which must accept it.
     ///
     /// # Errors
-    /// As [`Net::status`], and when the proposal is refused.
+    /// See [`Net::status`]. Also if the leader refuses the proposal.
     pub fn propose(&mut self, id: u64, data: &[u8]) -> Outcome {
         self.try_propose(id, data)?.map_err(|why| {
             Failure::broke(
                 "a leader refuses a proposal",
-                format!("n{id} leads, and was given {}", show(data)),
-                format!("it refuses: {why}"),
+                format!("n{id} leads, and the proposal was {}", show(data)),
+                format!("it answers: {why}"),
             )
         })
     }
 
-    /// Asks a node for a read.
+    /// Requests a read at a node.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn read(&mut self, id: u64, context: &[u8]) -> Outcome {
         self.monitors.reads.ask(id, context, self.monitors.commits.highest());
-        // A refusal is an answer, too: there is no read then.
+        // If the node refuses, there is no read to check.
         self.order(id, Input::ReadIndex(context.to_vec().into())).map(drop)
     }
 
-    /// One tick of one node.
+    /// Advances the clock of one node by one tick.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn tick(&mut self, id: u64) -> Outcome {
         let lost = std::mem::take(&mut self.lost_snapshots);
         let (mine, others) = lost.into_iter().partition(|(from, _)| *from == id);
@@ -171,28 +171,28 @@ impl<'l> Net<'l> {
         self.order(id, Input::Tick).map(drop)
     }
 
-    /// One tick of every node.
+    /// Advances the clock of every node by one tick.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn tick_all(&mut self) -> Outcome {
         self.ids().into_iter().try_for_each(|id| self.tick(id))
     }
 
-    /// Three heartbeat intervals of a leader: enough for every follower that it reaches to learn all
-    /// there is to learn.
+    /// Waits for three heartbeat intervals of a leader. After that, every follower that it reaches
+    /// is up to date.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn beats(&mut self, leader: u64) -> Outcome {
         let ticks = 3 * self.node(leader)?.config().heartbeat_tick;
         (0..ticks).try_for_each(|_| self.tick(leader))
     }
 
-    /// Says something to a node, and delivers until nobody says anything.
+    /// Sends an input to a node, and delivers all messages. Returns the node's answer.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn order(&mut self, id: u64, input: Input) -> Outcome<Result<(), String>> {
         let result = self.node(id)?.order(input)?;
         self.after(id)?;
@@ -200,19 +200,20 @@ impl<'l> Net<'l> {
         Ok(result)
     }
 
-    /// Puts a message on the network, and delivers until nobody says anything.
+    /// Sends a message over the network, and delivers all messages.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn send(&mut self, message: Message) -> Outcome {
         self.queue.push_back(message.into());
         self.deliver_all()
     }
 
-    /// Kills a node and starts it on what is durable, which here is all that it knew.
+    /// Crashes a node and restarts it. It loses no stored data, because every Ready is durable at
+    /// once.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn crash(&mut self, id: u64) -> Outcome {
         self.node(id)?.kill(0);
         self.monitors.on_crash(&self.nodes[&id]);
@@ -222,10 +223,10 @@ impl<'l> Net<'l> {
         self.deliver_all()
     }
 
-    /// One more node is started. Whether it is a member, the others say.
+    /// Starts another node. It is a member only if the group's configuration contains it.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn join(&mut self, setup: Setup) -> Outcome {
         let node = self.lab.node(setup)?;
         self.monitors.join(&node)?;
@@ -233,15 +234,15 @@ impl<'l> Net<'l> {
         Ok(())
     }
 
-    /// A node was removed, and is destroyed.
+    /// Destroys a node that was removed.
     pub fn destroy(&mut self, id: u64) {
         self.nodes.remove(&id);
     }
 
-    /// Proposes a change of members at a node; the result is the node's own.
+    /// Proposes a membership change at a node. Returns the node's answer.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn try_change(
         &mut self,
         id: u64,
@@ -250,33 +251,35 @@ impl<'l> Net<'l> {
         self.order(id, change.into().proposed())
     }
 
-    /// Proposes a change of members at a leader, which must take it.
+    /// Proposes a membership change at a leader, which must accept it.
     ///
     /// # Errors
-    /// As [`Net::status`], and when it is refused.
+    /// See [`Net::status`]. Also if the leader refuses the change.
     pub fn change(&mut self, id: u64, change: impl Into<Change>) -> Outcome {
         let change = change.into();
         self.order(id, change.proposed())?.map_err(|why| {
             Failure::broke(
-                "a leader refuses a change of members",
+                "a leader refuses a membership change",
                 format!("n{id} leads, and was asked to {}", change.show()),
-                format!("it refuses: {why}"),
+                format!("it answers: {why}"),
             )
         })
     }
 
-    /// Asks a node to see to it that `to` leads. What it answers shows in what happens.
+    /// Asks a node to transfer the leadership to `to`. The node's answer is ignored, because its
+    /// messages show the result.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn transfer(&mut self, id: u64, to: u64) -> Outcome {
         self.order(id, Input::TransferLeader(to)).map(drop)
     }
 
-    /// A node that was late applies what it was given.
+    /// Lets a node of [`late`](Self::late) apply the entries that it has received, and all later
+    /// ones.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn apply(&mut self, id: u64) -> Outcome {
         self.late.remove(&id);
         if let Some(index) = self.node(id)?.executed.last().map(|entry| entry.index) {
@@ -286,10 +289,10 @@ impl<'l> Net<'l> {
         self.deliver_all()
     }
 
-    /// The node must have these members, as far as it has applied changes.
+    /// Checks that the node has these members, according to the changes that it has applied.
     ///
     /// # Errors
-    /// When it has others.
+    /// The node has other members.
     pub fn expect_members(&self, id: u64, voters: &[u64], learners: &[u64], why: &str) -> Outcome {
         self.expect_conf(
             id,
@@ -298,10 +301,10 @@ impl<'l> Net<'l> {
         )
     }
 
-    /// As [`expect_members`](Self::expect_members), of any configuration.
+    /// Like [`expect_members`](Self::expect_members), for any configuration.
     ///
     /// # Errors
-    /// When it has others.
+    /// The node has another configuration.
     pub fn expect_conf(&self, id: u64, wanted: &ConfState, why: &str) -> Outcome {
         let seen = members::sorted(self.nodes[&id].conf().clone());
         if seen == *wanted {
@@ -310,14 +313,18 @@ impl<'l> Net<'l> {
         Err(Failure::broke(
             format!("the members of n{id} should be {}", members::show(wanted)),
             why,
-            format!("as far as it has applied changes, they are {}", members::show(&seen)),
+            format!(
+                "according to the changes that it has applied, they are {}",
+                members::show(&seen)
+            ),
         ))
     }
 
-    /// A node makes a snapshot at an index that it has applied, and forgets the log up to it.
+    /// Makes a node create a snapshot at an index that it has applied, and compact its log up to
+    /// there.
     ///
     /// # Errors
-    /// As [`Net::status`].
+    /// See [`Net::status`].
     pub fn compact(&mut self, id: u64, index: u64) -> Outcome {
         let data = format!("state at {index}").into_bytes();
         let _ = self.order(id, Input::MakeSnapshot(index, data.clone().into()))?;
@@ -328,40 +335,41 @@ impl<'l> Net<'l> {
 
     fn deliver_all(&mut self) -> Outcome {
         for _ in 0..DELIVERIES {
-            let Some(mut mail) = self.queue.pop_front() else { return Ok(()) };
-            if let Some(shorten) = self.shorten.filter(|_| mail.kind() == MessageType::MsgAppend) {
-                shorten(&mut mail.msg);
-                mail = Mail { number: mail.number, ..mail.msg.into() };
+            let Some(mut packet) = self.queue.pop_front() else { return Ok(()) };
+            if let Some(shorten) = self.shorten.filter(|_| packet.kind() == MessageType::MsgAppend)
+            {
+                shorten(&mut packet.msg);
+                packet = Packet { number: packet.number, ..packet.msg.into() };
             }
-            let (from, to) = (mail.msg.from, mail.msg.to);
-            let ignored = self.ignored.contains(&mail.msg.msg_type);
+            let (from, to) = (packet.msg.from, packet.msg.to);
+            let ignored = self.ignored.contains(&packet.msg.msg_type);
             if ignored || self.cut.contains(&(from, to)) {
                 let why = if ignored { "lost by the test" } else { "the link is cut" };
-                self.lab.tell(|told, now| told.lost(now, &mail, why));
-                if mail.kind() == MessageType::MsgSnapshot {
+                self.lab.tell(|told, now| told.lost(now, &packet, why));
+                if packet.kind() == MessageType::MsgSnapshot {
                     self.lost_snapshots.push((from, to));
                 }
                 continue;
             }
             if !self.nodes.contains_key(&to) {
-                self.lab.tell(|told, now| told.lost(now, &mail, "nobody there"));
+                self.lab.tell(|told, now| told.lost(now, &packet, "there is no such node"));
                 continue;
             }
-            self.node(to)?.deliver(&mail)?;
+            self.node(to)?.deliver(&packet)?;
             self.after(to)?;
-            if mail.kind() == MessageType::MsgSnapshot && self.nodes.contains_key(&from) {
+            if packet.kind() == MessageType::MsgSnapshot && self.nodes.contains_key(&from) {
                 let _ = self.node(from)?.order(Input::ReportSnapshot(to, true))?;
                 self.after(from)?;
             }
         }
         Err(Failure::broke(
-            "the nodes never come to rest",
+            "the nodes exchange messages without end",
             format!("{DELIVERIES} messages were delivered since the last tick or proposal"),
-            format!("and still {} wait", self.queue.len()),
+            format!("and {} are still waiting", self.queue.len()),
         ))
     }
 
-    // Takes all Readys of a node, and holds what it says and does against the monitors.
+    // Takes all Readys of a node, and checks its state and its messages with the monitors.
     fn after(&mut self, id: u64) -> Outcome {
         let when = self.lab.when();
         for _ in 0..50 {
@@ -387,32 +395,33 @@ impl<'l> Net<'l> {
     fn apply_to(&mut self, id: u64, index: u64) -> Outcome {
         let changed = self.nodes[&id].has_change(index);
         if changed {
-            // What is committed by now was committed by the members of now.
+            // Check before the members change: all commits so far need a majority of the current
+            // members.
             let status = self.status(id)?;
             self.monitors.on_rest(self.lab.when(), &self.nodes, id, &status)?;
         }
         self.node(id)?.applied(index)?;
         if changed {
-            // Whoever is new can only use a snapshot that knows it.
+            // A new member can only use a snapshot whose configuration contains it.
             let data = format!("state at {index}").into_bytes();
             let _ = self.node(id)?.order(Input::MakeSnapshot(index, data.into()))?;
         }
         self.monitors.on_applied(self.lab.when(), &self.nodes[&id])
     }
 
-    fn post(&mut self, mails: Vec<Mail>) -> Outcome {
-        for mail in mails {
-            self.monitors.on_leave(self.lab.when(), &self.nodes, &mail)?;
-            self.sent.push(mail.clone());
-            self.queue.push_back(mail);
+    fn post(&mut self, packets: Vec<Packet>) -> Outcome {
+        for packet in packets {
+            self.monitors.on_leave(self.lab.when(), &self.nodes, &packet)?;
+            self.sent.push(packet.clone());
+            self.queue.push_back(packet);
         }
         Ok(())
     }
 
-    /// The node must have this role.
+    /// Checks that the node has this role.
     ///
     /// # Errors
-    /// As [`Net::status`], and when it has another one.
+    /// See [`Net::status`]. Also if the node has another role.
     pub fn expect_role(&mut self, id: u64, role: Role, why: &str) -> Outcome {
         let status = self.status(id)?;
         if status.role == role {
@@ -425,10 +434,10 @@ impl<'l> Net<'l> {
         ))
     }
 
-    /// The node must have committed exactly up to `index`.
+    /// Checks that the node's commit index is `index`.
     ///
     /// # Errors
-    /// As [`Net::status`], and when it has not.
+    /// See [`Net::status`]. Also if the node has another commit index.
     pub fn expect_commit(&mut self, id: u64, index: u64, why: &str) -> Outcome {
         let status = self.status(id)?;
         if status.committed == index {
@@ -441,10 +450,10 @@ impl<'l> Net<'l> {
         ))
     }
 
-    /// The log of a node, as it shows it from index 1 on, must have these terms.
+    /// Checks that the node's log has these terms, from index 1 on.
     ///
     /// # Errors
-    /// As [`Net::status`], and when it has not.
+    /// See [`Net::status`]. Also if the log has other terms.
     pub fn expect_log(&mut self, id: u64, terms: &[u64], why: &str) -> Outcome {
         let log = self.log(id)?;
         let seen: Vec<u64> = log.iter().map(|entry| entry.term).collect();
@@ -452,23 +461,23 @@ impl<'l> Net<'l> {
             return Ok(());
         }
         Err(Failure::broke(
-            format!("the log of n{id} is not as it must be: {why}"),
+            format!("the log of n{id} is wrong: {why}"),
             format!("expected {}", notation::log(terms)),
             format!("it shows {}", notation::entries(&log)),
         ))
     }
 
-    /// The log of a node from its first entry to its last.
+    /// Returns the complete log of a node.
     ///
     /// # Errors
-    /// As [`Net::status`], and when the node does not show it.
+    /// See [`Net::status`]. Also if the node does not return its log.
     pub fn log(&mut self, id: u64) -> Outcome<Vec<Entry>> {
         let first = self.nodes[&id].disk.written().truncated.0 + 1;
         let last = self.status(id)?.last_index;
         self.node(id)?.log(first, last + 1)?.map_err(|why| {
             Failure::broke(
-                "a node does not show its own log",
-                format!("n{id} says that its log ends at {last}"),
+                "a node does not return its own log",
+                format!("n{id} reports that its log ends at {last}"),
                 format!("asked for {first}..={last}, it answers: {why}"),
             )
         })

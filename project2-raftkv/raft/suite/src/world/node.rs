@@ -1,10 +1,11 @@
-//! One node that can be asked, crashed and restarted.
+//! One node, which can be controlled, crashed and restarted.
 //!
-//! By hand: [`Node::ready`] (or [`Node::take`] and [`Node::advance`]), [`Node::persisted`] and
-//! [`Node::applied`] one at a time, to see what a node does in between. Or in one go: [`Node::settle`] takes every Ready, makes it durable, applies it, and
-//! returns what left the node; [`Node::tell`], [`Node::ticks`] and the like end with it.
+//! A test can take single steps, to look at the node in between: [`Node::ready`] (or [`Node::take`]
+//! and [`Node::advance`]), [`Node::persisted`] and [`Node::applied`]. Or it calls [`Node::settle`],
+//! which takes every Ready, makes it durable, applies it, and returns the messages that left the
+//! node. [`Node::tell`], [`Node::ticks`] and similar functions end with it.
 //!
-//! What one node must keep by itself is checked on every answer; see [`Discipline`].
+//! Every answer is checked against the rules for a single node; see [`Discipline`].
 
 mod discipline;
 
@@ -17,8 +18,8 @@ use sim::link::Link;
 
 pub use discipline::Discipline;
 
-use crate::mail::{Mail, decode};
 use crate::members::{self, Change};
+use crate::messages::{Packet, decode};
 use crate::notation;
 use crate::protocol::{Config, Effect, Input, RaftNode, ReadyOut, Role, Status};
 use crate::world::disk::Write;
@@ -27,53 +28,54 @@ use crate::world::{Disk, Lab, Setup};
 /// A Ready, decoded.
 #[derive(Debug, Clone, Default)]
 pub struct Taken {
-    /// Its number.
+    /// The number of the Ready.
     pub number: u64,
-    /// Whether it must be synced.
+    /// True if its data must be synced.
     pub must_sync: bool,
-    /// The hard state, if it changed.
+    /// The hard state, if it has changed.
     pub hard_state: Option<HardState>,
-    /// Entries to append.
+    /// The entries to store.
     pub entries: Vec<Entry>,
-    /// A snapshot to install.
+    /// The snapshot to install.
     pub snapshot: Option<Snapshot>,
-    /// What may leave at once.
-    pub messages: Vec<Mail>,
-    /// What may leave when this Ready is durable.
-    pub persisted_messages: Vec<Mail>,
-    /// What to apply.
+    /// The messages that may leave at once.
+    pub messages: Vec<Packet>,
+    /// The messages that may leave when this Ready is durable.
+    pub persisted_messages: Vec<Packet>,
+    /// The entries to apply.
     pub committed: Vec<Entry>,
-    /// Which reads may be served at which index.
+    /// Index and context of each read that may be served.
     pub reads: Vec<(u64, Vec<u8>)>,
 }
 
 /// A node under test.
 pub struct Node<'l> {
     lab: &'l Lab<'l>,
-    // None: it is down.
+    // `None` if the node is down.
     link: Option<Box<dyn Link<RaftNode>>>,
     config: Config,
-    /// Which node it is.
+    /// The node's id.
     pub id: u64,
-    /// What it was told to keep.
+    /// The data that the node asked to store.
     pub disk: Disk,
-    /// What it must keep by itself.
+    /// The rules for a single node, and the history that they need.
     pub discipline: Discipline,
     /// The Ready that was taken last, until it is stored.
     taken: Option<Taken>,
-    /// Messages that wait for their Ready to be durable.
-    held: Vec<(u64, Vec<Mail>)>,
-    /// Everything that was applied in this life, in order; snapshots are not in it.
+    /// Messages that wait until their Ready is durable, by Ready number.
+    held: Vec<(u64, Vec<Packet>)>,
+    /// All entries that were applied since the last start, in order. Entries of snapshots are not
+    /// included.
     pub executed: Vec<Entry>,
-    /// The reads that were released in this life: index, context.
+    /// The reads that were released since the last start: index and context.
     pub reads: Vec<(u64, Vec<u8>)>,
-    /// Changes of members that were handed out, and are not applied yet.
+    /// Membership changes that were handed out but not yet applied.
     changes: VecDeque<Entry>,
-    /// The members after each change that was applied in this life, and its index.
+    /// Index and result of each membership change that was applied since the last start.
     pub confs: Vec<(u64, ConfState)>,
 }
 
-/// So many Ready rounds after one input are too many.
+/// The maximum number of Readys after one input.
 const ROUNDS: usize = 50;
 
 impl<'l> Node<'l> {
@@ -102,12 +104,12 @@ impl<'l> Node<'l> {
         Ok(node)
     }
 
-    /// Starts it on what is durable, with everything up to `applied` applied before, or up to the last change of
-    /// members, if that is more.
+    /// Starts the node from its durable state. All entries up to `applied`, and at least up to the
+    /// last membership change, were already applied.
     ///
     /// # Errors
-    /// When it does not start; the same holds for everything below, for a node that is gone, or that
-    /// breaks its own rules.
+    /// The node does not start. The functions below also fail if the node's process has ended, or
+    /// if the node breaks one of its rules.
     pub fn boot(&mut self, applied: u64) -> Outcome {
         self.lab.tell(|to, now| to.boots(now, self.id));
         self.begin(applied)
@@ -129,14 +131,15 @@ impl<'l> Node<'l> {
             Failure::broke(
                 format!("n{} does not start", self.id),
                 format!("its disk holds {}", self.show_disk()),
-                format!("it refuses: {refusal}"),
+                format!("it answers: {refusal}"),
             )
         })?;
         self.show();
         Ok(())
     }
 
-    /// Kills it. Of the Readys that waited for the disk, the first `lucky` are there nevertheless.
+    /// Crashes the node. Of the Readys that wait for the disk, the first `lucky` have just become
+    /// durable.
     pub fn kill(&mut self, lucky: usize) {
         let waiting = self.disk.waiting().saturating_sub(lucky);
         self.lab.tell(|to, now| to.dies(now, self.id, waiting));
@@ -146,32 +149,32 @@ impl<'l> Node<'l> {
         self.disk.crash(lucky);
     }
 
-    /// A power cut that loses everything which was not durable, and a restart with an empty state
-    /// machine on top of the last snapshot.
+    /// Simulates a power failure, which loses all data that was not durable. Then restarts the node
+    /// from its last snapshot, with no later entry applied.
     ///
     /// # Errors
-    /// As [`Node::boot`].
+    /// See [`Node::boot`].
     pub fn crash(&mut self) -> Outcome {
         self.kill(0);
         self.boot(self.disk.durable().truncated.0)
     }
 
-    /// Whether it runs.
+    /// Returns whether the node is running.
     pub fn is_up(&self) -> bool {
         self.link.is_some()
     }
 
-    /// The voters that the suite knows it to have on disk.
+    /// Returns the voters in the configuration on the node's disk.
     pub fn voters(&self) -> &[u64] {
         &self.conf().voters
     }
 
-    /// The members that the suite knows it to have on disk.
+    /// Returns the configuration on the node's disk.
     pub fn conf(&self) -> &ConfState {
         &self.disk.written().conf
     }
 
-    /// Its settings.
+    /// Returns the node's settings.
     pub fn config(&self) -> &Config {
         &self.config
     }
@@ -179,7 +182,7 @@ impl<'l> Node<'l> {
     fn say(&mut self, input: Input) -> Outcome<Effect> {
         self.lab.count_input();
         let link = self.link.as_mut().ok_or_else(|| Failure::Undecided {
-            why: "the test spoke to a node that is down".into(),
+            why: "the test sent an input to a node that is down".into(),
         })?;
         let mut effects = link.exchange(input)?;
         match (effects.pop(), effects.is_empty()) {
@@ -195,10 +198,10 @@ impl<'l> Node<'l> {
         }
     }
 
-    /// Says something that is answered with `Done`; the result is what it says to that.
+    /// Sends an input that is answered with `Done`, and returns the node's answer.
     ///
     /// # Errors
-    /// As [`Node::boot`].
+    /// See [`Node::boot`].
     pub fn order(&mut self, input: Input) -> Outcome<Result<(), String>> {
         self.lab.note(self.id);
         let done = self.done(input)?;
@@ -206,7 +209,8 @@ impl<'l> Node<'l> {
         Ok(done)
     }
 
-    // For the trace alone: no input of the test, and whatever is wrong with the answer is found where it matters.
+    // This request is only for the trace and is not an input of the test. Wrong answers are found
+    // elsewhere.
     fn show(&mut self) {
         if !self.lab.recording() {
             return;
@@ -219,33 +223,33 @@ impl<'l> Node<'l> {
         }
     }
 
-    /// Delivers a message, exactly as it was sent. A message may be refused, that is no failure.
+    /// Delivers a message exactly as it was sent. The node may refuse it; that is not a failure.
     ///
     /// # Errors
-    /// As [`Node::boot`].
-    pub fn deliver(&mut self, mail: &Mail) -> Outcome {
-        self.lab.note_bytes(&mail.bytes);
-        self.lab.tell(|to, now| to.arrives(now, self.id, mail));
-        self.done(Input::Step(mail.bytes.clone()))?.ok();
+    /// See [`Node::boot`].
+    pub fn deliver(&mut self, packet: &Packet) -> Outcome {
+        self.lab.note_bytes(&packet.bytes);
+        self.lab.tell(|to, now| to.arrives(now, self.id, packet));
+        self.done(Input::Step(packet.bytes.clone()))?.ok();
         self.show();
         Ok(())
     }
 
-    /// Takes a Ready, if there is one, and puts it into the disk's queue.
+    /// Takes a Ready, if there is one, and puts its data into the disk's queue.
     ///
     /// # Errors
-    /// As [`Node::boot`].
+    /// See [`Node::boot`].
     pub fn ready(&mut self) -> Outcome<Option<Taken>> {
         let taken = self.take()?;
         self.advance()?;
         Ok(taken)
     }
 
-    /// Takes a Ready, if there is one, and does nothing about it yet. If the next thing is not
-    /// [`Node::advance`], it was dropped.
+    /// Takes a Ready, if there is one, but does not store its data. Unless [`Node::advance`]
+    /// follows, the Ready is dropped.
     ///
     /// # Errors
-    /// As [`Node::boot`].
+    /// See [`Node::boot`].
     pub fn take(&mut self) -> Outcome<Option<Taken>> {
         let out = match self.say(Input::Ready)? {
             Effect::Idle => return Ok(None),
@@ -259,10 +263,10 @@ impl<'l> Node<'l> {
         Ok(Some(taken))
     }
 
-    /// Puts the Ready that was taken into the disk's queue, and tells the node.
+    /// Puts the data of the last Ready into the disk's queue, and tells the node.
     ///
     /// # Errors
-    /// As [`Node::boot`].
+    /// See [`Node::boot`].
     pub fn advance(&mut self) -> Outcome {
         let Some(taken) = self.taken.take() else { return Ok(()) };
         let restored = taken.snapshot.is_some();
@@ -275,7 +279,7 @@ impl<'l> Node<'l> {
         self.held.push((taken.number, taken.persisted_messages));
         self.executed.extend_from_slice(&taken.committed);
         if restored {
-            // It holds them already.
+            // The snapshot already contains these changes.
             self.changes.clear();
         }
         let change = |entry: &&Entry| entry.entry_type != i32::from(EntryType::EntryNormal);
@@ -287,11 +291,11 @@ impl<'l> Node<'l> {
     }
 
     fn decoded(&self, out: ReadyOut) -> Outcome<Taken> {
-        let mails = |all: Vec<ByteBuf>| -> Outcome<Vec<Mail>> {
+        let packets = |all: Vec<ByteBuf>| -> Outcome<Vec<Packet>> {
             all.into_iter()
                 .map(|bytes| {
                     self.lab.note_bytes(&bytes);
-                    Mail::decode(bytes)
+                    Packet::decode(bytes)
                 })
                 .collect()
         };
@@ -304,33 +308,35 @@ impl<'l> Node<'l> {
             hard_state: out.hard_state.map(|bytes| decode(&bytes)).transpose()?,
             entries: entries(out.entries)?,
             snapshot: out.snapshot.map(|bytes| decode(&bytes)).transpose()?,
-            messages: mails(out.messages)?,
-            persisted_messages: mails(out.persisted_messages)?,
+            messages: packets(out.messages)?,
+            persisted_messages: packets(out.persisted_messages)?,
             committed: entries(out.committed)?,
             reads: out.read_states.into_iter().map(|(i, ctx)| (i, ctx.into_vec())).collect(),
         })
     }
 
-    /// Makes Ready `number` and all before it durable, tells the node, and returns the messages that
-    /// waited for that.
+    /// Makes Ready `number` and all earlier ones durable, and tells the node. Returns the messages
+    /// that were waiting for that.
     ///
     /// # Errors
-    /// As [`Node::boot`].
-    pub fn persisted(&mut self, number: u64) -> Outcome<Vec<Mail>> {
+    /// See [`Node::boot`].
+    pub fn persisted(&mut self, number: u64) -> Outcome<Vec<Packet>> {
         self.lab.note(number);
         self.disk.persist(number);
         self.lab.tell(|to, now| to.synced(now, self.id));
         self.order(Input::Persisted(number))?.map_err(refused("Persisted"))?;
         let later = self.held.iter().position(|(n, _)| *n > number).unwrap_or(self.held.len());
-        let mut mails: Vec<Mail> = self.held.drain(..later).flat_map(|(_, mails)| mails).collect();
-        self.lab.leave(&mut mails);
-        Ok(mails)
+        let mut packets: Vec<Packet> =
+            self.held.drain(..later).flat_map(|(_, packets)| packets).collect();
+        self.lab.leave(&mut packets);
+        Ok(packets)
     }
 
-    /// Applies the changes of members up to `index`, and tells the node that everything up to there is applied.
+    /// Applies the membership changes up to `index`, and tells the node that all entries up to
+    /// there are applied.
     ///
     /// # Errors
-    /// As [`Node::boot`], and when it changes its members in another way than the entries say.
+    /// See [`Node::boot`]. Also if the new members are not those that the entries specify.
     pub fn applied(&mut self, index: u64) -> Outcome {
         while self.has_change(index)
             && let Some(entry) = self.changes.pop_front()
@@ -343,15 +349,16 @@ impl<'l> Node<'l> {
         self.order(Input::Applied(index))?.map_err(refused("Applied"))
     }
 
-    /// Whether a change of members is among what it was given to apply, up to `index`, and has not applied.
+    /// Returns whether there is a membership change up to `index` that was handed out but not
+    /// applied.
     pub fn has_change(&self, index: u64) -> bool {
         self.changes.front().is_some_and(|entry| entry.index <= index)
     }
 
-    /// Tells the node that this change is applied. Its answer, the members from now on, must be what the change says.
+    /// Tells the node that this change is applied, and checks the new members in its answer.
     ///
     /// # Errors
-    /// As [`Node::boot`], and when it is not.
+    /// See [`Node::boot`]. Also if the new members are wrong.
     pub fn apply_change(
         &mut self,
         change: impl Into<Change>,
@@ -371,17 +378,17 @@ impl<'l> Node<'l> {
         match (answer, wanted) {
             (Err(why), None) => Ok(Err(why)),
             (Err(why), Some(wanted)) => Err(Failure::broke(
-                "a change of members is refused when it is applied",
+                "a node refuses to apply a committed membership change",
                 before,
-                format!("it refuses: {why}; they should be {}", members::show(&wanted)),
+                format!("it answers: {why}; the new members should be {}", members::show(&wanted)),
             )),
             (Ok(bytes), wanted) => {
                 let conf = members::sorted(decode(&bytes)?);
-                // Whoever refuses may say so by changing nothing.
+                // A node may also refuse a change by returning the same members.
                 if conf != wanted.unwrap_or_else(|| members::sorted(self.conf().clone())) {
-                    let seen = format!("now it says that they are {}", members::show(&conf));
+                    let seen = format!("now it reports the members {}", members::show(&conf));
                     return Err(Failure::broke(
-                        "a change of members makes the wrong group",
+                        "a membership change has the wrong result",
                         before,
                         seen,
                     ));
@@ -391,38 +398,40 @@ impl<'l> Node<'l> {
         }
     }
 
-    /// A change of members that the test makes up: it counts from now on, as if it had been in the log.
+    /// Applies a membership change that is not in the log. It takes effect at once.
     ///
     /// # Errors
-    /// As [`Node::boot`], and when the node refuses it.
+    /// See [`Node::boot`]. Also if the node refuses the change.
     pub fn impose(&mut self, change: impl Into<Change>) -> Outcome {
         let conf = self.apply_change(change)?.map_err(refused("ApplyConfChange"))?;
         self.disk.change(self.discipline.applied(), &conf);
         Ok(())
     }
 
-    /// Proposes a change of members, without settling; the result is the node's own.
+    /// Proposes a membership change without settling. Returns the node's answer.
     ///
     /// # Errors
-    /// As [`Node::boot`].
+    /// See [`Node::boot`].
     pub fn propose_change(&mut self, change: impl Into<Change>) -> Outcome<Result<(), String>> {
         self.order(change.into().proposed())
     }
 
-    /// Asks it to hand over, and settles. What it answers shows in what it does.
+    /// Asks the node to transfer its leadership, and settles. The node's answer is ignored, because
+    /// its messages show the result.
     ///
     /// # Errors
-    /// As [`Node::boot`].
-    pub fn transfer(&mut self, to: u64) -> Outcome<Vec<Mail>> {
+    /// See [`Node::boot`].
+    pub fn transfer(&mut self, to: u64) -> Outcome<Vec<Packet>> {
         let _ = self.order(Input::TransferLeader(to))?;
         self.settle()
     }
 
-    /// Takes every Ready, makes each durable and applied, and returns what left the node.
+    /// Takes every Ready, makes each one durable and applies it. Returns the messages that left the
+    /// node.
     ///
     /// # Errors
-    /// As [`Node::boot`].
-    pub fn settle(&mut self) -> Outcome<Vec<Mail>> {
+    /// See [`Node::boot`].
+    pub fn settle(&mut self) -> Outcome<Vec<Packet>> {
         let mut sent = Vec::new();
         for _ in 0..ROUNDS {
             let Some(taken) = self.ready()? else { return Ok(sent) };
@@ -436,29 +445,29 @@ impl<'l> Node<'l> {
         Err(self.restless())
     }
 
-    /// The failure of a node that has a Ready however many are taken.
+    /// Returns the failure of a node that always has another Ready.
     pub fn restless(&self) -> Failure {
         Failure::broke(
             "a node never runs out of Readys",
-            format!("n{} got one input, and {ROUNDS} Readys were taken since", self.id),
-            "each was made durable and applied, and still there is another one",
+            format!("after one input, {ROUNDS} Readys were taken from n{}", self.id),
+            "each was made durable and applied, and there is still another one",
         )
     }
 
     /// Delivers a message and settles.
     ///
     /// # Errors
-    /// As [`Node::boot`].
-    pub fn tell(&mut self, message: Message) -> Outcome<Vec<Mail>> {
+    /// See [`Node::boot`].
+    pub fn tell(&mut self, message: Message) -> Outcome<Vec<Packet>> {
         self.deliver(&message.into())?;
         self.settle()
     }
 
-    /// Lets `count` ticks go by, settling after each.
+    /// Advances the clock by `count` ticks and settles after each.
     ///
     /// # Errors
-    /// As [`Node::boot`].
-    pub fn ticks(&mut self, count: u64) -> Outcome<Vec<Mail>> {
+    /// See [`Node::boot`].
+    pub fn ticks(&mut self, count: u64) -> Outcome<Vec<Packet>> {
         let mut sent = Vec::new();
         for _ in 0..count {
             self.order(Input::Tick)?.map_err(refused("Tick"))?;
@@ -467,44 +476,44 @@ impl<'l> Node<'l> {
         Ok(sent)
     }
 
-    /// Makes it campaign, and settles.
+    /// Asks the node to start a campaign, and settles.
     ///
     /// # Errors
-    /// As [`Node::boot`].
-    pub fn campaign(&mut self) -> Outcome<Vec<Mail>> {
-        // A refusal shows in what it does next.
+    /// See [`Node::boot`].
+    pub fn campaign(&mut self) -> Outcome<Vec<Packet>> {
+        // If the node refuses, its next messages show it.
         let _ = self.order(Input::Campaign)?;
         self.settle()
     }
 
-    /// Proposes, without settling; the result is the node's own.
+    /// Proposes an entry without settling. Returns the node's answer.
     ///
     /// # Errors
-    /// As [`Node::boot`].
+    /// See [`Node::boot`].
     pub fn propose(&mut self, data: &[u8]) -> Outcome<Result<(), String>> {
         self.lab.note_bytes(data);
         self.order(Input::Propose(data.to_vec().into()))
     }
 
-    /// Proposes what must be taken, and settles.
+    /// Proposes an entry that the node must accept, and settles.
     ///
     /// # Errors
-    /// As [`Node::boot`], and when the proposal is refused.
-    pub fn offer(&mut self, data: &[u8]) -> Outcome<Vec<Mail>> {
+    /// See [`Node::boot`]. Also if the node refuses the proposal.
+    pub fn offer(&mut self, data: &[u8]) -> Outcome<Vec<Packet>> {
         self.propose(data)?.map_err(|refusal| {
             Failure::broke(
                 "a leader refuses a proposal",
-                format!("n{} leads, and was given {}", self.id, sim::failure::show(data)),
-                format!("it refuses: {refusal}"),
+                format!("n{} leads, and the proposal was {}", self.id, sim::failure::show(data)),
+                format!("it answers: {refusal}"),
             )
         })?;
         self.settle()
     }
 
-    /// What it says of itself.
+    /// Returns the state that the node reports.
     ///
     /// # Errors
-    /// As [`Node::boot`].
+    /// See [`Node::boot`].
     pub fn status(&mut self) -> Outcome<Status> {
         let status = match self.say(Input::Status)? {
             Effect::Status(status) => *status,
@@ -515,10 +524,10 @@ impl<'l> Node<'l> {
         Ok(status)
     }
 
-    /// Its log from `first` to `end` (exclusive), as it shows it.
+    /// Returns the node's log from `first` to `end` (exclusive), or the node's refusal.
     ///
     /// # Errors
-    /// As [`Node::boot`].
+    /// See [`Node::boot`].
     pub fn log(&mut self, first: u64, end: u64) -> Outcome<Result<Vec<Entry>, String>> {
         match self.say(Input::Log(first, end))? {
             Effect::Log(Ok(entries)) => {
@@ -529,10 +538,10 @@ impl<'l> Node<'l> {
         }
     }
 
-    /// Whether it leads.
+    /// Returns whether the node is the leader.
     ///
     /// # Errors
-    /// As [`Node::boot`].
+    /// See [`Node::boot`].
     pub fn leads(&mut self) -> Outcome<bool> {
         Ok(self.status()?.role == Role::Leader)
     }
@@ -546,9 +555,13 @@ impl<'l> Node<'l> {
 }
 
 fn refused(what: &'static str) -> impl Fn(String) -> Failure {
-    move |why| Failure::Ended { how: format!("the subject refuses {what}: {why}") }
+    move |why| Failure::Ended {
+        how: format!("the node under test refuses the input {what}: {why}"),
+    }
 }
 
 fn nonsense(effect: Option<&Effect>) -> Failure {
-    Failure::Ended { how: format!("the subject answered something that was not asked: {effect:?}") }
+    Failure::Ended {
+        how: format!("the node under test gave an answer of the wrong kind: {effect:?}"),
+    }
 }

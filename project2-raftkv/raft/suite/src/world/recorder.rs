@@ -1,9 +1,9 @@
-//! The trace of a world, for the viewer: who was started and died, what was said, what reached the disks, and what each node
-//! says of itself after that.
+//! The trace of a test, for the viewer: starts and crashes of nodes, messages, disk writes, and the
+//! state of each node after each event.
 //!
-//! Where there is a clock ([`chaos`](crate::world::chaos)), a tick is 100 ms of the trace's time. Elsewhere time stands still:
-//! each thing that happens is a step. Only a run that is recorded pays for any of it; what is asked of a node for the trace's sake is
-//! no input of the test, and is not counted as one.
+//! With a clock ([`chaos`](crate::world::chaos)), one tick is 100 ms in the trace. Without a clock,
+//! each event is one step. A recorded run also requests the state of each node. These requests do
+//! not count as inputs of the test.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,16 +11,16 @@ use proto::eraftpb::Entry;
 use sim::cluster::protocol::{self as cluster, Channel};
 use sim::trace::{Event, Trace};
 
-use crate::mail::Mail;
+use crate::messages::Packet;
 use crate::notation;
 use crate::protocol::{Role, Status};
 use crate::world::Disk;
 use crate::world::disk::Image;
 
-/// A step, or a hundredth of a tick, in microseconds.
+/// One step, or a hundredth of a tick, in microseconds.
 const UNIT: u64 = 1_000;
 
-/// What a node showed last.
+/// The last recorded state of a node.
 #[derive(Debug, Clone, PartialEq)]
 struct Shown {
     status: (Role, u64, u64, u64, u64, u64),
@@ -30,7 +30,7 @@ struct Shown {
     voters: Vec<u64>,
 }
 
-/// A trace that is being made.
+/// A trace that is being recorded.
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
     seed: u64,
@@ -58,7 +58,7 @@ impl Recorder {
         self.trace
     }
 
-    // `now`: hundredths of a tick, where there is a clock.
+    // `now` is in hundredths of a tick, if there is a clock.
     fn line(&mut self, now: Option<u64>, event: Event) {
         if !self.on {
             return;
@@ -71,15 +71,15 @@ impl Recorder {
         let t = if let Some(now) = now {
             now * UNIT
         } else {
-            // What a node says of itself belongs to what happened to it just before.
+            // The state of a node belongs to the event just before.
             self.step += u64::from(!matches!(event, Event::State { .. }));
             self.step * UNIT
         };
         self.trace.line(t, || event);
     }
 
-    /// A node starts. One whose name is known already, and that did not die, begins another world: the test has several,
-    /// and the last is the one to look at.
+    /// Records the first start of a node. If a node with this id has already started, a new group
+    /// begins. A test may have several groups, and only the last one is shown.
     pub fn starts(&mut self, now: Option<u64>, n: u64) {
         if !self.nodes.insert(n) {
             *self = Recorder::new(self.on, self.seed);
@@ -88,7 +88,7 @@ impl Recorder {
         self.boots(now, n);
     }
 
-    /// A life of a node begins.
+    /// Records a start or a restart of a node.
     pub fn boots(&mut self, now: Option<u64>, n: u64) {
         let life = self.lives.entry(n).or_default();
         *life += 1;
@@ -104,71 +104,71 @@ impl Recorder {
         self.line(now, Event::Crash { n, how: "power cut".into(), lost });
     }
 
-    /// A message leaves a node; it is numbered, so that its arrival can be told.
-    pub fn leaves(&mut self, now: Option<u64>, mail: &mut Mail) {
+    /// Records a message that leaves a node, and gives it a number that identifies its arrival.
+    pub fn leaves(&mut self, now: Option<u64>, packet: &mut Packet) {
         if !self.on {
             return;
         }
         self.messages += 1;
-        mail.number = self.messages;
-        let text = mail.show();
-        let kind = notation::kind(mail.kind());
-        // `n1@3 -> n2 Append base=...`: the sender and the kind stand for themselves.
-        // Its term does not: that of a message may be another than its sender's by now.
+        packet.number = self.messages;
+        let text = packet.show();
+        let kind = notation::kind(packet.kind());
+        // `n1@3 -> n2 Append base=...`: the event has its own fields for the sender and the kind.
+        // It has none for the term, which may differ from the sender's current term.
         let rest = text.split_once(kind).map_or("", |(_, rest)| rest);
-        let text = format!("term={}{rest}", mail.msg.term);
+        let text = format!("term={}{rest}", packet.msg.term);
         let event = Event::Send {
-            n: mail.msg.from,
-            to: mail.msg.to,
-            id: mail.number,
+            n: packet.msg.from,
+            to: packet.msg.to,
+            id: packet.number,
             ch: Channel::Raft,
             kind: kind.to_owned(),
             text,
             region: 1,
-            bytes: mail.bytes.len(),
+            bytes: packet.bytes.len(),
         };
         self.line(now, event);
     }
 
-    pub fn arrives(&mut self, now: Option<u64>, n: u64, mail: &Mail) {
-        let mut mail = mail.clone();
-        if mail.number == 0 {
-            // The test speaks for a peer that is not there.
-            self.leaves(now, &mut mail);
+    pub fn arrives(&mut self, now: Option<u64>, n: u64, packet: &Packet) {
+        let mut packet = packet.clone();
+        if packet.number == 0 {
+            // The test plays a peer that does not exist.
+            self.leaves(now, &mut packet);
         }
-        self.line(now, Event::Deliver { n, id: mail.number });
+        self.line(now, Event::Deliver { n, id: packet.number });
     }
 
-    pub fn lost(&mut self, now: Option<u64>, mail: &Mail, why: &str) {
-        if mail.number > 0 {
-            self.line(now, Event::Drop { id: mail.number, why: why.to_owned() });
+    pub fn lost(&mut self, now: Option<u64>, packet: &Packet, why: &str) {
+        if packet.number > 0 {
+            self.line(now, Event::Drop { id: packet.number, why: why.to_owned() });
         }
     }
 
-    pub fn doubled(&mut self, now: Option<u64>, mail: &Mail) {
-        self.line(now, Event::Duplicate { id: mail.number });
+    pub fn doubled(&mut self, now: Option<u64>, packet: &Packet) {
+        self.line(now, Event::Duplicate { id: packet.number });
     }
 
     pub fn synced(&mut self, now: Option<u64>, n: u64) {
         self.line(now, Event::Sync { n, file: "log".into(), writes: 1, bytes: 0 });
     }
 
-    /// Links go dead, until the next time or until [`Recorder::heals`].
+    /// Records broken links. They stay broken until the next call, or until [`Recorder::heals`].
     pub fn cuts(&mut self, now: Option<u64>, cuts: &BTreeSet<(u64, u64)>) {
         self.heals(now);
         if cuts.is_empty() {
             return;
         }
         let nodes: BTreeSet<u64> = cuts.iter().flat_map(|(a, b)| [*a, *b]).collect();
-        // Who is cut off from all others, in one direction or both, is what a reader wants to know.
+        // Readers want to know which nodes are cut off from all others, in one direction or both.
         let ids: BTreeSet<u64> = self.nodes.union(&nodes).copied().collect();
         let all = |n: u64, link: fn(u64, u64) -> (u64, u64)| {
             ids.iter().all(|&m| m == n || cuts.contains(&link(n, m)))
         };
         let tell = |n: &u64| match (all(*n, |a, b| (a, b)), all(*n, |a, b| (b, a))) {
             (true, true) => Some(format!("n{n} is cut off")),
-            (true, false) => Some(format!("nobody hears n{n}")),
-            (false, true) => Some(format!("n{n} hears nobody")),
+            (true, false) => Some(format!("no node receives messages from n{n}")),
+            (false, true) => Some(format!("n{n} receives no messages")),
             _ => None,
         };
         let told: Vec<(u64, String)> = ids.iter().filter_map(|n| Some((*n, tell(n)?))).collect();
@@ -192,7 +192,7 @@ impl Recorder {
         }
     }
 
-    /// What a node says of itself, and what its disk holds; told if it is new.
+    /// Records the state of a node and the contents of its disk, if they have changed.
     pub fn shows(&mut self, now: Option<u64>, n: u64, status: &Status, disk: &Disk) {
         let entries = |log: &[Entry]| log.iter().map(|e| (e.index, e.term)).collect();
         let (written, durable) = (disk.written(), disk.durable());
@@ -210,7 +210,7 @@ impl Recorder {
         }
         let log = &shown.log;
         let same = before.map_or(0, |b| {
-            // Both begin where their snapshots end.
+            // Compare only the entries after both snapshots.
             let skip = |log: &[(u64, u64)], to: u64| log.iter().take_while(|e| e.0 <= to).count();
             let from = b.truncated.0.max(shown.truncated.0);
             let (old, new) = (&b.log[skip(&b.log, from)..], &log[skip(log, from)..]);
@@ -247,7 +247,8 @@ impl Recorder {
     }
 }
 
-/// Up to where the log is on the platter, as it is now: what is overwritten there does not count.
+/// Returns the last index up to which the current log is durable. Old entries that will be
+/// overwritten do not count.
 fn durable_to(written: &Image, durable: &Image) -> u64 {
     let there = |entry: &&Entry| durable.term(entry.index) == Some(entry.term);
     let last = written.entries.iter().take_while(there).last();

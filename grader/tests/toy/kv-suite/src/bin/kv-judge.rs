@@ -1,4 +1,5 @@
-//! The toy's judge: holds the tests, asks a subject behind a pipe, a line a question and a line an answer.
+//! The judge of the toy course. It contains the tests and talks to a subject through a pipe: one
+//! line per question, one line per answer.
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::ExitStatusExt;
@@ -27,16 +28,17 @@ fn main() -> ExitCode {
     }
 }
 
-/// A living subject. Dropping it ends its process.
+/// A running subject. Dropping it ends its process.
 struct Subject {
     child: Child,
     mute: bool,
 }
 
-/// Why a test did not pass: what broke, two facts, perhaps a hole.
+/// The reason why a test did not pass: what broke, two facts, and the hole that was reached, if
+/// any.
 struct Broken(String, [String; 2], Option<String>);
 
-/// What a judge says about a subject whose processor time was used up: a clock decides nothing.
+/// The judge's message if the subject used up its processor time. Such a test stays undecided.
 const TIME: &str = "the subject used up its processor time";
 
 impl Subject {
@@ -54,12 +56,12 @@ impl Subject {
     fn ask(&mut self, question: &str) -> Result<String, Broken> {
         let sent = writeln!(self.child.stdin.as_mut().unwrap(), "{question}");
         let mut answer = String::new();
-        // One line at a time is under way, so nothing is lost with the reader.
+        // Only one line is in the pipe at a time, so dropping the reader loses nothing.
         let read = BufReader::new(self.child.stdout.as_mut().unwrap()).read_line(&mut answer);
         if sent.is_err() || !matches!(read, Ok(1..)) {
             let status = self.child.wait().expect("it has ended");
             let time = status.signal() == Some(24) || status.code() == Some(128 + 24);
-            let how = if time { TIME } else { "the subject's process ended before the judge said stop" };
+            let how = if time { TIME } else { "the subject's process ended before the test was over" };
             return Err(Broken(how.into(), Default::default(), None));
         }
         let answer = answer.trim_end().to_owned();

@@ -1,4 +1,4 @@
-//! Who uses the group: proposals, reads, and the housekeeping that compacts logs.
+//! The clients of the group: proposals, reads, and regular compaction of the logs.
 
 use sim::failure::Outcome;
 
@@ -7,8 +7,8 @@ use crate::protocol::{Input, Role};
 
 impl Chaos<'_> {
     pub(super) fn propose(&mut self) -> Outcome {
-        // Where somebody thinks that he leads; a follower may pass a proposal on, and the network would
-        // double it.
+        // Only nodes that consider themselves the leader get proposals. A follower might forward
+        // the proposal, and the network would duplicate it.
         let leaders: Vec<u64> = self
             .statuses
             .iter()
@@ -38,7 +38,7 @@ impl Chaos<'_> {
         self.order(id, Input::ReadIndex(context.into())).map(drop)
     }
 
-    /// Each node that has applied enough makes a snapshot and forgets entries before it.
+    /// Makes nodes that have applied enough entries create a snapshot and compact their logs.
     pub(super) fn compact(&mut self) -> Outcome {
         for id in self.ids() {
             let node = &self.nodes[&id];

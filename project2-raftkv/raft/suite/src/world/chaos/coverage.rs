@@ -1,43 +1,43 @@
-//! What a run exercised.
+//! The events that a run has exercised.
 
-/// Counts of what happened in one run, or in many.
+/// The number of events in one run, or the sum over many runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Coverage {
     /// Terms that had a leader.
     pub elections: u64,
-    /// Times that a node dropped entries which were not committed.
+    /// Times that a node dropped uncommitted entries.
     pub truncations: u64,
-    /// Snapshots that were installed.
+    /// Installed snapshots.
     pub snapshots: u64,
-    /// Logs that were cut at the front.
+    /// Compactions of a log.
     pub compactions: u64,
-    /// Nodes that were killed.
+    /// Crashed nodes.
     pub crashes: u64,
-    /// Of these, with a Ready on its way to the disk, which was lost.
+    /// Crashes that lost a Ready on its way to the disk.
     pub crashes_before_persist: u64,
-    /// Of these, with a Ready on disk whose messages had not left.
+    /// Crashes after a Ready was durable, but before its messages left.
     pub crashes_between_persist_and_send: u64,
-    /// Times that links went dead.
+    /// Network partitions.
     pub partitions: u64,
-    /// Messages that were sent.
+    /// Sent messages.
     pub messages: u64,
-    /// Messages that were lost by the network.
+    /// Messages that the network lost.
     pub lost: u64,
     /// Messages that were delivered twice.
     pub duplicated: u64,
-    /// Messages that were overtaken by a later one of the same link.
+    /// Messages that arrived after later ones.
     pub reordered: u64,
-    /// Proposals that a leader took.
+    /// Proposals that a leader accepted.
     pub proposals: u64,
-    /// Reads that were asked for.
+    /// Requested reads.
     pub reads: u64,
-    /// Reads that were released.
+    /// Released reads.
     pub reads_released: u64,
-    /// Changes of members that were applied.
+    /// Applied membership changes.
     pub changes: u64,
     /// Leaders that applied their own removal.
     pub leaders_removed: u64,
-    /// Nodes that were told to campaign by their leader.
+    /// Nodes that their leader told to campaign.
     pub transfers: u64,
 }
 
@@ -49,7 +49,7 @@ impl Coverage {
         }
     }
 
-    /// Each count with its name.
+    /// Returns each count with its name.
     pub fn counts(&self) -> [(&'static str, u64); 18] {
         [
             ("elections", self.elections),

@@ -1,4 +1,4 @@
-//! How a run ends: the group shows that it is alive, and that all its logs are one.
+//! The end of a run: the group must show that it works, and that all its logs are equal.
 
 use proto::eraftpb::{Entry, EntryType};
 use sim::failure::{Failure, Outcome};
@@ -7,8 +7,8 @@ use super::{Chaos, Coverage, TICK};
 use crate::notation;
 use crate::protocol::{Input, Level, Status};
 
-/// So many election timeouts (the long ones) are enough to elect a leader in peace: each is a draw of
-/// one out of ten, and a split vote ends with the next.
+/// The number of maximum election timeouts in which a group without faults must elect a leader.
+/// Each timeout is one of ten values, and after a split vote, the next timeout decides.
 const TIMEOUTS: u64 = 30;
 
 impl Chaos<'_> {
@@ -29,7 +29,7 @@ impl Chaos<'_> {
         Ok(std::mem::take(&mut self.coverage))
     }
 
-    /// A proposal of this moment decides everything before it: all nodes have to apply it.
+    /// Proposes an entry that all nodes must apply. That also decides all earlier proposals.
     fn prove(&mut self) -> Outcome {
         let patience = TIMEOUTS * 20 * TICK;
         let deadline = self.now + patience;
@@ -66,7 +66,7 @@ impl Chaos<'_> {
         }
     }
 
-    // Whether all members are up, and say this of themselves.
+    // Returns whether all members are up and satisfy the condition.
     fn all(&self, ok: impl Fn(&Status) -> bool) -> bool {
         self.members().iter().all(|id| self.statuses.get(id).is_some_and(&ok))
     }
@@ -86,7 +86,7 @@ impl Chaos<'_> {
                 Ok(entries) => logs.push((*id, entries)),
                 Err(why) => {
                     return Err(Failure::broke(
-                        "a node does not show its own log",
+                        "a node does not return its own log",
                         format!(
                             "n{id} was asked for {first}..={last}, and has committed all of it"
                         ),
@@ -109,7 +109,7 @@ impl Chaos<'_> {
                     first + at as u64,
                     notation::entries(&log[at..])
                 ),
-                format!("n{other}: from there {}", notation::entries(&its[at..])),
+                format!("n{other}: from the same index {}", notation::entries(&its[at..])),
             ));
         }
         told_once(&logs[0].1)
@@ -131,7 +131,7 @@ impl Chaos<'_> {
         Failure::broke(
             what,
             format!(
-                "no message is lost, no node is down, and {TIMEOUTS} election timeouts went by (until tick {})",
+                "no message was lost and no node was down for {TIMEOUTS} election timeouts (until tick {})",
                 deadline / TICK
             ),
             format!("now: {}", all.join("; ")),
@@ -139,7 +139,7 @@ impl Chaos<'_> {
     }
 }
 
-// Every proposal was made once, at one node.
+// Checks that no proposal is in the log twice. Each one was made once, at one node.
 fn told_once(log: &[Entry]) -> Outcome {
     let mut seen = std::collections::BTreeMap::new();
     let write = |entry: &&Entry| entry.entry_type == i32::from(EntryType::EntryNormal);
@@ -148,7 +148,7 @@ fn told_once(log: &[Entry]) -> Outcome {
             return Err(Failure::broke(
                 "one proposal is in the log twice",
                 format!("{} was proposed once", sim::failure::show(&entry.data)),
-                format!("it stands at {first} and at {}", entry.index),
+                format!("it has the indexes {first} and {}", entry.index),
             ));
         }
     }

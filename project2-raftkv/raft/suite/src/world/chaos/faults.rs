@@ -1,26 +1,26 @@
-//! What goes wrong: the network, the disks, the nodes.
+//! Faults of the network, the disks and the nodes.
 
 use sim::failure::Outcome;
 
 use super::{Chaos, Event, TICK};
-use crate::mail::Mail;
+use crate::messages::Packet;
 use crate::protocol::Input;
 use crate::world::recorder::Recorder;
 
 impl Chaos<'_> {
-    /// A message sets out: it may be lost, delayed, doubled.
-    pub(super) fn travel(&mut self, mail: Mail) {
+    /// Sends a message, which may be lost, delayed or duplicated.
+    pub(super) fn travel(&mut self, packet: Packet) {
         if self.healed {
             let delay = 1 + self.draw(20);
-            self.at(delay, Event::Deliver(Box::new(mail)));
+            self.at(delay, Event::Deliver(Box::new(packet)));
             return;
         }
         let copies = if self.rng.chance(self.plan.loss) {
             self.coverage.lost += 1;
-            self.lab.tell(|to, now| to.lost(now, &mail, "loss"));
-            // A transport tells the leader that its snapshot is lost, sooner or later.
-            if mail.kind() == proto::eraftpb::MessageType::MsgSnapshot {
-                let (node, to) = (mail.msg.from, mail.msg.to);
+            self.lab.tell(|to, now| to.lost(now, &packet, "loss"));
+            // The transport reports the lost snapshot to the leader a little later.
+            if packet.kind() == proto::eraftpb::MessageType::MsgSnapshot {
+                let (node, to) = (packet.msg.from, packet.msg.to);
                 let life = self.lives[&node];
                 let delay = TICK + self.draw(5 * TICK);
                 self.at(delay, Event::Report { node, life, to, arrived: false });
@@ -28,7 +28,7 @@ impl Chaos<'_> {
             0
         } else if self.rng.chance(self.plan.duplicate) {
             self.coverage.duplicated += 1;
-            self.lab.tell(|to, now| to.doubled(now, &mail));
+            self.lab.tell(|to, now| to.doubled(now, &packet));
             2
         } else {
             1
@@ -39,15 +39,15 @@ impl Chaos<'_> {
                 self.coverage.reordered += 1;
                 delay += self.draw(30 * TICK);
             }
-            self.at(delay, Event::Deliver(Box::new(mail.clone())));
+            self.at(delay, Event::Deliver(Box::new(packet.clone())));
         }
     }
 
-    /// Something goes wrong; it comes right again some time later. Returns what it is.
+    /// Injects a fault, which ends some time later. Returns its description.
     pub(super) fn fault(&mut self) -> String {
         let ids = self.ids();
         if self.rng.chance(self.plan.crashes) {
-            // Leaders die more often than others: that is where it hurts.
+            // Leaders crash more often than other nodes, because that causes more trouble.
             let id = match self.leader() {
                 Some(leader) if self.rng.chance(50) => leader,
                 _ => *self.rng.pick(&ids),
@@ -57,12 +57,9 @@ impl Chaos<'_> {
                 self.coverage.crashes_before_persist += u64::from(waiting > 0);
                 let lucky = self.rng.below(waiting + 1);
                 self.kill(id, lucky);
-                return format!(
-                    "n{id} dies, with {} of its writes not on the disk",
-                    waiting - lucky
-                );
+                return format!("n{id} crashes, and {} of its writes are lost", waiting - lucky);
             }
-            return format!("n{id} would die, and is down already");
+            return format!("n{id} should crash, but it is already down");
         }
         self.cut.clear();
         let kind = 1 + self.rng.below(4);
@@ -76,11 +73,11 @@ impl Chaos<'_> {
         for &a in &ids {
             for &b in &ids {
                 let cut = match kind {
-                    // A leader, or somebody, is alone.
+                    // The leader or any other node is isolated.
                     1 | 4 => (a == victim) != (b == victim),
-                    // A leader that is heard and hears nothing, or hears and is not heard.
+                    // No message arrives at the leader, but its own messages arrive.
                     2 => b == victim,
-                    // Single links, each for itself.
+                    // Each link fails independently.
                     _ => self.rng.chance(40),
                 };
                 if cut && a != b {
@@ -90,8 +87,8 @@ impl Chaos<'_> {
         }
         self.lab.tell(|to, now| to.cuts(now, &self.cut));
         match kind {
-            1 | 4 => format!("n{victim} is alone for {} ticks", pause / TICK),
-            2 => format!("nothing arrives at n{victim} for {} ticks", pause / TICK),
+            1 | 4 => format!("n{victim} is isolated for {} ticks", pause / TICK),
+            2 => format!("n{victim} receives no messages for {} ticks", pause / TICK),
             _ => {
                 let dead: Vec<String> =
                     self.cut.iter().map(|(from, to)| format!("n{from} -> n{to}")).collect();
@@ -100,7 +97,7 @@ impl Chaos<'_> {
         }
     }
 
-    /// A node dies; it comes back some time later.
+    /// Crashes a node, which restarts some time later.
     pub(super) fn kill(&mut self, id: u64, lucky: usize) {
         let Some(node) = self.nodes.get_mut(&id) else { return };
         node.kill(lucky);
@@ -112,7 +109,7 @@ impl Chaos<'_> {
         self.at(delay, Event::Restart(id));
     }
 
-    /// A node comes back with what is durable.
+    /// Restarts a node from its durable state.
     pub(super) fn restart(&mut self, id: u64) -> Outcome {
         if self.nodes[&id].is_up() || self.gone.contains(&id) {
             return Ok(());
@@ -125,7 +122,7 @@ impl Chaos<'_> {
         node.disk.know_committed(flushed);
         node.boot(flushed)?;
         self.after(id)?;
-        // What can be sent to others is made from the state machine at once.
+        // The node can create a snapshot for others from its state machine at once.
         if flushed > 0 {
             let data = format!("state at {flushed}").into_bytes();
             self.order(id, Input::MakeSnapshot(flushed, data.into()))?;
@@ -133,7 +130,7 @@ impl Chaos<'_> {
         Ok(())
     }
 
-    /// The bad time is over: everybody comes back, every link works, every disk is fast.
+    /// Ends all faults: every node restarts, every link works, and every disk is fast.
     pub(super) fn heal(&mut self) -> Outcome {
         self.healed = true;
         self.cut.clear();

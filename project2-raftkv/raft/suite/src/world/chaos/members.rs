@@ -1,27 +1,29 @@
-//! Members change and leaders hand over, while everything else goes wrong.
+//! Membership changes and leadership transfers, together with all other faults.
 //!
-//! The world does here what a store does: it starts a node when it becomes a member, under an id that was never
-//! used; it destroys one that has applied its own removal; and it tells one that was removed, and does not know it, when
-//! that speaks to somebody who does, or when all others know.
+//! Here, the simulation does the work of a store. It starts a new node, with an id that was never
+//! used, when a node becomes a member. It destroys a node that has applied its own removal. A
+//! removed node may not know of its removal. It learns of it when it sends a message to a node that
+//! knows. Otherwise, it is destroyed once all others know.
 
 use proto::eraftpb::{ConfChangeTransition, MessageType};
 use sim::failure::Outcome;
 
 use super::{Chaos, Event, TICK};
-use crate::mail::Mail;
 use crate::members::{self, Change};
+use crate::messages::Packet;
 use crate::protocol::Input;
 use crate::world::Setup;
 
 impl Chaos<'_> {
-    /// Who belongs to the group, as far as its leader knows; everybody, if there is no leader.
+    /// Returns the members of the group according to its leader. Returns all nodes if there is no
+    /// leader.
     pub(super) fn members(&self) -> Vec<u64> {
         let Some(leader) = self.leader() else { return self.ids() };
         let conf = self.nodes[&leader].conf();
         self.ids().into_iter().filter(|&id| members::has(conf, id)).collect()
     }
 
-    /// Somebody wants the members to change.
+    /// Requests a membership change.
     pub(super) fn change(&mut self) -> Outcome {
         let Some(leader) = self.leader() else { return Ok(()) };
         if self.plan.joint {
@@ -29,10 +31,10 @@ impl Chaos<'_> {
         }
         let conf = self.nodes[&leader].conf().clone();
         let voters = conf.voters.len() as u64;
-        // Small groups are where it hurts; one voter alone would be no group.
+        // Small groups cause more trouble. A single voter would not be a group.
         let shrink = voters > 2 && self.rng.chance(if voters >= self.plan.nodes { 70 } else { 25 });
         let change = if shrink {
-            // A leader that goes is the case to look at.
+            // The removal of the leader is the most interesting case.
             let voter = if self.rng.chance(30) { leader } else { *self.rng.pick(&conf.voters) };
             if self.rng.chance(20) { members::add_learner(voter) } else { members::remove(voter) }
         } else if let Some(&learner) = conf.learners.first()
@@ -40,7 +42,7 @@ impl Chaos<'_> {
         {
             if self.rng.chance(70) { members::add(learner) } else { members::remove(learner) }
         } else if self.rng.chance(15) {
-            // Nothing new: whoever asks may ask twice.
+            // A change without effect: a client may send the same request twice.
             members::add(*self.rng.pick(&conf.voters))
         } else {
             let id = self.nodes.keys().max().map_or(1, |id| id + 1);
@@ -49,17 +51,17 @@ impl Chaos<'_> {
         self.say(format!("n{leader} is asked for {change:?}"));
         let wish = Change::from(&change).proposed();
         if self.order(leader, wish)? == Some(Ok(())) && !self.nodes.contains_key(&change.node_id) {
-            self.born(change.node_id)?;
+            self.create_node(change.node_id)?;
         }
         Ok(())
     }
 
-    /// Somebody wants several members to change at once. Of the old voters one stays, at least: who leads through a
-    /// joint configuration belongs to both halves.
+    /// Requests a change of several members at once. At least one old voter stays, because the
+    /// leader of a joint configuration belongs to both halves.
     fn change_at_once(&mut self, leader: u64) -> Outcome {
         let conf = self.nodes[&leader].conf().clone();
         if members::is_joint(&conf) {
-            // One that ends by itself needs no wish; whoever utters it changes nothing.
+            // This request has no effect if the joint configuration ends automatically.
             self.say(format!("n{leader} is asked to leave the joint configuration"));
             return self.order(leader, Change::from(&members::leave()).proposed()).map(drop);
         }
@@ -75,7 +77,7 @@ impl Chaos<'_> {
                 } else {
                     members::remove(goes)
                 });
-                // As many voters as before: a half of two could not do without either.
+                // Keep the number of voters. A half with only two voters would need both of them.
                 changes.push(members::add(next_id));
                 next_id += 1;
             }
@@ -97,14 +99,15 @@ impl Chaos<'_> {
         if self.order(leader, change.proposed())? == Some(Ok(())) {
             for change in changes {
                 if !self.nodes.contains_key(&change.node_id) {
-                    self.born(change.node_id)?;
+                    self.create_node(change.node_id)?;
                 }
             }
         }
         Ok(())
     }
 
-    /// Somebody wants another leader: any node, members or not, asked where it may not even be known.
+    /// Requests a leadership transfer to any node, at any node. The target need not be a member,
+    /// and the node that is asked may not know it.
     pub(super) fn transfer(&mut self) -> Outcome {
         let ids = self.ids();
         let to = *self.rng.pick(&ids);
@@ -112,12 +115,12 @@ impl Chaos<'_> {
             Some(leader) if self.rng.chance(80) => leader,
             _ => *self.rng.pick(&ids),
         };
-        self.say(format!("n{at} is asked to hand over to n{to}"));
+        self.say(format!("n{at} is asked to transfer the leadership to n{to}"));
         self.order(at, Input::TransferLeader(to)).map(drop)
     }
 
-    /// A node that nobody knows yet is started.
-    fn born(&mut self, id: u64) -> Outcome {
+    /// Starts a node that no other node knows yet.
+    fn create_node(&mut self, id: u64) -> Outcome {
         let node = self.lab.node(Setup::of(id, &[]).with(|c| self.plan.configure(c)))?;
         self.monitors.join(&node)?;
         self.nodes.insert(id, node);
@@ -127,7 +130,8 @@ impl Chaos<'_> {
         Ok(())
     }
 
-    /// Each node makes a snapshot of what it has now: whoever is new can only use one that knows it.
+    /// Makes each node create a snapshot of its current state. A new member can only use a snapshot
+    /// whose configuration contains it.
     pub(super) fn refresh_snapshots(&mut self) -> Outcome {
         for id in self.ids() {
             let flushed = self.flushed.get(&id).copied().unwrap_or(0);
@@ -140,12 +144,13 @@ impl Chaos<'_> {
         Ok(())
     }
 
-    /// A node has applied entries up to here.
+    /// Records that a node has applied the entries up to `index`.
     pub(super) fn applied(&mut self, id: u64, index: u64) -> Outcome {
         let when = self.lab.when();
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.is_up()) else { return Ok(()) };
         if node.has_change(index) {
-            // What is committed by now was committed by the members of now.
+            // Check before the members change: all commits so far need a majority of the current
+            // members.
             let status = node.status()?;
             self.monitors.on_rest(when, &self.nodes, id, &status)?;
         }
@@ -161,18 +166,20 @@ impl Chaos<'_> {
         }
         self.after(id)?;
         self.flush(id, index);
-        // Members and applied index are durable together.
+        // Members and applied index become durable together.
         self.flush_at_least(id, changed);
         Ok(())
     }
 
-    /// Whether those that the change at `index` removed may end. Where two halves decide, more of the old one may be leaving than
-    /// it can do without, and who has not heard of the end still needs its votes: all that stay must know.
+    /// Returns whether the nodes that the change at `index` removed may be destroyed. In a joint
+    /// configuration, too many voters of the old half may leave at once. A node that does not know
+    /// the end of that configuration still needs their votes. So all remaining members must know it
+    /// first.
     fn may_go(&self, index: u64) -> bool {
         !self.plan.joint || self.all_know(index)
     }
 
-    /// Whether all that the change at `index` leaves in the group have applied it.
+    /// Returns whether all remaining members have applied the change at `index`.
     fn all_know(&self, index: u64) -> bool {
         let Some(conf) = self.monitors.groups.members_at(index) else { return false };
         let mut stay =
@@ -182,8 +189,9 @@ impl Chaos<'_> {
         })
     }
 
-    /// A node that was removed, whether or not it knows, ends when all that stay know. It may be in no position to hear it: who it
-    /// speaks to can be gone, too. (A scheduler would tell it.)
+    /// Destroys a removed node once all remaining members know of its removal. The node itself may
+    /// never learn of it, because the nodes that it sends messages to may be gone, too. (In a real
+    /// cluster, the scheduler would tell it.)
     pub(super) fn go_if_all_know(&mut self, id: u64) {
         let last = self.monitors.groups.last_change();
         if self.monitors.groups.removed(id, last) && self.all_know(last) {
@@ -191,7 +199,7 @@ impl Chaos<'_> {
         }
     }
 
-    /// A node that was removed ends for good.
+    /// Destroys a removed node permanently.
     pub(super) fn destroy(&mut self, id: u64) {
         if self.gone.insert(id)
             && let Some(node) = self.nodes.get_mut(&id)
@@ -203,12 +211,13 @@ impl Chaos<'_> {
         }
     }
 
-    /// Whether the sender was removed, and the receiver knows it: then it does not listen, and the sender learns it.
-    pub(super) fn speaks_from_the_grave(&mut self, mail: &Mail) -> bool {
-        let (from, to) = (mail.msg.from, mail.msg.to);
+    /// Returns whether the sender was removed and the receiver knows it. If so, the receiver
+    /// ignores the message, and the sender learns of its removal.
+    pub(super) fn is_from_removed_member(&mut self, packet: &Packet) -> bool {
+        let (from, to) = (packet.msg.from, packet.msg.to);
         let known = self.nodes[&to].disk.durable().conf_index;
-        // The wish for another leader carries the name of that one.
-        let speaks = mail.kind() != MessageType::MsgTransferLeader
+        // In a MsgTransferLeader, `from` is the requested leader, not the sender.
+        let speaks = packet.kind() != MessageType::MsgTransferLeader
             && self.monitors.groups.removed(from, known)
             && self.may_go(known);
         if speaks && !self.cut.contains(&(to, from)) {

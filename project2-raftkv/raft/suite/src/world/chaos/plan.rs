@@ -1,55 +1,59 @@
-//! How bad a run is.
+//! The faults and the load of a run.
 
 use crate::protocol::Config;
 
-/// What the world of a run is like. Percentages are of 100; times in ticks unless another unit is named.
+/// The faults and the load of a run. Percentages are from 0 to 100. Times are in ticks, unless
+/// another unit is named.
 #[derive(Debug, Clone)]
 #[expect(clippy::struct_excessive_bools)] // each is a choice of its own
 pub struct Plan {
-    /// How many nodes.
+    /// The number of nodes.
     pub nodes: u64,
-    /// How long the bad time lasts.
+    /// The duration of the part with faults.
     pub ticks: u64,
-    /// How many messages are lost, in percent.
+    /// The percentage of messages that are lost.
     pub loss: u32,
-    /// How many arrive twice, in percent.
+    /// The percentage of messages that arrive twice.
     pub duplicate: u32,
-    /// How long a message takes at most, in hundredths of a tick.
+    /// The maximum delay of a message, in hundredths of a tick.
     pub delay: u64,
-    /// How many messages take much longer than that (up to three election timeouts), in percent.
+    /// The percentage of messages that take much longer than `delay`, up to three election
+    /// timeouts.
     pub straggle: u32,
-    /// How long a disk or a state machine takes at most, in hundredths of a tick.
+    /// The maximum delay of a disk or a state machine, in hundredths of a tick.
     pub disk: u64,
-    /// How often a driver is late to take a Ready, in percent.
+    /// The percentage of cases in which a driver takes a Ready late.
     pub lazy: u32,
-    /// How far apart faults (crashes, partitions) are. 0: there are none.
+    /// The average time between faults (crashes and partitions). 0: no faults.
     pub faults: u64,
-    /// Of the faults, how many are crashes, in percent; the others are partitions.
+    /// The percentage of faults that are crashes. The others are partitions.
     pub crashes: u32,
-    /// How often a node dies just after a Ready is durable, before its messages leave, in percent.
+    /// The percentage of cases in which a node crashes just after a Ready is durable and before its
+    /// messages leave.
     pub crash_at_persist: u32,
-    /// How far apart proposals are. 0: there are none.
+    /// The average time between proposals. 0: no proposals.
     pub proposals: u64,
-    /// How far apart reads are. 0: there are none.
+    /// The average time between reads. 0: no reads.
     pub reads: u64,
-    /// Whether logs are compacted.
+    /// True if logs are compacted.
     pub compact: bool,
-    /// With `compact`: so many entries are kept at least.
+    /// With `compact`: the minimum number of entries to keep.
     pub keep: u64,
-    /// How far apart wishes for other members are. 0: there are none.
+    /// The average time between requests for a membership change. 0: no changes.
     pub changes: u64,
-    /// Members change by several at once, through joint configurations (stage 3X), and not one at a time.
+    /// True if several members change at once, through joint configurations (stage 3X), instead of
+    /// one at a time.
     pub joint: bool,
-    /// How far apart wishes for another leader are. 0: there are none.
+    /// The average time between requests for a leadership transfer. 0: no transfers.
     pub transfers: u64,
-    /// PreVote.
+    /// Turns on PreVote.
     pub pre_vote: bool,
-    /// CheckQuorum.
+    /// Turns on CheckQuorum.
     pub check_quorum: bool,
 }
 
 impl Plan {
-    /// A group in peace: small delays, nothing else.
+    /// Returns a plan without faults, and with small delays.
     pub fn calm(nodes: u64, ticks: u64) -> Self {
         Plan {
             nodes,
@@ -75,12 +79,12 @@ impl Plan {
         }
     }
 
-    /// A network that loses, doubles and delays.
+    /// Returns a plan with a network that loses, duplicates and delays messages.
     pub fn lossy(nodes: u64, ticks: u64) -> Self {
         Plan { loss: 10, duplicate: 10, delay: 150, straggle: 5, ..Self::calm(nodes, ticks) }
     }
 
-    /// The same, with dead links and dying nodes.
+    /// Returns a plan like `lossy`, with network partitions and crashes.
     pub fn stormy(nodes: u64, ticks: u64) -> Self {
         Plan {
             faults: 25,

@@ -1,9 +1,10 @@
-//! A failing run made shorter, for people: the fewest faults and wishes after which the same rule still breaks.
+//! Shortens a failing run: finds the fewest faults and requests after which the same rule still
+//! breaks.
 //!
-//! Everything that happens to a group is drawn as it goes, so a run cannot be cut like a list. But each disturbance
-//! (a fault, a proposal, a read, a change of members or of the leader) has a number, and a run in which some of them
-//! are left out is again a run that is the same each time. Which ones can be left out is found by
-//! [`minimise`], with a bound on the runs.
+//! All events of a run are drawn from random numbers as it goes, so a run cannot be shortened like
+//! a list. But each disturbance (a fault, a proposal, a read, a change of members or of the leader)
+//! has a number. A run that leaves some of them out is still deterministic. [`minimise`] finds
+//! those that can be left out, with a limited number of runs.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -14,10 +15,10 @@ use sim::shrink::{class, minimise};
 use super::{Chaos, Coverage, Plan, TICK};
 use crate::world::{Lab, World};
 
-/// So many runs are spent on one failure.
+/// The maximum number of runs for one failure.
 const RUNS: u32 = 80;
 
-/// Something that was done to the group.
+/// A fault, or a request to the group.
 #[derive(Debug, Clone)]
 pub(super) struct Disturbance {
     pub number: u64,
@@ -25,14 +26,14 @@ pub(super) struct Disturbance {
     pub what: String,
 }
 
-/// How a run went that left some disturbances out.
+/// The result of a run that left some disturbances out.
 struct Run {
     outcome: Outcome<Coverage>,
     told: Vec<Disturbance>,
     ended: u64,
 }
 
-/// Plays a plan without the disturbances of these numbers, and not beyond `stop`.
+/// Executes a plan without the disturbances of these numbers, at most until `stop`.
 fn play(world: &mut World, plan: &Plan, skip: &BTreeSet<u64>, stop: u64) -> Run {
     let lab = Lab::new(world);
     match Chaos::new(&lab, plan.clone()) {
@@ -45,13 +46,14 @@ fn play(world: &mut World, plan: &Plan, skip: &BTreeSet<u64>, stop: u64) -> Run 
     }
 }
 
-/// The failure of the shortest run that was found; its plan and trace go into the findings. `ended` is when the rule
-/// was broken.
+/// Returns the failure of the shortest run that was found. Its plan and its trace are added to the
+/// findings. `ended` is the time at which the rule was broken.
 pub(super) fn shorter(world: &mut World, plan: &Plan, failure: Failure, ended: u64) -> Failure {
     let name = class(&failure.what());
     let same = |failed: &Failure| class(&failed.what()) == name;
     let (mut runs, mut ended) = (0, ended);
-    // Whether the rule is still broken, and no later. None when enough was tried.
+    // Returns whether the rule still breaks, and not later than before. Returns `None` when the
+    // runs are used up.
     let mut fails = |world: &mut World, plan: &Plan, skip: &BTreeSet<u64>| {
         runs += 1;
         if runs > RUNS {
@@ -64,7 +66,7 @@ pub(super) fn shorter(world: &mut World, plan: &Plan, failure: Failure, ended: u
         }
         Some((broken, run.told))
     };
-    // A quiet network first, one kind of noise after the other: it makes the most difference to a reader.
+    // First turn off the network noise, one kind after the other. That helps a reader most.
     let mut plan = plan.clone();
     let none = BTreeSet::new();
     let quieter: [fn(&mut Plan); 5] = [
@@ -109,10 +111,11 @@ fn text(plan: &Plan, told: &[Disturbance]) -> String {
         .collect();
     let noise = if noise.is_empty() { "none is lost".to_owned() } else { noise.join(", ") };
     let mut text = format!("{} nodes; of the messages {noise}", plan.nodes);
-    // What came to nothing (nobody led, say) has no words.
+    // Disturbances without an effect have no description, such as a request while there was no
+    // leader.
     for one in told.iter().filter(|one| !one.what.is_empty()) {
         let (tick, part) = (one.at / TICK, one.at % TICK);
-        // A String takes whatever is written to it.
+        // Writing to a String cannot fail.
         let _ = write!(text, "\ntick {tick}.{part:02}  {}", one.what);
     }
     text

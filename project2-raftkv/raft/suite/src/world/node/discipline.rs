@@ -1,10 +1,11 @@
-//! What one node must keep by itself, whatever the others do.
+//! The rules that a single node must keep, whatever the others do.
 //!
 //! - Readys are numbered 1, 2, 3, ...
-//! - `entries` have no gap, neither among themselves nor to the log that they go onto.
-//! - `committed` has no gap, hands out each entry once, and only what is durable and as it is on disk.
-//! - The commit index never falls, nor does the term; in one term a vote is given once.
-//! - On a leader, `match` of a follower never falls within a term.
+//! - `entries` has no gap, neither inside nor to the existing log.
+//! - `committed` has no gap and hands out each entry once. Each entry is durable, and no unfinished
+//!   write removes it.
+//! - The commit index and the term never fall. The vote does not change within a term.
+//! - On a leader, the match index of a follower never falls within a term.
 
 use std::collections::BTreeMap;
 
@@ -14,24 +15,24 @@ use crate::notation;
 use crate::protocol::{Role, Status};
 use crate::world::{Disk, Taken};
 
-/// What one node has shown in this life.
+/// The behavior of one node since its last start.
 #[derive(Debug, Default)]
 pub struct Discipline {
     id: u64,
     ready: u64,
     applied: u64,
     status: Option<Status>,
-    // Of the leadership in this term: match by follower.
+    // The match index of each follower, in the leadership of this term.
     matches: (u64, BTreeMap<u64, u64>),
 }
 
 impl Discipline {
-    /// A new life of node `id`, in which everything up to `applied` was applied before.
+    /// Starts to watch node `id` after a start. The entries up to `applied` were applied before.
     pub fn new(id: u64, applied: u64) -> Self {
         Discipline { id, applied, ..Self::default() }
     }
 
-    /// The last entry that was handed out to be applied.
+    /// Returns the index of the last entry that was handed out to be applied.
     pub fn applied(&self) -> u64 {
         self.applied
     }
@@ -41,7 +42,7 @@ impl Discipline {
         if taken.number != self.ready + 1 {
             return Err(Failure::broke(
                 "Readys are not numbered one after the other",
-                format!("n{id} gave Ready {} before", self.ready),
+                format!("the last Ready of n{id} had number {}", self.ready),
                 format!("the next one has number {}", taken.number),
             ));
         }
@@ -50,8 +51,8 @@ impl Discipline {
         if let Some(place) = taken.snapshot.as_ref().and_then(|s| s.metadata.as_ref()) {
             if place.index < self.applied {
                 return Err(Failure::broke(
-                    "a snapshot takes the state machine back",
-                    format!("n{id} has applied everything up to {}", self.applied),
+                    "a snapshot is older than the state machine",
+                    format!("n{id} has applied all entries up to {}", self.applied),
                     format!("Ready {} installs a snapshot up to {}", taken.number, place.index),
                 ));
             }
@@ -60,15 +61,15 @@ impl Discipline {
         let first = taken.entries.first().map_or(0, |entry| entry.index);
         if first > last + 1 {
             return Err(Failure::broke(
-                "a Ready leaves a hole in the log",
+                "a Ready leaves a gap in the log",
                 format!("the log on n{id}'s disk ends at {last}"),
                 format!("Ready {} appends {}", taken.number, notation::entries(&taken.entries)),
             ));
         }
         if let Some((next, _)) = (first..).zip(&taken.entries).find(|(i, e)| *i != e.index) {
             return Err(Failure::broke(
-                "the entries of a Ready are not one after the other",
-                format!("n{id}: after {} comes {next}", next.saturating_sub(1)),
+                "the entries of a Ready are not consecutive",
+                format!("on n{id}, entry {} should be followed by {next}", next.saturating_sub(1)),
                 format!("Ready {} appends {}", taken.number, notation::entries(&taken.entries)),
             ));
         }
@@ -80,26 +81,35 @@ impl Discipline {
         if entry.index != self.applied + 1 {
             return Err(Failure::broke(
                 "committed entries are not handed out each once and in order",
-                format!("n{id} was given everything up to {} to apply", self.applied),
-                format!("Ready {number} goes on with {place}"),
+                format!("the last entry that n{id} handed out had index {}", self.applied),
+                format!("Ready {number} continues with {place}"),
             ));
         }
         let there = disk.durable().entry(entry.index);
         if let Some(there) = there.filter(|there| there.term == entry.term && *there != entry) {
             return Err(Failure::broke(
-                "an entry is handed out to be applied with another content than it has in the log",
+                "a Ready has an entry to apply whose data differs from that in the log",
                 format!("on n{id}'s disk {place} has data {}", show(&there.data)),
-                format!("Ready {number} wants it applied with data {}", show(&entry.data)),
+                format!("in Ready {number} it has data {}", show(&entry.data)),
             ));
         }
         if there != Some(entry) {
             let there = there.map(|there| there.term);
             let there = there.map_or("nothing".into(), |term| notation::at(entry.index, term));
             return Err(Failure::broke(
-                "an entry is handed out to be applied before it is durable on this node",
-                format!("Ready {number} of n{id} wants {place} applied"),
+                "a Ready has an entry to apply that is not durable on this node",
+                format!("Ready {number} of n{id} has {place} among the entries to apply"),
                 format!(
-                    "its disk holds {there} there, for certain; a crash now would lose the log under the state machine"
+                    "the durable log has {there} at this index; after a crash now, the state machine would be ahead of the log"
+                ),
+            ));
+        }
+        if let Some(later) = disk.removed_by(entry) {
+            return Err(Failure::broke(
+                "a Ready has an entry to apply that an unfinished write removes from the disk",
+                format!("Ready {number} of n{id} has {place}, which is on its disk"),
+                format!(
+                    "the unfinished write of Ready {later} replaces it; a crash right after that write would lose {place}"
                 ),
             ));
         }
@@ -143,10 +153,10 @@ impl Discipline {
                 let known = self.matches.1.entry(follower).or_insert(matched);
                 if matched < *known {
                     return Err(Failure::broke(
-                        "what a leader knows of a follower went backwards",
+                        "the match index of a follower went backwards",
                         format!("n{id}@{}: match of n{follower} was {known}", new.term),
                         format!(
-                            "now it is {matched}, in the same term: what was stored stays stored"
+                            "now it is {matched}, in the same term; a stored entry stays stored"
                         ),
                     ));
                 }

@@ -1,0 +1,115 @@
+//! Tests that the students' crates and the course's own are built into separate folders. This must
+//! hold for every layout of cargo's target folder, and for every location that a user can
+//! configure.
+//!
+//! The classes run without a sandbox. The tests look at the content of the folders.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use grader::tree;
+
+use crate::bases::two_projects;
+use crate::support::{Class, LIB, whole};
+
+/// Turns on the folder layout of cargo 1.100 in earlier versions that support it.
+const NEW_LAYOUT: [(&str, &str); 2] = [
+    ("__CARGO_TEST_CHANNEL_OVERRIDE_DO_NOT_USE_THIS", "nightly"),
+    ("CARGO_UNSTABLE_BUILD_DIR_NEW_LAYOUT", "true"),
+];
+
+/// Inserts a text into a solution, so that its compiled form can be recognized.
+fn mark(class: &mut Class, file: &str, before: &str, mark: &str) {
+    let text = tree::text(&class.reference, file).unwrap();
+    assert!(text.contains(before), "{file} has no {before}");
+    let marked = text.replace(before, &format!("std::hint::black_box({mark:?});\n{before}"));
+    class.reference.insert(file.into(), marked.into());
+    tree::sync(&class.path("course"), &class.reference).unwrap();
+}
+
+/// Returns the files in a folder that contain these bytes.
+fn holding(folder: &Path, bytes: &str) -> Vec<String> {
+    let holds = |content: &[u8]| content.windows(bytes.len()).any(|part| part == bytes.as_bytes());
+    let files = whole(folder).into_iter();
+    files.filter(|(_, content)| holds(content)).map(|(name, _)| name).collect()
+}
+
+/// Creates a toolchain whose cargo has the new layout even with an empty environment, as in the
+/// sandbox.
+fn new_toolchain(class: &Class) -> PathBuf {
+    let sysroot = Command::new("rustc").args(["--print", "sysroot"]).output().unwrap().stdout;
+    let sysroot = String::from_utf8(sysroot).unwrap().trim().to_owned();
+    let own = class.path("toolchain");
+    let set: Vec<String> =
+        NEW_LAYOUT.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let cargo = format!("export {}\nexec '{sysroot}/bin/cargo' \"$@\"", set.join(" "));
+    let rustc = format!(
+        "if [ \"$*\" = '--print sysroot' ]; then echo '{}'; else exec '{sysroot}/bin/rustc' \"$@\"; fi",
+        own.display()
+    );
+    fs::create_dir_all(own.join("bin")).unwrap();
+    for (name, script) in [("cargo", cargo), ("rustc", rustc)] {
+        let path = own.join("bin").join(name);
+        fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    own.join("bin")
+}
+
+fn no_room_holds_the_solution_of_what_it_grades(new_layout: bool) {
+    let mut class = two_projects();
+    mark(&mut class, LIB, "stored_under_this_key.cloned()", "the solution below");
+    mark(&mut class, "top/src/lib.rs", "all_that_there_are * 2", "the solution above");
+    class.hand_in("right", &class.reference);
+    let (folder, out) = (class.path("in"), class.path("out"));
+    let mut command =
+        class.command(&[folder.to_str().unwrap(), "--out", out.to_str().unwrap(), "--no-sandbox"]);
+    if new_layout {
+        let path = std::env::var("PATH").unwrap();
+        command.env("PATH", format!("{}:{path}", new_toolchain(&class).display()));
+        command.envs(NEW_LAYOUT);
+    }
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(class.score("right").points, 20.0);
+
+    // Every build of a submission starts from a copy of one of these folders.
+    let warm = class.path("course/target/grade/class/warm");
+    assert_eq!(holding(&warm, "the solution above"), [""; 0]);
+    let below = holding(&warm, "the solution below");
+    assert!(!below.is_empty(), "{} holds nothing compiled", warm.display());
+    // Only the sandboxes that grade `top` may contain it.
+    assert!(below.iter().all(|file| file.starts_with("kv/")), "{below:?}");
+    let judges = class.path("course/target/grade/class/judges");
+    assert_eq!(holding(&judges, "the solution below"), [""; 0]);
+}
+
+#[test]
+fn no_room_holds_the_solution_of_what_it_grades_in_the_old_layout() {
+    no_room_holds_the_solution_of_what_it_grades(false);
+}
+
+#[test]
+fn no_room_holds_the_solution_of_what_it_grades_in_the_new_layout() {
+    no_room_holds_the_solution_of_what_it_grades(true);
+}
+
+#[test]
+fn a_folder_that_the_user_shares_between_builds_gets_nothing_of_a_student() {
+    let class = Class::new();
+    let theirs = "written by a student";
+    class.hand_in("all", &class.with_get(&format!("std::hint::black_box({theirs:?});")));
+    fs::create_dir(class.path(".cargo")).unwrap();
+    let settings = "[build]\ntarget-dir = \"shared/finished\"\nbuild-dir = \"shared/unfinished\"\n";
+    fs::write(class.path(".cargo/config.toml"), settings).unwrap();
+    let (folder, out) = (class.path("in"), class.path("out"));
+    let mut command =
+        class.command(&[folder.to_str().unwrap(), "--out", out.to_str().unwrap(), "--no-sandbox"]);
+    command.env_remove("CARGO_TARGET_DIR").env_remove("CARGO_BUILD_BUILD_DIR");
+    assert!(command.status().unwrap().success());
+    assert_eq!(class.score("all").points, 10.0);
+    assert!(class.path("shared/finished/grade/class/warm").is_dir());
+    assert_eq!(holding(&class.path("shared"), theirs), [""; 0]);
+}

@@ -1,0 +1,96 @@
+//! Tests the frames that stores send to each other. A store refuses a frame over 64 MiB, and it
+//! cannot see the heartbeats in a frame before the whole frame has arrived.
+//!
+//! This command runs a large test and prints its measurements:
+//!
+//! ```text
+//! LARGE_CLIENTS=40 LARGE_PUTS=4 cargo test -p interop --test main -- limits::frames --nocapture
+//! ```
+
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use interop::cluster::Cluster;
+use proto::pdpb::pd_client::PdClient;
+use proto::pdpb::{GetMembersRequest, GetRegionRequest, RequestHeader};
+use tikv_client::{Config, RawClient};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+use tonic::transport::Channel;
+
+use crate::tasks::connect;
+
+/// The scheduler moves no leaders and no regions. So a region changes its leader only if the leader
+/// fails.
+const SCHEDULE: &str = "[schedule]\nleader-schedule-limit = 0\nregion-schedule-limit = 0\n";
+
+/// A limit so high that no region is split.
+const FLAGS: [&str; 2] = ["--split-mib", "4096"];
+
+/// The largest value that a store accepts, in bytes.
+const VALUE: usize = 3 << 20;
+
+fn number(name: &str, usual: usize) -> usize {
+    std::env::var(name).map_or(usual, |text| text.parse().expect("a number"))
+}
+
+/// Records each new leader of the first region, until the task is aborted.
+async fn watch_the_leader(pd: String, leaders: Arc<Mutex<Vec<u64>>>) {
+    let mut pd = PdClient::new(
+        Channel::from_shared(format!("http://{pd}")).unwrap().connect().await.expect("it runs"),
+    );
+    let members = pd.get_members(GetMembersRequest::default()).await.expect("it answers");
+    let cluster_id = members.into_inner().header.expect("always there").cluster_id;
+    loop {
+        let header = Some(RequestHeader { cluster_id, ..Default::default() });
+        let ask = GetRegionRequest { header, ..Default::default() };
+        let found = pd.get_region(ask).await.expect("it answers").into_inner();
+        let leader = found.leader.map_or(0, |peer| peer.store_id);
+        note(&leaders, leader);
+        sleep(Duration::from_millis(50)).await;
+    }
+}
+
+fn note(leaders: &Mutex<Vec<u64>>, leader: u64) {
+    let mut leaders = leaders.lock().unwrap();
+    if leaders.last() != Some(&leader) {
+        leaders.push(leader);
+    }
+}
+
+/// Many clients write values of the maximum size at the same time. All writes succeed, and the
+/// region keeps its leader.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_largest_values_of_many_clients_are_written() {
+    let (clients, puts) = (number("LARGE_CLIENTS", 16), number("LARGE_PUTS", 2));
+    let cluster = Cluster::start(3, SCHEDULE, &FLAGS);
+    drop(connect(cluster.pd(), Duration::from_secs(30)).await);
+    while !cluster.status().is_some_and(|status| status.is_whole(3)) {
+        sleep(Duration::from_millis(100)).await;
+    }
+    let config = Config::default().with_timeout(Duration::from_secs(20));
+    let client = RawClient::new_with_config(cluster.pd().to_vec(), config).await.unwrap();
+    let leaders = Arc::new(Mutex::new(Vec::new()));
+    let watching = tokio::spawn(watch_the_leader(cluster.pd()[0].clone(), leaders.clone()));
+
+    let (began, mut tasks) = (Instant::now(), JoinSet::new());
+    for task in 0..clients {
+        let client = client.clone();
+        tasks.spawn(async move {
+            let mut failures = Vec::new();
+            for n in 0..puts {
+                let key = format!("large/{task}/{n}");
+                if let Err(error) = client.put(key, vec![7; VALUE]).await {
+                    failures.push(error.to_string());
+                }
+            }
+            failures
+        });
+    }
+    let failures: Vec<String> = tasks.join_all().await.concat();
+    watching.abort();
+    let leaders = leaders.lock().unwrap().clone();
+    println!("{clients} clients, {puts} puts each: {:?}; leaders {leaders:?}", began.elapsed());
+    assert!(failures.is_empty(), "{} failed, the first: {}", failures.len(), failures[0]);
+    assert_eq!(leaders.len(), 1, "the region has lost its leader: {leaders:?}");
+}

@@ -1,0 +1,76 @@
+//! This release opens the data directories of earlier releases, with all their data.
+//! `released/README.md` lists what they contain.
+
+use std::fs::File;
+use std::path::Path;
+
+use flate2::read::GzDecoder;
+use tar::Archive;
+use tempfile::TempDir;
+use tikv_client::{KvPair, RawClient, TransactionClient, TransactionOptions};
+
+use crate::process::Server;
+
+fn unpack(name: &str) -> TempDir {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name);
+    let archive = File::open(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
+    let dir = TempDir::new().expect("a temporary directory can be created");
+    Archive::new(GzDecoder::new(archive)).unpack(dir.path()).expect("it is an archive");
+    dir
+}
+
+async fn has_the_raw_keys(server: &Server) {
+    let client = RawClient::new(vec![server.pd_addr.clone()]).await.expect("it connects");
+    let range = "fixture/raw/".to_owned().."fixture/raw0".to_owned();
+    let found = client.scan(range, 100).await.expect("it serves");
+    let mut found: Vec<(String, String)> =
+        found.into_iter().map(|KvPair(key, value)| (text(key.into()), text(value))).collect();
+    let mut expected: Vec<_> =
+        (1..=40).map(|n| (format!("fixture/raw/{n}"), format!("value-{n}"))).collect();
+    expected.sort();
+    found.sort();
+    assert_eq!(found, expected);
+}
+
+fn text(bytes: Vec<u8>) -> String {
+    String::from_utf8(bytes).expect("the fixtures are text")
+}
+
+async fn has_the_accounts(server: &Server) {
+    let client = TransactionClient::new(vec![server.pd_addr.clone()]).await.expect("it connects");
+    let now = client.current_timestamp().await.expect("the scheduler serves");
+    let mut snapshot = client.snapshot(now, TransactionOptions::new_optimistic());
+    for n in 1..=40 {
+        let found = snapshot.get(format!("acct{n}")).await.expect("it serves").map(text);
+        let expected = match n {
+            1 => Some("11".to_owned()),
+            40 => None,
+            n => Some((10 * n).to_string()),
+        };
+        assert_eq!(found, expected, "acct{n}");
+    }
+}
+
+#[tokio::test]
+async fn a_standalone_server_of_b1f549f() {
+    let data = unpack("b1f549f/standalone-killed.tar.gz");
+    // The first start upgrades the directory, the second one opens a directory of this release.
+    for _ in 0..2 {
+        let server = Server::on(&data);
+        has_the_raw_keys(&server).await;
+        server.kill();
+    }
+}
+
+#[tokio::test]
+async fn clusters_of_b1f549f() {
+    for name in ["b1f549f/cluster-stopped.tar.gz", "b1f549f/cluster-killed.tar.gz"] {
+        let data = unpack(name);
+        for _ in 0..2 {
+            let server = Server::cluster_on(&data);
+            has_the_raw_keys(&server).await;
+            has_the_accounts(&server).await;
+            server.kill();
+        }
+    }
+}

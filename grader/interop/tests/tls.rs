@@ -1,0 +1,157 @@
+//! Tests encrypted connections: the official client and our stores work with them, and both sides
+//! refuse a partner without a certificate of the same authority.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use axum::Router;
+use multiraft::raftstore::server::{Pd, Settings, StoreServer};
+use multiraft::scheduler::server::{Flags, Scheduler, Settings as SchedulerSettings};
+use proto::metapb::PeerRole;
+use proto::pdpb::GetRegionRequest;
+use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+use standalone::server::{Security, SecurityFlags};
+use tempfile::TempDir;
+use tikv_client::{Config, RawClient, TransactionClient};
+use tokio::time::{sleep, timeout};
+use txn::server::start_store;
+
+/// An authority that signs certificates, and the folder for its files.
+struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    dir: TempDir,
+}
+
+impl Authority {
+    fn new() -> Authority {
+        let key = KeyPair::generate().expect("there is randomness");
+        let mut params = CertificateParams::new(Vec::new()).expect("it has no names");
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let certificate = params.self_signed(&key).expect("the key can sign");
+        let dir = TempDir::new().expect("there is room");
+        fs::write(dir.path().join("ca.pem"), certificate.pem()).expect("there is room");
+        Authority { issuer: Issuer::new(params, key), dir }
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.dir.path().join(name)
+    }
+
+    /// Signs a certificate for 127.0.0.1, and returns the paths of the files.
+    fn sign(&self, name: &str) -> SecurityFlags {
+        let key = KeyPair::generate().expect("there is randomness");
+        let params = CertificateParams::new(vec!["127.0.0.1".into()]).expect("it is an address");
+        let certificate = params.signed_by(&key, &self.issuer).expect("the authority can sign");
+        let (cert, private) =
+            (self.path(&format!("{name}.pem")), self.path(&format!("{name}.key")));
+        fs::write(&cert, certificate.pem()).expect("there is room");
+        fs::write(&private, key.serialize_pem()).expect("there is room");
+        SecurityFlags { cacert: Some(self.path("ca.pem")), cert: Some(cert), key: Some(private) }
+    }
+
+    fn security(&self, name: &str) -> Security {
+        self.sign(name).read().expect("the files were just written")
+    }
+
+    /// Returns the configuration of an official client with its own certificate. The client reads the
+    /// files again for each connection.
+    fn client(&self) -> Config {
+        let SecurityFlags { cacert, cert, key } = self.sign("client");
+        let [ca, cert, key] = [cacert, cert, key].map(|path| path.expect("it was just written"));
+        Config::default().with_security(ca, cert, key)
+    }
+}
+
+/// Waits until the first region has three complete members.
+async fn replicated(pd: &Pd) {
+    loop {
+        let ask = GetRegionRequest { header: Some(pd.header()), ..Default::default() };
+        let found = pd.client().get_region(ask).await.expect("it answers").into_inner();
+        let voters = found.region.map_or(0, |region| {
+            region.peers.iter().filter(|peer| peer.role() == PeerRole::Voter).count()
+        });
+        if voters == 3 && found.pending_peers.is_empty() {
+            return;
+        }
+        sleep(Duration::from_millis(50)).await;
+    }
+}
+
+async fn start(dir: &Path, authority: &Authority) -> (Scheduler, Vec<StoreServer>) {
+    let free = || Some("127.0.0.1:0".to_owned());
+    let flags = Flags {
+        addr: free(),
+        status_addr: free(),
+        data: Some(dir.join("scheduler")),
+        security: authority.sign("scheduler"),
+        ..Flags::default()
+    };
+    let settings = SchedulerSettings::read(flags).expect("the flags are right");
+    let scheduler = Scheduler::start(&settings).await.expect("it starts");
+    let mut stores = Vec::new();
+    for number in 0..3 {
+        let settings = Settings {
+            scheduler: scheduler.addr().to_string(),
+            addr: "127.0.0.1:0".into(),
+            security: authority.security(&format!("store-{number}")),
+            ..Settings::new(dir.join(format!("store-{number}")))
+        };
+        stores.push(start_store(&settings, |_| Router::new()).await.expect("it starts"));
+    }
+    (scheduler, stores)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_works_with_encrypted_connections_only() {
+    let (authority, stranger) = (Authority::new(), Authority::new());
+    let dir = TempDir::new().expect("there is room");
+    let (scheduler, stores) = start(dir.path(), &authority).await;
+    let (pd, config) = (vec![scheduler.addr().to_string()], authority.client());
+
+    let raw = RawClient::new_with_config(pd.clone(), config.clone()).await.expect("it answers");
+    raw.put("raw".to_owned(), "yes").await.expect("it is written");
+    assert_eq!(raw.get("raw".to_owned()).await.expect("it is read"), Some(b"yes".to_vec()));
+    let client = TransactionClient::new_with_config(pd.clone(), config).await;
+    let mut txn = client.expect("it answers").begin_optimistic().await.expect("it begins");
+    txn.put("txn".to_owned(), "yes").await.expect("it is buffered");
+    txn.commit().await.expect("it is committed");
+
+    // The stores reach each other, too: each gets a replica, and then the first one can stop.
+    let security = authority.security("observer");
+    let scheduled = Pd::connect_with(&pd[0], &security).await.expect("it answers");
+    timeout(Duration::from_secs(30), replicated(&scheduled)).await.expect("there are replicas");
+    let mut stores = stores.into_iter();
+    stores.next().expect("there are three").shutdown().await;
+    raw.put("raw".to_owned(), "again").await.expect("the others have a leader");
+
+    for (who, config) in
+        [("no certificate", Config::default()), ("a foreign one", stranger.client())]
+    {
+        let patience = Duration::from_secs(3);
+        let connecting = RawClient::new_with_config(pd.clone(), config);
+        let connected = timeout(patience, connecting).await;
+        assert!(!matches!(connected, Ok(Ok(_))), "a client with {who} was accepted");
+    }
+    for store in stores {
+        store.shutdown().await;
+    }
+    scheduler.shutdown().await;
+}
+
+#[test]
+fn unusable_certificates_are_named() {
+    let (authority, other) = (Authority::new(), Authority::new());
+    let flags = authority.sign("one");
+    let wrong = |flags: SecurityFlags| flags.read().expect_err("the files cannot be used");
+
+    let said = wrong(SecurityFlags { key: None, ..flags.clone() });
+    assert_eq!(said, "`key` is missing: TLS needs all three files");
+    let said = wrong(SecurityFlags { cert: Some("/nowhere.pem".into()), ..flags.clone() });
+    assert!(said.starts_with("`cert` is /nowhere.pem: it cannot be read"), "{said}");
+    fs::write(authority.path("text"), "no certificate").expect("there is room");
+    let said = wrong(SecurityFlags { cacert: Some(authority.path("text")), ..flags.clone() });
+    assert!(said.ends_with("it is not a PEM file"), "{said}");
+    let said = wrong(SecurityFlags { key: other.sign("two").key, ..flags });
+    assert!(said.starts_with("the certificates cannot be used"), "{said}");
+}

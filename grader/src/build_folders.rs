@@ -1,0 +1,56 @@
+//! The folders that cargo builds a workspace into.
+//!
+//! `CARGO_TARGET_DIR`, `build.target-dir` and `build.build-dir` can each move them, and cargo reads
+//! its settings from many files. So this module asks cargo for the folders. It does not rely on the
+//! arrangement of the files inside.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde::Deserialize;
+
+use crate::cargo_build;
+
+/// Both folders; without settings they are the same, `target`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BuildFolders {
+    /// Holds finished programs, and the grader's scratch files.
+    pub target: PathBuf,
+    /// Holds everything else that cargo keeps for its next build.
+    pub build: PathBuf,
+}
+
+/// The fields of `cargo metadata` that the grader uses.
+#[derive(Deserialize)]
+struct Metadata {
+    target_directory: PathBuf,
+    /// Absent in cargo before 1.91.
+    build_directory: Option<PathBuf>,
+}
+
+impl BuildFolders {
+    /// Asks cargo for the folders of the workspace at `root`.
+    pub fn of(root: &Path) -> Self {
+        let mut command = cargo_build::command(root);
+        command.args(["metadata", "--no-deps", "--format-version", "1"]);
+        let output = command.output().ok().filter(|output| output.status.success());
+        let metadata: Option<Metadata> =
+            output.and_then(|output| serde_json::from_slice(&output.stdout).ok());
+        let (target, build) = match metadata {
+            Some(metadata) => (metadata.target_directory, metadata.build_directory),
+            // Cargo cannot read the manifest. No build will follow, but the grader's files still
+            // need a folder.
+            None => {
+                let set = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+                (root.join(set), None)
+            }
+        };
+        BuildFolders { build: build.unwrap_or_else(|| target.clone()), target }
+    }
+
+    /// Makes a cargo command use these folders, even if it builds another workspace with other
+    /// settings.
+    pub fn set(&self, command: &mut Command) {
+        command.env("CARGO_TARGET_DIR", &self.target).env("CARGO_BUILD_BUILD_DIR", &self.build);
+    }
+}

@@ -1,0 +1,171 @@
+//! Encrypted connections (TLS): the files that they need, and the servers' half.
+//!
+//! Every program of a cluster has a certificate, and one authority has signed them all. Each side
+//! of a connection checks the certificate of the other one. So only programs with a certificate can
+//! use the cluster, and a client knows that it talks to the right server: the server's certificate
+//! must contain the host name or IP address that the client has dialled.
+//!
+//! The status pages are not encrypted. The files are read once, at the start.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Once};
+
+use tonic::transport::{Error, Server};
+
+/// The flags for encrypted connections. They have PD's names. Give all of them, or none.
+#[derive(Debug, Default, Clone, PartialEq, Eq, clap::Args)]
+pub struct SecurityFlags {
+    /// Encrypt all connections: the certificate of the authority that signed all certificates of
+    /// the cluster, as a PEM file
+    #[arg(long, value_name = "FILE")]
+    pub cacert: Option<PathBuf>,
+
+    /// The certificate of this program, as a PEM file
+    #[arg(long, value_name = "FILE")]
+    pub cert: Option<PathBuf>,
+
+    /// The private key of this certificate, as a PEM file
+    #[arg(long, value_name = "FILE")]
+    pub key: Option<PathBuf>,
+}
+
+/// The encryption of a program's connections. The default is none.
+#[derive(Clone, Default)]
+pub struct Security(Option<Arc<Pem>>);
+
+/// The contents of the three files.
+struct Pem {
+    ca: Vec<u8>,
+    cert: Vec<u8>,
+    key: Vec<u8>,
+}
+
+impl fmt::Debug for Security {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The key must not get into a log.
+        f.write_str(if self.is_on() { "Security(TLS)" } else { "Security(none)" })
+    }
+}
+
+impl SecurityFlags {
+    /// Returns these flags, and those of `file` where these are missing.
+    #[must_use]
+    pub fn or(self, file: SecurityFlags) -> SecurityFlags {
+        SecurityFlags {
+            cacert: self.cacert.or(file.cacert),
+            cert: self.cert.or(file.cert),
+            key: self.key.or(file.key),
+        }
+    }
+
+    /// Reads the files. Without flags, connections are not encrypted.
+    ///
+    /// # Errors
+    /// A text that names the missing flag, or the file that cannot be used. A program that was built
+    /// without the feature `tls` refuses the flags.
+    pub fn read(&self) -> Result<Security, String> {
+        let given = [("cacert", &self.cacert), ("cert", &self.cert), ("key", &self.key)];
+        if given.iter().all(|(_, path)| path.is_none()) {
+            return Ok(Security::default());
+        }
+        if !cfg!(feature = "tls") {
+            return Err(
+                "this program was built without TLS: add `--features tls` to the build, or \
+                        remove the certificates from the settings"
+                    .into(),
+            );
+        }
+        let [ca, cert, key] = given.map(|(name, path)| {
+            let path = path.as_ref();
+            read(
+                path.ok_or_else(|| format!("`{name}` is missing: TLS needs all three files"))?,
+                name,
+            )
+        });
+        let security = Security(Some(Arc::new(Pem { ca: ca?, cert: cert?, key: key? })));
+        security.check()?;
+        Ok(security)
+    }
+}
+
+fn read(path: &Path, name: &str) -> Result<Vec<u8>, String> {
+    let bytes = std::fs::read(path);
+    let bytes =
+        bytes.map_err(|e| format!("`{name}` is {}: it cannot be read: {e}", path.display()))?;
+    // Without this check, a file in another format would act like one without certificates.
+    if String::from_utf8_lossy(&bytes).contains("-----BEGIN ") {
+        return Ok(bytes);
+    }
+    Err(format!("`{name}` is {}: it is not a PEM file", path.display()))
+}
+
+impl Security {
+    /// Returns true if connections are encrypted.
+    pub fn is_on(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Returns the URL of a server at this address, which is `host:port`.
+    pub fn url(&self, address: &str) -> String {
+        let scheme = if self.is_on() { "https" } else { "http" };
+        format!("{scheme}://{address}")
+    }
+
+    /// Returns the certificate of the authority, and this program's certificate and key.
+    pub fn files(&self) -> Option<[&[u8]; 3]> {
+        self.0.as_deref().map(|pem| [&pem.ca[..], &pem.cert, &pem.key])
+    }
+
+    /// Logs a warning if a server without encryption can be reached from other machines. A process
+    /// logs it once, however many servers it has.
+    pub(super) fn warn_if_open(&self, addr: std::net::SocketAddr) {
+        static WARNED: Once = Once::new();
+        if !self.is_on() && !addr.ip().is_loopback() {
+            WARNED.call_once(|| {
+                tracing::warn!(
+                    %addr,
+                    "connections are not encrypted, and everyone who reaches this address can read \
+                     and change all data: use --cacert, --cert and --key"
+                );
+            });
+        }
+    }
+
+    /// Checks that the certificate and the key can be used.
+    fn check(&self) -> Result<(), String> {
+        let checked = protect(Server::builder(), self);
+        checked
+            .map(drop)
+            .map_err(|e| format!("the certificates cannot be used: {}", with_causes(&e)))
+    }
+}
+
+/// Adds the encryption to a server.
+///
+/// # Errors
+/// The certificate and the key do not belong together, or a file has no certificate or key.
+#[cfg(feature = "tls")]
+pub(super) fn protect(server: Server, security: &Security) -> Result<Server, Error> {
+    use tonic::transport::{Certificate, Identity, ServerTlsConfig};
+    let Some([ca, cert, key]) = security.files() else { return Ok(server) };
+    let (authority, identity) = (Certificate::from_pem(ca), Identity::from_pem(cert, key));
+    server.tls_config(ServerTlsConfig::new().identity(identity).client_ca_root(authority))
+}
+
+#[cfg(not(feature = "tls"))]
+#[expect(clippy::unnecessary_wraps)] // as with the feature
+pub(super) fn protect(server: Server, _: &Security) -> Result<Server, Error> {
+    Ok(server)
+}
+
+/// Returns the text of an error with its causes.
+fn with_causes(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    let mut source = error.source();
+    while let Some(cause) = source {
+        text = format!("{text}: {cause}");
+        source = cause.source();
+    }
+    text
+}

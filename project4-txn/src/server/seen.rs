@@ -1,0 +1,97 @@
+//! The largest timestamp that the scheduler gave to this store.
+//!
+//! A scheduler may have been restored from an older copy of its data. It then does not know which
+//! timestamps it has issued since, and its clock may be behind. The stores know: each of them asks
+//! for the time every second. So each store reports the largest timestamp that it was given. The
+//! scheduler waits for these reports before it issues new timestamps (`multiraft::scheduler`,
+//! "After a restart").
+//!
+//! Only answers of the scheduler count. Clients can send any number, and an invalid one must not
+//! change the time.
+//!
+//! The timestamp is saved in a separate file beside the data, because all machines may lose power
+//! at once. It is written every two seconds, and the scheduler leaves a gap for this time. A store
+//! without the file reports nothing until the scheduler has given it a timestamp.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use multiraft::raftstore::server::Pd;
+use proto::pdpb::{RequestHeader, SyncMaxTsRequest, Timestamp};
+
+use crate::TimeStamp;
+
+/// The name of the file. It contains the timestamp as a decimal number.
+const FILE: &str = "timestamp";
+
+/// The minimum difference between the saved timestamp and the next one to save, in milliseconds.
+const SAVE_EVERY: u64 = 2_000;
+
+/// The largest timestamp that the scheduler gave to this store, and the saved one.
+pub(super) struct Seen {
+    store: u64,
+    data: PathBuf,
+    largest: TimeStamp,
+    saved: TimeStamp,
+}
+
+impl Seen {
+    /// Reads the timestamp that an earlier run of the store has saved in its data directory. An
+    /// invalid file counts as missing, because the other stores have theirs.
+    pub(super) fn load(data: PathBuf, store: u64) -> Seen {
+        let path = data.join(FILE);
+        let saved = match fs::read_to_string(&path).map(|text| text.trim().parse().ok()) {
+            Ok(Some(saved)) => TimeStamp::new(saved),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => TimeStamp::ZERO,
+            failed => {
+                tracing::warn!(file = %path.display(), ?failed, "ignored: not a valid timestamp");
+                TimeStamp::ZERO
+            }
+        };
+        Seen { store, data, largest: saved, saved }
+    }
+
+    /// Reports the timestamp to the scheduler. If a report is lost, the next one follows a second
+    /// later.
+    pub(super) async fn report(&self, pd: &Pd) {
+        let physical = self.largest.physical().cast_signed();
+        let logical = (self.largest.get() % (1 << 18)).cast_signed();
+        let request = SyncMaxTsRequest {
+            header: Some(RequestHeader { sender_id: self.store, ..pd.header() }),
+            max_ts: Some(Timestamp { physical, logical, suffix_bits: 0 }),
+        };
+        match pd.client().sync_max_ts(request).await {
+            Ok(answer) => {
+                if let Some(error) = answer.into_inner().header.and_then(|header| header.error) {
+                    let file = self.data.join(FILE);
+                    tracing::warn!(why = error.message, file = %file.display(), "the scheduler refused this store's largest timestamp");
+                }
+            }
+            Err(status) => tracing::debug!(error = status.message(), "cannot reach the scheduler"),
+        }
+    }
+
+    /// Records a timestamp that the scheduler has issued. Saves it if the saved one is more than
+    /// two seconds older.
+    pub(super) async fn note(&mut self, ts: TimeStamp) {
+        self.largest = self.largest.max(ts);
+        if self.largest.physical() < self.saved.physical() + SAVE_EVERY {
+            return;
+        }
+        let (data, largest) = (self.data.clone(), self.largest);
+        let saving = tokio::task::spawn_blocking(move || save(&data, largest));
+        match saving.await {
+            Ok(Ok(())) => self.saved = largest,
+            failed => tracing::warn!(?failed, "cannot save the largest timestamp"),
+        }
+    }
+}
+
+fn save(data: &Path, largest: TimeStamp) -> io::Result<()> {
+    let new = data.join(format!("{FILE}.new"));
+    let mut file = File::create(&new)?;
+    write!(file, "{}", largest.get())?;
+    file.sync_all()?;
+    fs::rename(&new, data.join(FILE))
+}
