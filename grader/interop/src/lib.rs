@@ -61,12 +61,22 @@ pub const NEWER_FIELDS: &[(&str, &str)] =
 /// `tests/wire/foreign.rs` compares them with bytes from the original libraries.
 pub const FOREIGN: &[&str] = &["etcdserverpb", "grpc.health.v1", "mvccpb"];
 
-/// Returns the descriptors of our `.proto` files, without the [`FOREIGN`] packages and
-/// [`NEWER_FIELDS`].
+/// Our file with the calls of kvproto that the official Rust client does not know yet.
+/// `tests/wire/foreign.rs` compares its messages with bytes from kvproto's own definitions.
+pub const NEWER_FILE: &str = "pdpb/gc_state.proto";
+
+/// Returns the descriptors of our `.proto` files, without the [`FOREIGN`] packages, the
+/// [`NEWER_FIELDS`], and the [`NEWER_FILE`] with its calls.
 pub fn ours() -> DescriptorPool {
     let mut set =
         FileDescriptorSet::decode(proto::FILE_DESCRIPTOR_SET).expect("the build has checked it");
     set.file.retain(|file| !FOREIGN.contains(&file.package()));
+    let newer = set.file.iter_mut().find(|file| file.name() == NEWER_FILE).expect("it exists");
+    let newer: Vec<String> =
+        newer.message_type.drain(..).map(|m| format!(".pdpb.{}", m.name())).collect();
+    for service in set.file.iter_mut().flat_map(|file| &mut file.service) {
+        service.method.retain(|method| !newer.iter().any(|name| name == method.input_type()));
+    }
     for message in set.file.iter_mut().flat_map(|file| &mut file.message_type) {
         let name = message.name().to_owned();
         message.field.retain(|field| !NEWER_FIELDS.contains(&(name.as_str(), field.name())));

@@ -25,7 +25,7 @@ use tonic_prost::ProstCodec;
 
 use crate::process::Server;
 
-async fn connect(address: &str) -> Channel {
+pub async fn connect(address: &str) -> Channel {
     Endpoint::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap()
 }
 
@@ -64,13 +64,17 @@ impl Servers {
     }
 }
 
-async fn header(pd: &mut PdClient<Channel>) -> Option<RequestHeader> {
+pub async fn header(pd: &mut PdClient<Channel>) -> Option<RequestHeader> {
     let members = pd.get_members(GetMembersRequest::default()).await.unwrap().into_inner();
     Some(RequestHeader { cluster_id: members.header?.cluster_id, ..Default::default() })
 }
 
 /// Returns the key-value pairs of a range in etcd.
-async fn range(kv: &mut KvClient<Channel>, key: &[u8], end: &[u8]) -> BTreeMap<Vec<u8>, String> {
+pub async fn range(
+    kv: &mut KvClient<Channel>,
+    key: &[u8],
+    end: &[u8],
+) -> BTreeMap<Vec<u8>, String> {
     let ask = RangeRequest { key: key.to_vec().into(), range_end: end.to_vec().into() };
     let answer = kv.range(ask).await.unwrap().into_inner();
     assert_eq!(answer.count, i64::try_from(answer.kvs.len()).unwrap());

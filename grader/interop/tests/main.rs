@@ -25,6 +25,7 @@ mod ranges;
 mod raw_client;
 mod real_cluster;
 mod released;
+mod safe_points;
 mod service;
 mod taken_ids;
 mod tasks;

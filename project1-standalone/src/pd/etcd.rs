@@ -20,7 +20,7 @@ use proto::etcdserverpb::{
 };
 use proto::mvccpb::KeyValue;
 use proto::pdpb::pd_server::{Pd, PdServer};
-use proto::pdpb::{self, GetGcSafePointRequest, GetMembersRequest, RequestHeader};
+use proto::pdpb::{self, GetGcStateRequest, GetMembersRequest, RequestHeader};
 use tonic::{Request, Response, Status};
 
 use crate::server::{Fork, GrpcService, MAX_REQUEST_LEN};
@@ -60,14 +60,14 @@ impl<P: Pd> Etcd<P> {
         Ok((answer.header.map_or(0, |header| header.cluster_id), answer.members))
     }
 
-    /// Returns the safe point, or 0 if none was ever set.
+    /// Returns the transaction safe point, or 0 if none was ever set.
     async fn safe_point(&self, cluster_id: u64) -> Result<u64, Status> {
         let header = Some(RequestHeader { cluster_id, ..Default::default() });
-        let request = Request::new(GetGcSafePointRequest { header });
-        let answer = self.pd.get_gc_safe_point(request).await?.into_inner();
+        let request = Request::new(GetGcStateRequest { header, ..Default::default() });
+        let answer = self.pd.get_gc_state(request).await?.into_inner();
         match answer.header.and_then(|header| header.error) {
             Some(error) => Err(Status::unavailable(error.message)),
-            None => Ok(answer.safe_point),
+            None => Ok(answer.gc_state.map_or(0, |state| state.txn_safe_point)),
         }
     }
 }

@@ -5,6 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use proto::pdpb::GcBarrierInfo;
+
+use super::barrier;
 use crate::clock::UnixSeconds;
 use crate::{Error, Result};
 
@@ -64,6 +67,12 @@ impl Holds {
     pub fn lowest(&self) -> Option<(&[u8], &Hold)> {
         let lowest = self.0.iter().min_by_key(|(_, hold)| hold.safe_point);
         lowest.map(|(service, hold)| (&service[..], hold))
+    }
+
+    /// Lists the holds that have not ended.
+    pub fn barriers(&self, now: UnixSeconds) -> Vec<GcBarrierInfo> {
+        let active = self.0.iter().filter(|(_, hold)| hold.end > now);
+        active.map(|(service, hold)| barrier(service, hold.safe_point, hold.end - now)).collect()
     }
 
     /// Encodes the holds. Each has its end, its safe point and the length of the name (eight bytes

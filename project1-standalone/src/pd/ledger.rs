@@ -10,7 +10,7 @@ use crate::keys::PD_PREFIX;
 use crate::storage::StorageReader;
 use crate::{Error, Modify, Result, Storage};
 
-/// A part of PD's data that survives a restart. All are numbers except [`Entry::GcHolds`].
+/// A number that survives a restart of PD.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Entry {
     /// The cluster's id, chosen when the data directory was new.
@@ -19,20 +19,20 @@ pub enum Entry {
     TsoBound,
     /// The safe point of garbage collection.
     GcSafePoint,
-    /// The services that hold the safe point back.
-    GcHolds,
 }
 
 impl Entry {
-    fn key(self) -> Vec<u8> {
-        let name: &[u8] = match self {
-            Entry::ClusterId => b"cluster_id",
-            Entry::TsoBound => b"tso_bound",
-            Entry::GcSafePoint => b"gc_safe_point",
-            Entry::GcHolds => b"gc_holds",
-        };
-        [&[PD_PREFIX], name].concat()
+    fn name(self) -> &'static str {
+        match self {
+            Entry::ClusterId => "cluster_id",
+            Entry::TsoBound => "tso_bound",
+            Entry::GcSafePoint => "gc_safe_point",
+        }
     }
+}
+
+fn key(name: &str) -> Vec<u8> {
+    [&[PD_PREFIX], name.as_bytes()].concat()
 }
 
 /// PD's data in the storage, under its own key prefix.
@@ -51,10 +51,15 @@ impl<S: Storage> Ledger<S> {
     /// # Errors
     /// Any error of the storage, and [`Error::Corrupt`] if the value does not have 8 bytes.
     pub async fn load(&self, entry: Entry) -> Result<u64> {
-        let Some(bytes) = self.load_bytes(entry).await? else { return Ok(0) };
+        self.load_number(entry.name()).await
+    }
+
+    /// Like [`Ledger::load`], for the records that are private to PD's service.
+    pub(super) async fn load_number(&self, name: &str) -> Result<u64> {
+        let Some(bytes) = self.load_bytes(name).await? else { return Ok(0) };
         let bytes = <[u8; 8]>::try_from(&bytes[..]).map_err(|_| Error::Corrupt {
             file: "that was open".into(),
-            what: format!("{entry:?} has {} bytes instead of 8", bytes.len()),
+            what: format!("{name} has {} bytes instead of 8", bytes.len()),
         })?;
         Ok(u64::from_be_bytes(bytes))
     }
@@ -64,24 +69,24 @@ impl<S: Storage> Ledger<S> {
     /// # Errors
     /// Any error of the storage.
     pub async fn save(&self, entry: Entry, number: u64) -> Result<()> {
-        self.save_bytes(entry, number.to_be_bytes().to_vec()).await
+        self.save_bytes(entry.name(), number.to_be_bytes().to_vec()).await
     }
 
-    /// Returns the bytes of an entry, or `None` if it was never saved.
+    /// Returns the bytes of a record, or `None` if it was never saved.
     ///
     /// # Errors
     /// Any error of the storage.
-    pub async fn load_bytes(&self, entry: Entry) -> Result<Option<Vec<u8>>> {
+    pub(super) async fn load_bytes(&self, name: &str) -> Result<Option<Vec<u8>>> {
         let reader = self.storage.reader(&Context::default()).await?;
-        reader.get_cf(CF_DEFAULT, &entry.key())
+        reader.get_cf(CF_DEFAULT, &key(name))
     }
 
-    /// Saves the bytes of an entry. They are durable when this returns.
+    /// Saves the bytes of a record. They are durable when this returns.
     ///
     /// # Errors
     /// Any error of the storage.
-    pub async fn save_bytes(&self, entry: Entry, value: Vec<u8>) -> Result<()> {
-        let put = Modify::Put { cf: CF_DEFAULT, key: entry.key(), value };
+    pub(super) async fn save_bytes(&self, name: &str, value: Vec<u8>) -> Result<()> {
+        let put = Modify::Put { cf: CF_DEFAULT, key: key(name), value };
         self.storage.write(&Context::default(), vec![put]).await
     }
 

@@ -11,8 +11,9 @@
 //!   the current `Cluster`. Here it never changes; a cluster whose leader moves implements
 //!   `Topology` differently.
 //! - [`Tso`] allocates timestamps.
+//! - [`SafePoints`] has the rules for the two safe points of garbage collection.
 //! - [`Ledger`] keeps the numbers that must survive a restart: the cluster's id, the bound of the
-//!   allocated timestamps, and the safe point of garbage collection with its holds.
+//!   allocated timestamps, and the safe points with their holds.
 //! - [`PdService`] is the gRPC service on top of these. [`with_etcd`] adds the calls that Go
 //!   clients make to the etcd in TiKV's PD.
 //! - [`SoloRegions`] makes the store agree with PD's answers. It stands in front of the storage,
@@ -36,6 +37,7 @@ mod etcd;
 mod holds;
 mod ledger;
 mod regions;
+mod safe_points;
 #[cfg(feature = "server")]
 mod service;
 mod tso;
@@ -45,6 +47,7 @@ pub use cluster::{Cluster, Placed, TIKV_VERSION, Topology};
 pub use etcd::{SAFE_POINT_KEY, for_pd, with_etcd};
 pub use ledger::{Entry, Ledger};
 pub use regions::{RegionReader, SoloRegions};
+pub use safe_points::{SafePoints, barrier};
 #[cfg(feature = "server")]
 pub use service::PdService;
 pub use tso::{Answer, Tso, WINDOW_MS};

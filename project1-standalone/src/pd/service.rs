@@ -10,12 +10,14 @@ use std::sync::Arc;
 use futures_util::{StreamExt as _, stream};
 use proto::pdpb::pd_server::Pd;
 use proto::pdpb::{
-    self, GetAllStoresRequest, GetAllStoresResponse, GetGcSafePointRequest, GetGcSafePointResponse,
-    GetMembersRequest, GetMembersResponse, GetRegionByIdRequest, GetRegionRequest,
-    GetRegionResponse, GetStoreRequest, GetStoreResponse, IsBootstrappedRequest,
-    IsBootstrappedResponse, ScanRegionsRequest, ScanRegionsResponse, ScatterRegionRequest,
-    ScatterRegionResponse, Timestamp, TsoRequest, TsoResponse, UpdateGcSafePointRequest,
-    UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
+    self, AdvanceGcSafePointRequest, AdvanceGcSafePointResponse, AdvanceTxnSafePointRequest,
+    AdvanceTxnSafePointResponse, GetAllStoresRequest, GetAllStoresResponse, GetGcSafePointRequest,
+    GetGcSafePointResponse, GetGcStateRequest, GetGcStateResponse, GetMembersRequest,
+    GetMembersResponse, GetRegionByIdRequest, GetRegionRequest, GetRegionResponse, GetStoreRequest,
+    GetStoreResponse, IsBootstrappedRequest, IsBootstrappedResponse, ScanRegionsRequest,
+    ScanRegionsResponse, ScatterRegionRequest, ScatterRegionResponse, Timestamp, TsoRequest,
+    TsoResponse, UpdateGcSafePointRequest, UpdateGcSafePointResponse,
+    UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
 };
 use tokio::sync::Mutex;
 use tonic::codegen::BoxStream;
@@ -23,10 +25,16 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::holds::{Hold, Holds};
 use super::ledger::Entry;
-use super::{Answer, Ledger, Topology, Tso};
+use super::{Answer, Ledger, SafePoints, Topology, Tso};
 use crate::clock::Clock as _;
 use crate::server::{Stop, SystemClock};
 use crate::{Error, Result, Storage};
+
+/// The ledger's record of the holds.
+const HOLDS: &str = "gc_holds";
+
+/// The ledger's record of the transaction safe point.
+const TXN_SAFE_POINT: &str = "txn_safe_point";
 
 /// The service. Calls that only a real cluster needs answer UNIMPLEMENTED.
 pub struct PdService<T, S> {
@@ -46,7 +54,14 @@ struct Inner<T, S> {
 /// The state of garbage collection.
 struct Gc {
     safe_point: u64,
+    txn_safe_point: u64,
     holds: Holds,
+}
+
+impl Gc {
+    fn safe_points(&self) -> SafePoints {
+        SafePoints::new(self.txn_safe_point, self.safe_point)
+    }
 }
 
 impl<T: Topology, S: Storage> PdService<T, S> {
@@ -58,8 +73,9 @@ impl<T: Topology, S: Storage> PdService<T, S> {
     pub async fn new(topology: T, ledger: Ledger<S>, stop: Stop) -> Result<Self> {
         let tso = Mutex::new(Tso::new(ledger.load(Entry::TsoBound).await?));
         let safe_point = ledger.load(Entry::GcSafePoint).await?;
-        let holds = ledger.load_bytes(Entry::GcHolds).await?.unwrap_or_default();
-        let gc = Mutex::new(Gc { safe_point, holds: Holds::parse(&holds)? });
+        let txn_safe_point = ledger.load_number(TXN_SAFE_POINT).await?;
+        let holds = ledger.load_bytes(HOLDS).await?.unwrap_or_default();
+        let gc = Mutex::new(Gc { safe_point, txn_safe_point, holds: Holds::parse(&holds)? });
         Ok(PdService { inner: Arc::new(Inner { topology, ledger, tso, gc }), stop })
     }
 }
@@ -131,16 +147,16 @@ impl<T: Topology, S: Storage> Inner<T, S> {
         let mut too_late = 0;
         match u64::try_from(request.ttl) {
             Err(_) | Ok(0) => holds.remove(service),
-            Ok(ttl) if safe_point >= gc.safe_point => {
+            Ok(ttl) if safe_point >= gc.safe_points().txn() => {
                 let hold = Hold { end: now.saturating_add(ttl), safe_point };
                 let held = holds.insert(service, hold);
                 held.map_err(|error| Status::invalid_argument(error.to_string()))?;
             }
             // Versions below the safe point may be deleted already, and a hold cannot restore them.
-            Ok(_) => too_late = gc.safe_point,
+            Ok(_) => too_late = gc.safe_points().txn(),
         }
         if holds != gc.holds {
-            let saved = self.ledger.save_bytes(Entry::GcHolds, holds.to_bytes()).await;
+            let saved = self.ledger.save_bytes(HOLDS, holds.to_bytes()).await;
             saved.map_err(|e| unavailable(&e))?;
             gc.holds = holds;
         }
@@ -228,6 +244,56 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
     ) -> Answered<GetAllStoresResponse> {
         let cluster = self.inner.topology.cluster().await;
         Ok(Response::new(cluster.get_all_stores(request.get_ref())))
+    }
+
+    async fn get_gc_state(
+        &self,
+        request: Request<GetGcStateRequest>,
+    ) -> Answered<GetGcStateResponse> {
+        let (request, cluster) = (request.into_inner(), self.inner.topology.cluster().await);
+        let checked = cluster.check(request.header.as_ref());
+        let gc = self.inner.gc.lock().await;
+        let holds = gc.holds.barriers(SystemClock.now());
+        let state = checked.and_then(|()| gc.safe_points().state(&request, holds));
+        let header = cluster.header(state.as_ref().err().cloned());
+        Ok(Response::new(GetGcStateResponse { header, gc_state: state.ok() }))
+    }
+
+    async fn advance_txn_safe_point(
+        &self,
+        request: Request<AdvanceTxnSafePointRequest>,
+    ) -> Answered<AdvanceTxnSafePointResponse> {
+        let (request, cluster) = (request.into_inner(), self.inner.topology.cluster().await);
+        let checked = cluster.check(request.header.as_ref());
+        let checked = checked.and(self.inner.not_yet(request.target).await.map_or(Ok(()), Err));
+        let mut gc = self.inner.gc.lock().await;
+        let holds = gc.holds.barriers(SystemClock.now());
+        let next = checked.and_then(|()| gc.safe_points().next_txn(&request, &holds));
+        if let Ok(next) = &next {
+            let bytes = next.new_txn_safe_point.to_be_bytes().to_vec();
+            let saved = self.inner.ledger.save_bytes(TXN_SAFE_POINT, bytes).await;
+            saved.map_err(|e| unavailable(&e))?;
+            gc.txn_safe_point = next.new_txn_safe_point;
+        }
+        let header = cluster.header(next.as_ref().err().cloned());
+        Ok(Response::new(AdvanceTxnSafePointResponse { header, ..next.unwrap_or_default() }))
+    }
+
+    async fn advance_gc_safe_point(
+        &self,
+        request: Request<AdvanceGcSafePointRequest>,
+    ) -> Answered<AdvanceGcSafePointResponse> {
+        let (request, cluster) = (request.into_inner(), self.inner.topology.cluster().await);
+        let checked = cluster.check(request.header.as_ref());
+        let mut gc = self.inner.gc.lock().await;
+        let next = checked.and_then(|()| gc.safe_points().next_gc(&request));
+        if let Ok(next) = &next {
+            let saved = self.inner.ledger.save(Entry::GcSafePoint, next.new_gc_safe_point).await;
+            saved.map_err(|e| unavailable(&e))?;
+            gc.safe_point = next.new_gc_safe_point;
+        }
+        let header = cluster.header(next.as_ref().err().cloned());
+        Ok(Response::new(AdvanceGcSafePointResponse { header, ..next.unwrap_or_default() }))
     }
 
     async fn get_gc_safe_point(

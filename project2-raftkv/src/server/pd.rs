@@ -17,12 +17,14 @@ use std::time::Duration;
 use proto::metapb::Store;
 use proto::pdpb::pd_server::Pd;
 use proto::pdpb::{
-    GetAllStoresRequest, GetAllStoresResponse, GetGcSafePointRequest, GetGcSafePointResponse,
-    GetMembersRequest, GetMembersResponse, GetRegionByIdRequest, GetRegionRequest,
-    GetRegionResponse, GetStoreRequest, GetStoreResponse, IsBootstrappedRequest,
-    IsBootstrappedResponse, Member, ScanRegionsRequest, ScanRegionsResponse, ScatterRegionRequest,
-    ScatterRegionResponse, TsoRequest, TsoResponse, UpdateGcSafePointRequest,
-    UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
+    AdvanceGcSafePointRequest, AdvanceGcSafePointResponse, AdvanceTxnSafePointRequest,
+    AdvanceTxnSafePointResponse, GetAllStoresRequest, GetAllStoresResponse, GetGcSafePointRequest,
+    GetGcSafePointResponse, GetGcStateRequest, GetGcStateResponse, GetMembersRequest,
+    GetMembersResponse, GetRegionByIdRequest, GetRegionRequest, GetRegionResponse, GetStoreRequest,
+    GetStoreResponse, IsBootstrappedRequest, IsBootstrappedResponse, Member, ScanRegionsRequest,
+    ScanRegionsResponse, ScatterRegionRequest, ScatterRegionResponse, TsoRequest, TsoResponse,
+    UpdateGcSafePointRequest, UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest,
+    UpdateServiceGcSafePointResponse,
 };
 use standalone::pd::{Cluster, Ledger, PdService, Placed, TIKV_VERSION, Topology};
 use standalone::server::Stop;
@@ -226,6 +228,27 @@ impl Pd for Facade {
         request: Request<GetAllStoresRequest>,
     ) -> Answered<GetAllStoresResponse> {
         Ok(Response::new(self.topology.cluster().await.get_all_stores(request.get_ref())))
+    }
+
+    async fn get_gc_state(
+        &self,
+        request: Request<GetGcStateRequest>,
+    ) -> Answered<GetGcStateResponse> {
+        self.service().await?.get_gc_state(request).await
+    }
+
+    async fn advance_txn_safe_point(
+        &self,
+        request: Request<AdvanceTxnSafePointRequest>,
+    ) -> Answered<AdvanceTxnSafePointResponse> {
+        self.service().await?.advance_txn_safe_point(request).await
+    }
+
+    async fn advance_gc_safe_point(
+        &self,
+        request: Request<AdvanceGcSafePointRequest>,
+    ) -> Answered<AdvanceGcSafePointResponse> {
+        self.service().await?.advance_gc_safe_point(request).await
     }
 
     async fn get_gc_safe_point(

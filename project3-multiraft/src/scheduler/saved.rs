@@ -6,7 +6,8 @@
 //! | `bootstrapped` | the first store's id |
 //! | `id_bound` | all allocated ids are below this number |
 //! | `tso_bound` | all allocated timestamps are before this millisecond |
-//! | `gc_safe_point` | the safe point |
+//! | `gc_safe_point` | the GC safe point |
+//! | `txn_safe_point` | as set by `AdvanceTxnSafePoint` |
 //! | `max_replicas` | as set by `PutClusterConfig` |
 //! | `hold/NAME` | the end (seconds since 1970) and the safe point of a service's hold |
 //! | `store/ID` | a `metapb.Store` |
@@ -23,6 +24,7 @@ pub(super) const BOOTSTRAPPED: &[u8] = b"bootstrapped";
 pub(super) const ID_BOUND: &[u8] = b"id_bound";
 pub(super) const TSO_BOUND: &[u8] = b"tso_bound";
 pub(super) const GC_SAFE_POINT: &[u8] = b"gc_safe_point";
+pub(super) const TXN_SAFE_POINT: &[u8] = b"txn_safe_point";
 pub(super) const MAX_REPLICAS: &[u8] = b"max_replicas";
 const HOLD: &[u8] = b"hold/";
 const STORE: &[u8] = b"store/";
@@ -47,6 +49,7 @@ pub(super) struct Saved {
     pub(super) id_bound: u64,
     pub(super) tso_bound: u64,
     pub(super) gc_safe_point: u64,
+    pub(super) txn_safe_point: u64,
     pub(super) max_replicas: u64,
     pub(super) holds: Vec<(Bytes, u64, u64)>,
     pub(super) stores: Vec<metapb::Store>,
@@ -80,6 +83,7 @@ impl Saved {
                     ID_BOUND => &mut saved.id_bound,
                     TSO_BOUND => &mut saved.tso_bound,
                     GC_SAFE_POINT => &mut saved.gc_safe_point,
+                    TXN_SAFE_POINT => &mut saved.txn_safe_point,
                     MAX_REPLICAS => &mut saved.max_replicas,
                     BOOTSTRAPPED => {
                         saved.bootstrapped = true;

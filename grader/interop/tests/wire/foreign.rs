@@ -1,17 +1,16 @@
-//! Tests the messages of packages that do not belong to TiKV. The official Rust client has no types
-//! for them.
+//! Tests the messages for which the official Rust client has no types.
 //!
-//! So the bytes here come from the Go packages that Go clients use (`go.etcd.io/etcd/api` 3.5 and
+//! The bytes for etcd and gRPC come from their Go packages (`go.etcd.io/etcd/api` 3.5 and
 //! `google.golang.org/grpc/health`). Every field is set, including those that we leave out.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
-use interop::FOREIGN;
+use interop::{FOREIGN, NEWER_FILE};
 use prost::Message;
 use prost_reflect::DescriptorPool;
 use proto::health::health_check_response::ServingStatus;
-use proto::{etcdserverpb as etcd, health, mvccpb};
+use proto::{etcdserverpb as etcd, health, mvccpb, pdpb};
 
 /// Checks that the original bytes decode to `expected`, and returns the message's name.
 fn check<M: Message + Default + PartialEq + Debug>(
@@ -72,4 +71,64 @@ fn the_bytes_of_etcd_and_grpc_are_understood() {
     let foreign: BTreeSet<String> = foreign.map(|m| m.full_name().to_owned()).collect();
     let compared = BTreeSet::from(compared.map(str::to_owned));
     assert_eq!(foreign, compared, "a message has no bytes here");
+}
+
+/// The bytes come from `protoc --encode` with kvproto's `pdpb.proto`.
+#[test]
+fn the_bytes_of_the_newer_gc_calls_are_understood() {
+    let asked = Some(pdpb::RequestHeader { cluster_id: 1, sender_id: 0 });
+    let header = || Some(pdpb::ResponseHeader { cluster_id: 1, error: None });
+    let scope = pdpb::KeyspaceScope { keyspace_id: 2 };
+    let keyspace_scope = Some(scope);
+    let barrier = pdpb::GcBarrierInfo { barrier_id: "b".into(), barrier_ts: 3, ttl_seconds: 4 };
+    let gc_barriers = vec![pdpb::GcBarrierInfo::default()];
+    let state = pdpb::GcState { keyspace_scope, txn_safe_point: 5, gc_safe_point: 6, gc_barriers };
+    let compared = [
+        check("KeyspaceScope", b"\x08\x02", scope),
+        check("GCBarrierInfo", b"\x0a\x01\x62\x10\x03\x18\x04", barrier),
+        check("GCState", b"\x0a\x02\x08\x02\x10\x01\x18\x05\x20\x06\x2a\x00", state),
+        check(
+            "GetGCStateRequest",
+            b"\x0a\x02\x08\x01\x12\x02\x08\x02\x18\x01",
+            pdpb::GetGcStateRequest { header: asked, keyspace_scope, exclude_gc_barriers: true },
+        ),
+        check(
+            "GetGCStateResponse",
+            b"\x0a\x02\x08\x01\x12\x00",
+            pdpb::GetGcStateResponse { header: header(), gc_state: Some(pdpb::GcState::default()) },
+        ),
+        check(
+            "AdvanceTxnSafePointRequest",
+            b"\x0a\x02\x08\x01\x12\x02\x08\x02\x18\x07",
+            pdpb::AdvanceTxnSafePointRequest { header: asked, keyspace_scope, target: 7 },
+        ),
+        check(
+            "AdvanceTxnSafePointResponse",
+            b"\x0a\x02\x08\x01\x10\x08\x18\x09\x22\x01\x62",
+            pdpb::AdvanceTxnSafePointResponse {
+                header: header(),
+                old_txn_safe_point: 8,
+                new_txn_safe_point: 9,
+                blocker_description: "b".into(),
+            },
+        ),
+        check(
+            "AdvanceGCSafePointRequest",
+            b"\x0a\x02\x08\x01\x12\x02\x08\x02\x18\x07",
+            pdpb::AdvanceGcSafePointRequest { header: asked, keyspace_scope, target: 7 },
+        ),
+        check(
+            "AdvanceGCSafePointResponse",
+            b"\x0a\x02\x08\x01\x10\x08\x18\x09",
+            pdpb::AdvanceGcSafePointResponse {
+                header: header(),
+                old_gc_safe_point: 8,
+                new_gc_safe_point: 9,
+            },
+        ),
+    ];
+    let all = DescriptorPool::decode(proto::FILE_DESCRIPTOR_SET).unwrap();
+    let file = all.get_file_by_name(NEWER_FILE).unwrap();
+    let newer: BTreeSet<String> = file.messages().map(|m| m.name().to_owned()).collect();
+    assert_eq!(newer, BTreeSet::from(compared.map(str::to_owned)), "a message has no bytes here");
 }

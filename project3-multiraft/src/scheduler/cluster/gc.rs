@@ -1,9 +1,13 @@
-//! The safe point of garbage collection. It never goes back, and services can hold it for a while.
+//! The safe points of garbage collection. They never go back, and services can hold them for a
+//! while. [`SafePoints`] has the rules that all PDs share.
 
 use proto::pdpb::{
-    ErrorType, GetGcSafePointRequest, GetGcSafePointResponse, UpdateGcSafePointRequest,
+    AdvanceGcSafePointRequest, AdvanceGcSafePointResponse, AdvanceTxnSafePointRequest,
+    AdvanceTxnSafePointResponse, Error, ErrorType, GcBarrierInfo, GetGcSafePointRequest,
+    GetGcSafePointResponse, GetGcStateRequest, GetGcStateResponse, UpdateGcSafePointRequest,
     UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
 };
+use standalone::pd::{SafePoints, barrier};
 
 use super::{Cluster, refusal};
 use crate::scheduler::saved;
@@ -28,15 +32,9 @@ impl Cluster {
         request: &UpdateGcSafePointRequest,
         wall: UnixSeconds,
     ) -> UpdateGcSafePointResponse {
-        let checked = self.check(request.header.as_ref()).and_then(|()| {
-            let safe_point = request.safe_point;
-            if self.tso.is_from_the_future(safe_point, wall.saturating_add(1).saturating_mul(1_000))
-            {
-                let text = format!("safe point {safe_point} is from the future: take a timestamp");
-                return Err(refusal(ErrorType::InvalidValue, text));
-            }
-            Ok(())
-        });
+        let checked = self
+            .check(request.header.as_ref())
+            .and_then(|()| self.check_reached(request.safe_point, wall));
         let held =
             self.holds.values().filter(|(end, _)| *end > wall).map(|(_, point)| *point).min();
         let wanted = request.safe_point.min(held.unwrap_or(u64::MAX));
@@ -80,12 +78,12 @@ impl Cluster {
                 self.outbox.forget(saved::hold_key(name));
             }
             // Versions below the safe point may be deleted already, and no hold brings them back.
-            Ok(ttl) if request.safe_point >= self.gc_safe_point => {
+            Ok(ttl) if request.safe_point >= self.safe_points().txn() => {
                 let end = wall.saturating_add(ttl);
                 self.holds.insert(name.clone(), (end, request.safe_point));
                 self.outbox.save(saved::hold_key(name), saved::hold(end, request.safe_point));
             }
-            Ok(_) => too_late = self.gc_safe_point,
+            Ok(_) => too_late = self.safe_points().txn(),
         }
         let lowest = self.holds.iter().min_by_key(|(_, (_, point))| *point);
         let (service_id, end, min_safe_point) = lowest
@@ -99,5 +97,71 @@ impl Cluster {
             // A service that came too late must see this: it gets at least the safe point.
             min_safe_point: min_safe_point.max(too_late),
         }
+    }
+
+    /// Returns both safe points and the holds.
+    pub fn get_gc_state(
+        &self,
+        request: &GetGcStateRequest,
+        wall: UnixSeconds,
+    ) -> GetGcStateResponse {
+        let state = self
+            .check(request.header.as_ref())
+            .and_then(|()| self.safe_points().state(request, self.barriers(wall)));
+        let header = self.header(state.as_ref().err().cloned());
+        GetGcStateResponse { header, gc_state: state.ok() }
+    }
+
+    /// Advances the transaction safe point by the rules of [`SafePoints::next_txn`]. Also refuses a
+    /// target from the future (INVALID_VALUE).
+    pub fn advance_txn_safe_point(
+        &mut self,
+        request: &AdvanceTxnSafePointRequest,
+        wall: UnixSeconds,
+    ) -> AdvanceTxnSafePointResponse {
+        let next = self
+            .check(request.header.as_ref())
+            .and_then(|()| self.check_reached(request.target, wall))
+            .and_then(|()| self.safe_points().next_txn(request, &self.barriers(wall)));
+        if let Ok(next) = &next {
+            self.txn_safe_point = next.new_txn_safe_point;
+            self.outbox.save(saved::TXN_SAFE_POINT.to_vec(), saved::number(self.txn_safe_point));
+        }
+        let header = self.header(next.as_ref().err().cloned());
+        AdvanceTxnSafePointResponse { header, ..next.unwrap_or_default() }
+    }
+
+    /// Advances the GC safe point by the rules of [`SafePoints::next_gc`].
+    pub fn advance_gc_safe_point(
+        &mut self,
+        request: &AdvanceGcSafePointRequest,
+    ) -> AdvanceGcSafePointResponse {
+        let next =
+            self.check(request.header.as_ref()).and_then(|()| self.safe_points().next_gc(request));
+        if let Ok(next) = &next {
+            self.gc_safe_point = next.new_gc_safe_point;
+            self.outbox.save(saved::GC_SAFE_POINT.to_vec(), saved::number(self.gc_safe_point));
+        }
+        let header = self.header(next.as_ref().err().cloned());
+        AdvanceGcSafePointResponse { header, ..next.unwrap_or_default() }
+    }
+
+    fn safe_points(&self) -> SafePoints {
+        SafePoints::new(self.txn_safe_point, self.gc_safe_point)
+    }
+
+    /// Lists the holds that have not ended.
+    fn barriers(&self, wall: UnixSeconds) -> Vec<GcBarrierInfo> {
+        let active = self.holds.iter().filter(|(_, (end, _))| *end > wall);
+        active.map(|(service, &(end, point))| barrier(service, point, end - wall)).collect()
+    }
+
+    /// Refuses a safe point from the future.
+    fn check_reached(&self, safe_point: u64, wall: UnixSeconds) -> Result<(), Error> {
+        if self.tso.is_from_the_future(safe_point, wall.saturating_add(1).saturating_mul(1_000)) {
+            let text = format!("safe point {safe_point} is from the future: take a timestamp");
+            return Err(refusal(ErrorType::InvalidValue, text));
+        }
+        Ok(())
     }
 }

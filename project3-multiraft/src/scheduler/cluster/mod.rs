@@ -52,6 +52,7 @@ pub struct Cluster {
     /// The machine's clock at the last request for timestamps, in milliseconds since 1970.
     wall: Millis,
     gc_safe_point: u64,
+    txn_safe_point: u64,
     /// The holds on the GC safe point, by service. Each is the end of the hold (seconds since 1970)
     /// and the lowest version that must stay.
     holds: BTreeMap<Bytes, (u64, u64)>,
@@ -91,6 +92,7 @@ impl Cluster {
             tso: Tso::new(saved.tso_bound),
             wall: 0,
             gc_safe_point: saved.gc_safe_point,
+            txn_safe_point: saved.txn_safe_point,
             holds: saved.holds.into_iter().map(|(name, end, at)| (name, (end, at))).collect(),
             stores: saved.stores.into_iter().map(|s| (s.id, StoreInfo::new(s, now))).collect(),
             regions: RegionMap::default(),

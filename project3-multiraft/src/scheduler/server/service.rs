@@ -13,10 +13,12 @@ use std::sync::Arc;
 use futures_util::{StreamExt as _, stream};
 use proto::pdpb::pd_server::Pd;
 use proto::pdpb::{
-    AllocIdRequest, AllocIdResponse, AskBatchSplitRequest, AskBatchSplitResponse, AskSplitRequest,
-    AskSplitResponse, BootstrapRequest, BootstrapResponse, ErrorType, GetAllStoresRequest,
-    GetAllStoresResponse, GetClusterConfigRequest, GetClusterConfigResponse, GetGcSafePointRequest,
-    GetGcSafePointResponse, GetMembersRequest, GetMembersResponse, GetOperatorRequest,
+    AdvanceGcSafePointRequest, AdvanceGcSafePointResponse, AdvanceTxnSafePointRequest,
+    AdvanceTxnSafePointResponse, AllocIdRequest, AllocIdResponse, AskBatchSplitRequest,
+    AskBatchSplitResponse, AskSplitRequest, AskSplitResponse, BootstrapRequest, BootstrapResponse,
+    ErrorType, GetAllStoresRequest, GetAllStoresResponse, GetClusterConfigRequest,
+    GetClusterConfigResponse, GetGcSafePointRequest, GetGcSafePointResponse, GetGcStateRequest,
+    GetGcStateResponse, GetMembersRequest, GetMembersResponse, GetOperatorRequest,
     GetOperatorResponse, GetRegionByIdRequest, GetRegionRequest, GetRegionResponse,
     GetStoreRequest, GetStoreResponse, IsBootstrappedRequest, IsBootstrappedResponse, Member,
     PutClusterConfigRequest, PutClusterConfigResponse, PutStoreRequest, PutStoreResponse,
@@ -273,6 +275,32 @@ impl Pd for Service {
         request: Request<GetOperatorRequest>,
     ) -> Answered<GetOperatorResponse> {
         self.driver.call(|c, _| c.get_operator(request.get_ref())).map(Response::new)
+    }
+
+    async fn get_gc_state(
+        &self,
+        request: Request<GetGcStateRequest>,
+    ) -> Answered<GetGcStateResponse> {
+        let request = request.into_inner();
+        let answer = self.driver.call(|c, times| c.get_gc_state(&request, times.wall / 1000));
+        answer.map(Response::new)
+    }
+
+    async fn advance_txn_safe_point(
+        &self,
+        request: Request<AdvanceTxnSafePointRequest>,
+    ) -> Answered<AdvanceTxnSafePointResponse> {
+        let request = request.into_inner();
+        let answer =
+            self.driver.call(|c, times| c.advance_txn_safe_point(&request, times.wall / 1000));
+        answer.map(Response::new)
+    }
+
+    async fn advance_gc_safe_point(
+        &self,
+        request: Request<AdvanceGcSafePointRequest>,
+    ) -> Answered<AdvanceGcSafePointResponse> {
+        self.driver.call(|c, _| c.advance_gc_safe_point(request.get_ref())).map(Response::new)
     }
 
     async fn get_gc_safe_point(
