@@ -102,8 +102,8 @@ async fn over_large_keys_and_values_are_refused_with_the_limit() {
     assert!(said.contains("8193") && said.contains("8192"), "{said}");
     let said = client.get(vec![b'k'; 8193]).await.unwrap_err().to_string();
     assert!(said.contains("8193") && said.contains("8192"), "{said}");
-    let said = client.put("k".to_owned(), vec![0; (3 << 20) + 1]).await.unwrap_err().to_string();
-    assert!(said.contains("3145729") && said.contains("3145728"), "{said}");
+    let said = client.put("k".to_owned(), vec![0; 8_323_073]).await.unwrap_err().to_string();
+    assert!(said.contains("8323073") && said.contains("8323072"), "{said}");
     assert_eq!(client.get("k".to_owned()).await.unwrap(), None);
     client.put(vec![b'k'; 8192], vec![0; 3 << 20]).await.unwrap();
     assert!(client.get(vec![b'k'; 8192]).await.unwrap().is_some_and(|v| v.len() == 3 << 20));

@@ -52,7 +52,7 @@ use crate::clock::Clock;
 use crate::engine::{CF_LOCK, CF_WRITE, CfName};
 use crate::keys::{self, TAIL_START};
 use crate::latches::{LatchGuard, Latches};
-use crate::storage::StorageReader;
+use crate::storage::{MAX_BATCH_LEN, StorageReader};
 use crate::{Error, Result, Storage};
 
 /// The longest accepted key, in bytes (8 KiB, TiKV's default).
@@ -62,12 +62,14 @@ pub const MAX_KEY_LEN: usize = 8 << 10;
 /// that share a message, or that may be cut short, must stay below it.
 pub const CLIENT_MESSAGE_LEN: usize = 4 << 20;
 
-/// The longest accepted value, in bytes (3 MiB). TiKV's limit is 8 MiB for a whole Raft entry. This
-/// one is lower because of [`CLIENT_MESSAGE_LEN`]: a client must be able to read every value that
-/// it can write.
-pub const MAX_VALUE_LEN: usize = 3 << 20;
+/// The longest accepted value, in bytes (8 MiB less 64 KiB). As in TiKV, a log entry may have 8
+/// MiB. The difference is room for the key and for a transaction's lock.
+///
+/// To read a value over [`CLIENT_MESSAGE_LEN`], a client must raise its own limit.
+pub const MAX_VALUE_LEN: usize = (8 << 20) - (64 << 10);
 
-const _: () = assert!(MAX_VALUE_LEN + MAX_KEY_LEN < CLIENT_MESSAGE_LEN, "every pair can be read");
+// A prewrite stores its key up to three times, in a longer encoding, and the primary key once.
+const _: () = assert!(MAX_VALUE_LEN + 5 * MAX_KEY_LEN <= MAX_BATCH_LEN, "every pair fits a batch");
 
 /// The largest answer to a scan or a batch get, in bytes (64 MiB). Without this limit, one request
 /// could use up the server's memory.

@@ -37,7 +37,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The maximum size of a transaction's keys and values, in bytes. Its locks are never renewed, so
 /// it must finish before they expire.
-const MOST: usize = 4 << 20;
+const MAX_BYTES: usize = 8 << 20;
 
 /// The reason why a transaction failed.
 #[derive(Debug, thiserror::Error)]
@@ -255,9 +255,9 @@ impl Txn {
             .iter()
             .map(|(key, value)| key.len() + value.as_ref().map_or(0, Vec::len))
             .sum();
-        if bytes > MOST {
+        if bytes > MAX_BYTES {
             return Err(Failed::Stuck(format!(
-                "the transaction writes {bytes} bytes, and may write {MOST}: make two of it"
+                "the transaction writes {bytes} bytes, the limit is {MAX_BYTES}: split it"
             )));
         }
         let now = self.now();

@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 
 use proto::metapb::{Peer, Region};
+use standalone::raw::{MAX_KEY_LEN, MAX_VALUE_LEN};
 use txn::TimeStamp;
 use txn::client::{Answer, Client, Config, Effect, Outcome, Request, Response};
 
@@ -55,7 +56,7 @@ async fn serve(store: &Store, client: &mut Client, clock: &mut u64) -> (Option<O
 #[tokio::test]
 async fn a_transaction_of_any_size_commits() {
     for (count, len, value) in
-        [(60_000, 8, 0), (28_800, 16, 200), (1_200, 8_000, 300), (5, 9, 3 << 20)]
+        [(60_000, 8, 0), (28_800, 16, 200), (1_200, 8_000, 300), (3, MAX_KEY_LEN, MAX_VALUE_LEN)]
     {
         let (store, mut clock) = (Store::new(), 100);
         let mut client = Client::new(Config::default());

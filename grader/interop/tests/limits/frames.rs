@@ -27,7 +27,7 @@ const SCHEDULE: &str = "[schedule]\nleader-schedule-limit = 0\nregion-schedule-l
 /// A limit so high that no region is split.
 const FLAGS: [&str; 2] = ["--split-mib", "4096"];
 
-/// The largest value that a store accepts, in bytes.
+/// The size of a value in bytes, unless `LARGE_VALUE` sets another one.
 const VALUE: usize = 3 << 20;
 
 fn number(name: &str, usual: usize) -> usize {
@@ -58,10 +58,10 @@ fn note(leaders: &Mutex<Vec<u64>>, leader: u64) {
     }
 }
 
-/// Many clients write values of the maximum size at the same time. All writes succeed, and the
-/// region keeps its leader.
+/// Many clients write large values at the same time. All writes succeed, and the region keeps its
+/// leader.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_largest_values_of_many_clients_are_written() {
+async fn large_values_of_many_clients_are_written() {
     let (clients, puts) = (number("LARGE_CLIENTS", 16), number("LARGE_PUTS", 2));
     let cluster = Cluster::start(3, SCHEDULE, &FLAGS);
     drop(connect(cluster.pd(), Duration::from_secs(30)).await);
@@ -80,7 +80,7 @@ async fn the_largest_values_of_many_clients_are_written() {
             let mut failures = Vec::new();
             for n in 0..puts {
                 let key = format!("large/{task}/{n}");
-                if let Err(error) = client.put(key, vec![7; VALUE]).await {
+                if let Err(error) = client.put(key, vec![7; number("LARGE_VALUE", VALUE)]).await {
                     failures.push(error.to_string());
                 }
             }

@@ -8,3 +8,4 @@ mod entries;
 mod frames;
 mod log_reads;
 mod regions;
+mod values;

@@ -29,7 +29,7 @@ pub(super) fn tests() -> Vec<Test<Standalone>> {
 /// The maximum length of a key in bytes.
 const MAX_KEY: usize = 8 << 10;
 /// The maximum length of a value in bytes.
-const MAX_VALUE: usize = 3 << 20;
+const MAX_VALUE: usize = (8 << 20) - (64 << 10);
 
 /// Responses that can report errors.
 trait Answered {
@@ -106,7 +106,7 @@ fn long_key() -> prost::bytes::Bytes {
 }
 
 const KEY_WORDS: [&str; 2] = ["8193", "8192"];
-const VALUE_WORDS: [&str; 2] = ["3145729", "3145728"];
+const VALUE_WORDS: [&str; 2] = ["8323073", "8323072"];
 
 // graded: 1 after 1.raw_get, chapter-1.md#the-error-contract
 /// An invalid RawGet is refused in the response's `error`.
@@ -148,7 +148,7 @@ fn raw_get_refuses_in_its_error_field(run: &mut World) -> Outcome {
 // graded: 1 after 1.raw_put, chapter-1.md#the-error-contract
 /// An invalid RawPut is refused in the response's `error`, and writes nothing.
 ///
-/// This applies to an unknown column family, a key over 8 KiB, and a value over 3 MiB.
+/// This applies to an unknown column family, a key over 8 KiB, and a value over `MAX_VALUE_LEN`.
 ///
 /// Hint: check before you write. `stored_value` checks the value.
 fn raw_put_refuses_in_its_error_field(run: &mut World) -> Outcome {
