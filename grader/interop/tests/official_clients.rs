@@ -1,5 +1,5 @@
-//! Runs the official clients of other languages against a cluster, all at the same time, while a
-//! store is killed and restarted.
+//! Runs the official clients of other languages against a cluster, all at the same time, while
+//! each store in turn is killed and restarted.
 //!
 //! `grader/interop/clients/` has one program per language. Each program writes for longer than its
 //! client's own timers, which are up to 100 seconds long, and checks every acknowledged value. So
@@ -10,7 +10,7 @@
 //! then prints a line that begins with `SKIPPED`, even without `--nocapture`. All downloads and
 //! programs are in cargo's target folder.
 //!
-//! The test runs only on demand. `OFFICIAL_CLIENTS_SECONDS=20` makes it shorter:
+//! `.ci/run` runs the test in a step of its own. `OFFICIAL_CLIENTS_SECONDS=20` makes it shorter:
 //!
 //! ```text
 //! cargo test -p interop --test main -- official_clients --ignored --nocapture
@@ -26,16 +26,13 @@ use std::{fs, io, thread};
 use tempfile::NamedTempFile;
 use tokio::time::{sleep, timeout};
 
-use crate::txn_cluster::cluster::Cluster;
+use crate::txn_cluster::cluster::{Cluster, STORES};
 
 /// The key prefixes of the programs. Python has two clients.
 const PREFIXES: [&str; 4] = ["go", "py", "pp", "ja"];
 
 /// The time limit for changes that the cluster makes by itself.
 const TIMEOUT: Duration = Duration::from_secs(60);
-
-/// The time that a store is down.
-const DOWN: Duration = Duration::from_secs(10);
 
 /// The time that a program may need in addition to the time for which it writes. Clients repeat a
 /// call for up to 30 seconds.
@@ -126,8 +123,6 @@ fn java(folder: &Path) -> Result<Command, String> {
     let mut program = Command::new("java");
     program
         .arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
-        // The client logs an exception for each call to a store that does not tell its version.
-        .arg("-Dorg.slf4j.simpleLogger.log.org.tikv.common.StoreVersion=off")
         .arg("-cp")
         .arg(path)
         .arg("Clients");
@@ -226,24 +221,9 @@ async fn split(cluster: &Cluster, range: &str) {
     timeout(TIMEOUT, splitting).await.unwrap_or_else(|_| panic!("no region begins at {middle}"));
 }
 
-/// Returns the number of the store that leads a key's region.
-async fn leader(cluster: &Cluster, key: &str) -> usize {
-    let finding = async {
-        loop {
-            if let Some(leader) = cluster.region(key).await.and_then(|found| found.leader) {
-                return leader.store_id;
-            }
-            sleep(Duration::from_millis(100)).await;
-        }
-    };
-    let id = timeout(TIMEOUT, finding).await.expect("the region elects a leader");
-    let stores = cluster.stores().await;
-    1 + stores.iter().position(|(store, _)| *store == id).expect("the leader is on a store")
-}
-
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes up to five minutes and downloads the clients"]
-async fn official_clients_work_while_a_store_is_killed() {
+#[ignore = "takes minutes and downloads the clients; .ci/run has a step for it"]
+async fn official_clients_work_through_a_rolling_restart() {
     let commands = prepare();
     if commands.is_empty() {
         return;
@@ -257,11 +237,15 @@ async fn official_clients_work_while_a_store_is_killed() {
     let (began, seconds) = (Instant::now(), seconds());
     let start = |(name, command)| Program::start(name, command, seconds, cluster.pd_addr());
     let mut programs: Vec<Program> = commands.into_iter().map(start).collect();
-    sleep(Duration::from_secs(seconds / 3)).await;
-    let victim = leader(&cluster, "go/txn/0").await;
-    cluster.kill(victim);
-    sleep(DOWN.min(Duration::from_secs(seconds / 3))).await;
-    cluster.revive(victim);
+    // The programs have a healthy cluster for the first and the last part of their time.
+    let tenth = Duration::from_secs(seconds) / 10;
+    sleep(2 * tenth).await;
+    for store in 1..=STORES {
+        cluster.kill(store);
+        sleep(tenth / 2).await;
+        cluster.revive(store);
+        sleep(tenth * 3 / 2).await;
+    }
 
     let deadline = began + Duration::from_secs(seconds) + GRACE;
     let mut failures = Vec::new();
@@ -274,5 +258,5 @@ async fn official_clients_work_while_a_store_is_killed() {
             None => failures.push(format!("{name} did not end {GRACE:?} after its time:\n{said}")),
         }
     }
-    assert!(failures.is_empty(), "store {victim} was killed once.\n{}", failures.join("\n"));
+    assert!(failures.is_empty(), "each store was killed once.\n{}", failures.join("\n"));
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"hash/crc64"
 	"maps"
 	"slices"
 	"time"
@@ -141,6 +142,17 @@ func (w *rawWriter) scan(ctx context.Context) error {
 	}
 	slices.Reverse(keys)
 	w.scans += 2
+	sum, err := w.client.Checksum(ctx, start, end)
+	if err != nil {
+		return fmt.Errorf("raw checksum: %w", err)
+	}
+	var crc uint64
+	for key, value := range w.values {
+		crc ^= crc64.Checksum([]byte(key+value), crc64.MakeTable(crc64.ECMA))
+	}
+	if sum.Crc64Xor != crc || sum.TotalKvs != uint64(len(expected)) {
+		return fmt.Errorf("raw checksum: found %+v, expected %d for %d pairs", sum, crc, len(expected))
+	}
 	return sameKeys("raw reverse scan", keys, expected)
 }
 
