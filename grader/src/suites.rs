@@ -47,7 +47,7 @@ pub struct Found {
 /// Returns the tests whose stage is not in the course.
 ///
 /// # Errors
-/// A source cannot be read, or a description has the wrong format. The error contains its place.
+/// A source cannot be read, or a description has the wrong format. The error names the location.
 pub fn add(workspace: &Workspace, course: &mut Course) -> Result<Vec<Found>> {
     let packages = workspace.packages()?;
     let suites: BTreeSet<String> = course.stages.iter().map(|stage| stage.suite.clone()).collect();

@@ -1,7 +1,7 @@
 //! Runs clusters with nodes of both kinds, `raftcore` and raft-rs, which must agree on every entry.
 //!
 //! The two share only the encoding of `eraftpb`. So this test shows that our messages mean the same
-//! as raft-rs's, also in *storms*: long random runs with lost messages, crashes and other faults.
+//! as raft-rs's, even in *storms*: long random runs with lost messages, crashes and other faults.
 //! The seed decides the kind of each node, and the next seed swaps the kinds. So each kind can be
 //! leader and follower.
 //!

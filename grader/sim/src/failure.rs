@@ -16,7 +16,7 @@ pub enum Failure {
         /// Two facts that contradict each other.
         facts: [String; 2],
     },
-    /// The subject's code panicked. The verdict is *fail*. [`Failure::hole`] tells whether the
+    /// The subject's code panicked. The verdict is *fail*. [`Failure::hole`] shows whether the
     /// cause is an unwritten hole.
     Panicked {
         /// The message of the panic.

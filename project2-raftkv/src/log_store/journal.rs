@@ -8,7 +8,7 @@
 //! # The end of the journal
 //!
 //! A record is valid if it has the current epoch and a correct checksum. The first invalid record
-//! is either the end of the journal or damage, and its bytes do not tell which. After a power
+//! is either the end of the journal or damage, and its bytes do not show which. After a power
 //! failure, an unsynced record can be torn although a later one is complete. So after each sync,
 //! the journal records the position up to which it is durable. An invalid record before this
 //! position is damage. The store must then not start, because it would forget entries that it has

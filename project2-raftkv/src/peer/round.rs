@@ -52,7 +52,7 @@ impl<R> Turned<R> {
 /// A snapshot that consensus has accepted.
 #[derive(Debug)]
 pub struct Restore {
-    /// The snapshot's label. The parts are staged.
+    /// The snapshot's label (its metadata). Its data has already been received and staged.
     pub snapshot: eraftpb::Snapshot,
     /// The installation, without the size of the staged parts.
     pub install: Install,

@@ -30,7 +30,7 @@ use crate::{Result, keys};
 /// [`Error::Corrupt`], which names the older file, and any error of the disk.
 pub fn count(kv: &Engine, log: &Engine) -> Result<()> {
     let (data, entries) = (read(kv)?, read(log)?);
-    // The first release did not count the openings. Its files count as opened 0 times.
+    // Files of release 0.1.0 have no counter. They count as opened 0 times.
     let here = entries.first().copied().unwrap_or(0);
     let expected = data.first().copied().unwrap_or(0);
     if !data.contains(&here) && here != expected {

@@ -6,7 +6,7 @@
 //!
 //! [`Transport::send`] never waits. A message that does not fit into a store's queue is dropped. So
 //! are the messages that wait while a store cannot be reached. They are outdated by then, and Raft
-//! repeats what matters. [`Neighbours`] knows the address of each store and handles the
+//! resends the necessary ones. [`Neighbours`] knows the address of each store and handles the
 //! introductions on a new connection.
 
 use std::collections::BTreeMap;
@@ -51,7 +51,7 @@ const CONNECT: Duration = Duration::from_secs(1);
 
 /// Identifies the stores to each other, before they exchange messages.
 pub trait Neighbours: Send + Sync + 'static {
-    /// Inputs for the loop about this; see [`Input`].
+    /// The input that reports these introductions to the store's loop; see [`Input`].
     type Word: Send + 'static;
 
     /// Returns the current address of a store. Called before each connection, because stores may
@@ -79,7 +79,7 @@ pub trait Neighbours: Send + Sync + 'static {
     /// The status for the other store. `FailedPrecondition` means that it will never be accepted.
     fn admit(&self, metadata: &MetadataMap) -> impl Future<Output = Result<u64, Status>> + Send;
 
-    /// Called when this store has accepted us. Returns an input for the loop, if needed.
+    /// Called when another store has accepted us. Returns an input for the loop, if needed.
     fn admitted(&self, _store: u64) -> Option<Self::Word> {
         None
     }

@@ -261,7 +261,8 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Asks the other members whether our peer is still a member, if it has had no leader for long.
+    /// Asks the other members whether our peer is still a member, if it has had no leader for a
+    /// long time.
     pub(super) fn ask_whether_stale(&mut self, region: u64) {
         let every = self.config.stale_ticks;
         let Some(replica) = self.replicas.get(&region) else { return };

@@ -4,7 +4,7 @@
 //! such regions keep a core busy. So an idle region goes to sleep: its peers get no ticks, and none
 //! of them campaigns. The store decides this; the consensus core does not know of it.
 //!
-//! - **Falling asleep** requires that all members have everything. The leader asks when all logs
+//! - **Falling asleep** requires that all members have all entries. The leader asks when all logs
 //!   match, everything is applied, no request waits, and nothing has happened for a while. Each
 //!   follower agrees if it has applied everything, too. The leader goes to sleep when all have
 //!   agreed. A follower goes to sleep when it agrees; the next heartbeat would wake it.
@@ -12,8 +12,8 @@
 //!   a full election timeout before it campaigns, because its last event was a message from its
 //!   leader.
 //! - **Failed leaders are detected per store.** A sleeping follower does not notice that its leader
-//!   has failed. So *stores* send each other a sign of life, one message for each pair of stores
-//!   instead of each region. If a store is silent for too long, every sleeping region whose leader
+//!   has failed. So *stores* send each other liveness messages, one for each pair of stores instead
+//!   of one for each region. If a store is silent for too long, every sleeping region whose leader
 //!   is there wakes.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -224,7 +224,7 @@ impl<N: MembershipNode> MultiStore<N> {
         self.liveness.heard.insert(store, self.ticks);
     }
 
-    /// Exchanges signs of life with the stores that share sleeping regions with this one. If a
+    /// Exchanges liveness messages with the stores that share sleeping regions with this one. If a
     /// leader's store is silent for too long, the sleeping regions of that leader wake.
     pub(super) fn tick_liveness(&mut self) {
         if self.config.sleep_ticks == 0 {

@@ -98,7 +98,7 @@ impl Regions {
     /// Handles a region error: updates the cache and returns when to retry.
     ///
     /// You will need `forget` and the `leader` of the known region. A store may name the leader in
-    /// its `not_leader` error. If that is another peer than the known leader, send the next request
+    /// its `not_leader` error. If that is not the known leader, send the next request
     /// there, at once.
     ///
     /// In every other case, the cached region is out of date: forget it, and retry after a pause.

@@ -3,7 +3,7 @@
 //! A client that finds a lock checks the status of its owner at the owner's primary. If the owner
 //! is committed or rolled back, any client can resolve the lock and continue. If the owner is
 //! alive, the client must wait. The check itself may decide: it rolls back an owner whose time to
-//! live is over.
+//! live has expired.
 
 use proto::kvrpcpb::{
     CheckTxnStatusRequest, CheckTxnStatusResponse, LockInfo, ResolveLockRequest,
@@ -40,7 +40,7 @@ impl Client {
 
     /// Creates the status check for a lock's owner, at this time. If the primary has no lock and no
     /// record yet, the prewrite may still be on its way. So the owner counts as alive until its
-    /// time to live is over.
+    /// time to live has expired.
     pub(super) fn check_request(&self, lock: &LockInfo, at: TimeStamp) -> Request {
         let expires = TimeStamp::new(lock.lock_version).physical() + lock.lock_ttl;
         Request::CheckTxnStatus(CheckTxnStatusRequest {

@@ -69,7 +69,7 @@ pub fn async_fate(primary: &LockInfo, answers: &[CheckSecondaryLocksResponse]) -
 }
 
 /// Returns the primary's lock if this response reports an async-commit transaction whose time to
-/// live is over.
+/// live has expired.
 pub fn outlived<'r>(
     request: &CheckTxnStatusRequest,
     response: &'r CheckTxnStatusResponse,
@@ -77,8 +77,8 @@ pub fn outlived<'r>(
     response.lock_info.as_ref().filter(|lock| is_outlived(lock, request.current_ts.into()))
 }
 
-/// Returns true if the lock belongs to an async-commit transaction whose time to live is over at
-/// `now`.
+/// Returns true if the lock belongs to an async-commit transaction whose time to live has expired
+/// at `now`.
 pub fn is_outlived(lock: &LockInfo, now: TimeStamp) -> bool {
     let until = TimeStamp::new(lock.lock_version).physical().saturating_add(lock.lock_ttl);
     lock.use_async_commit && until < now.physical()

@@ -107,9 +107,9 @@ pub(super) fn put_rollback(
     // END SOLUTION
 }
 
-/// Rolls back a transaction at its primary, if its time to live is over. This is an older form of
-/// CheckTxnStatus. A `current_ts` of 0 skips the time check. If the transaction has committed, the
-/// response has its `commit_version`.
+/// Rolls back a transaction at its primary, if its time to live has expired. This is an older form
+/// of CheckTxnStatus. A `current_ts` of 0 skips the time check. If the transaction has committed,
+/// the response has its `commit_version`.
 ///
 /// # Errors
 /// `locked`, if the transaction is alive, or uses async commit. An async-commit transaction can be

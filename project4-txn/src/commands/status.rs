@@ -81,8 +81,8 @@ pub fn check_txn_status(
 /// Returns the status of a transaction that still has its lock on the primary.
 ///
 /// You will need [`Lock::is_expired`], `remove_lock` and `put_rollback` for a transaction whose
-/// time to live is over. The action is then `TtlExpireRollback`. For the others, use `alive` with
-/// `NoAction`. There are four special cases:
+/// time to live has expired. The action is then `TtlExpireRollback`. For the others, use `alive`
+/// with `NoAction`. There are four special cases:
 ///
 /// - With `verify_is_primary`, the lock must name `primary_key` as its primary. Otherwise, nothing
 ///   is decided here.

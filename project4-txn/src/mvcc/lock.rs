@@ -124,8 +124,8 @@ impl Lock {
         is_committed.then(|| Write::new(kind, self.start_ts, self.short_value.clone()))
     }
 
-    /// Returns true if the lock's time to live is over at `now`. At [`TimeStamp::MAX`], every lock
-    /// has expired.
+    /// Returns true if the lock's time to live has expired at `now`. At [`TimeStamp::MAX`], every
+    /// lock has expired.
     pub fn is_expired(&self, now: TimeStamp) -> bool {
         self.start_ts.physical().saturating_add(self.ttl) < now.physical()
     }

@@ -9,7 +9,7 @@
 //! - [`rows`]: the rows of the three column families, in TiKV's encoding. This is a second
 //!   implementation, so that a mistake in the student's encoding cannot hide itself.
 //! - [`world`]: the store under test. Tests can call it, inspect it, crash it and restart it.
-//! - [`stage4a`] to [`stage4c`]: the tests, one module per subject. A test's doc comment is the
+//! - [`stage4a`] to [`stage4c`]: the tests, one module per topic. A test's doc comment is the
 //!   long form of its failure message.
 //! - [`raft4c`]: the commands of 4A to 4C on several replicas.
 //! - [`parts4d`]: tests of the client's half. The judge plays all stores, with a protocol of its

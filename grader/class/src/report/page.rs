@@ -108,7 +108,8 @@ fn row(stage: &StageScore) -> String {
     )
 }
 
-/// Lists the rules of a stage that do not hold in every case: on both bases and with all seeds.
+/// Lists the rules of a stage that do not hold in every case: with all seeds, and on both the
+/// reference's and the student's earlier projects.
 fn details(stage: &StageScore) -> String {
     let mut lines = String::new();
     for test in &stage.tests {

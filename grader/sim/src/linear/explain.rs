@@ -11,7 +11,7 @@ use crate::cluster::protocol::Micros;
 use crate::failure::Failure;
 use crate::history::{Bytes, End, History, Op, OpResult, Operation, UNSENT, at, pair, plain};
 
-/// Explains why the operations of one key have no order.
+/// Explains why the operations of one key have no valid order.
 pub(super) fn key(history: &History, key: &[u8], ops: &[Operation], budget: u64) -> Violation {
     let ops = shortest(ops, |ops| KeyHistory::new(ops).verdict(&mut { budget }));
     let Some(culprit) = last_returned(&ops) else {

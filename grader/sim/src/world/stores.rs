@@ -14,7 +14,8 @@ use crate::failure::{Failure, Outcome};
 use crate::history::at;
 use crate::trace::Event as Traced;
 
-// More effects than any store needs for one input, but few enough for the judge's memory.
+// The limit on effects for one input. No store needs this many, and they fit into the judge's
+// memory.
 const MAX_EFFECTS: usize = 200_000;
 
 impl World<'_, '_> {

@@ -106,7 +106,7 @@ fn another_peer_is_not_this_one(run: &mut Tester<'_>) -> Outcome {
 }
 
 // graded: 2B after 2B.check, chapter-2b.md#who-is-served
-/// A request that names another term than the current one gets `StaleCommand`.
+/// A request that names a term other than the current one gets `StaleCommand`.
 ///
 /// A handler that reads before it writes names the term of its read. If the leader has changed
 /// since, another client may have written. `StaleCommand` is definite.

@@ -35,7 +35,7 @@ use super::reports::{Pd, refused};
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
-/// The store's id, and its first data.
+/// The store's id, and its initial regions.
 pub(super) struct Identity {
     pub(super) store: u64,
     /// The first regions of a cluster that begins on this store. Ignored if the disk is already in
@@ -73,7 +73,7 @@ pub(super) async fn identify(data: &DataDir, pd: &Pd) -> Result<Identity, AnyErr
         .into());
     }
     let store = known.store.as_ref().map_or(0, |store| store.id);
-    // The first release did not record a complete start, so ask the scheduler.
+    // A directory of release 0.1.0 has no record of a complete start, so ask the scheduler.
     if !has_data && !data.is_complete() && is_announced(store, pd).await? {
         data.require(&[STORE]).map_err(|e| lost(e.into()))?;
     }

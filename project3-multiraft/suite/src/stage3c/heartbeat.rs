@@ -71,7 +71,7 @@ fn expect_owner(pd: &mut Pd, key: &[u8], wanted: u64) -> Outcome {
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
 /// A report with the same epoch as the known region is accepted.
 ///
-/// Leaders report every minute, and mostly nothing has changed.
+/// Leaders report every minute, and usually nothing has changed.
 ///
 /// Hint: a report is only stale if it is *older*.
 fn a_report_can_be_repeated(run: &mut World) -> Outcome {
@@ -113,7 +113,7 @@ fn a_smaller_version_is_refused(run: &mut World) -> Outcome {
 ///
 /// The report's peers are out of date. A deposed leader would bring removed peers back.
 ///
-/// Hint: the epoch has two counters. One that is smaller is enough to make a report stale.
+/// Hint: the epoch has two counters. A report is stale if either one is smaller.
 fn a_smaller_conf_ver_is_refused(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;

@@ -19,7 +19,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 }
 
 // graded: 3X after 3X.leave, chapter-3a.md#joint-consensus
-/// When the end of the joint configuration is applied, the new half alone decides, also about
+/// When the end of the joint configuration is applied, the new half alone decides, even about
 /// earlier entries.
 ///
 /// Hint: the core checks the commit index again when its members are set.
@@ -75,7 +75,7 @@ fn who_waited_is_a_learner(run: &mut World) -> Outcome {
 // graded: 3X after 3X.leave, chapter-3a.md#joint-consensus
 /// Leaving changes nothing if there is no joint configuration.
 ///
-/// A client that lost the answer asks again. So the end may come twice.
+/// A client that lost the answer asks again. So the request to leave may arrive twice.
 ///
 /// Hint: check for an old half first.
 fn there_is_nothing_to_leave(run: &mut World) -> Outcome {

@@ -62,8 +62,8 @@ fn stopped(client: &mut ClientUnderTest) -> Verdict<(u64, Sent)> {
 ///
 /// Only the primary decides the transaction, so the request goes to the region of `z`. It contains
 /// the owner's start timestamp, the reader's start timestamp, and a *new* timestamp from the oracle
-/// as the current time. It must not ask for a rollback before the lock's time to live is over: the
-/// primary's prewrite may still be on its way.
+/// as the current time. It must not ask for a rollback before the lock's time to live has expired:
+/// the primary's prewrite may still be on its way.
 fn the_owner_is_asked_about_at_its_primary(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, SETTINGS)?;
     let (start, question) = stopped(&mut client)?;

@@ -57,7 +57,7 @@ const DEAD: (u64, u64, Action) = (0, 0, Action::NoAction);
 ///
 /// With all locks, the transaction is already committed, and its client may have reported this to
 /// the user. The commit timestamp is the largest `min_commit_ts` of *all* locks, as the client
-/// computes it. Before its time to live is over, the transaction counts as alive.
+/// computes it. Before its time to live has expired, the transaction counts as alive.
 fn an_async_transaction_with_all_its_locks_is_committed(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for (k, s, t) in [(1, 2, 9), (1, 9, 2), (9, 2, 1), (3, 3, 3)] {

@@ -285,8 +285,8 @@ fn of_a_commit_and_a_rollback_one_wins(run: &mut World) -> Outcome {
 ///
 /// Older clients send this request for a primary key. With a `current_ts` of 0, every lock counts
 /// as expired. The answer is `locked` for a live transaction, and the commit timestamp for a
-/// committed one. An async-commit transaction is never rolled back only because its time to live is
-/// over.
+/// committed one. An async-commit transaction is never rolled back only because its time to live
+/// has expired.
 fn a_cleanup_asks_for_the_time(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let start = ms(1_000);

@@ -199,7 +199,7 @@ fn a_young_transaction_may_still_come(run: &mut World) -> Outcome {
 ///
 /// The transaction may already be committed. This depends on the locks on these keys. A caller that
 /// found out that it is not committed sets `force_sync_commit`. Then the transaction is rolled back
-/// when its time to live is over, like any other.
+/// when its time to live has expired, like any other.
 fn an_async_transaction_names_its_other_keys(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let lock = Lock {
@@ -279,7 +279,7 @@ fn a_promise_can_be_pushed(run: &mut World) -> Outcome {
 ///
 /// The caller may do so if the lock's `min_commit_ts` is already above the caller's timestamp. So
 /// may a caller at the largest timestamp, which reads the newest committed version. Without this
-/// action, the caller would wait for a living writer. An async-commit lock is an exception, unless
+/// action, the caller would wait for a live writer. An async-commit lock is an exception, unless
 /// `force_sync_commit` is set: its transaction may be committed already.
 ///
 /// Hint: `let_reader_pass` sets the action after your function has decided.

@@ -82,8 +82,8 @@ fn lists_over_regions_that_split_and_move(run: &mut Run<'_, Cluster>) -> Outcome
 // graded: 4D after 4D.rollback, seeds 3, chapter-4d.md#in-a-world
 /// Transactions keep snapshot isolation while coordinators and stores crash.
 ///
-/// A node may crash between any two messages. Its locks stay behind. When their time to live is
-/// over, any transaction that meets them resolves them according to their primaries.
+/// A node may crash between any two messages. Its locks stay behind. When their time to live has
+/// expired, any transaction that meets them resolves them according to their primaries.
 fn lists_while_coordinators_and_stores_crash(run: &mut Run<'_, Cluster>) -> Outcome {
     let cluster = ClusterConfig { stores: StoreConfig::new(4, 3), ..ClusterConfig::small() };
     scenario(&cluster, restless).chaos(dense(Chaos::ALL)).run(run)

@@ -130,7 +130,7 @@ fn a_candidate_that_times_out_starts_a_new_term(run: &mut World) -> Outcome {
 ///
 /// So a node stays a follower as long as it hears from its leader.
 ///
-/// Hint: set `election_elapsed` to 0 in `follow`, also when the append is then refused.
+/// Hint: set `election_elapsed` to 0 in `follow`, even if the append is then refused.
 fn a_word_from_the_leader_starts_the_timeout_anew(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
