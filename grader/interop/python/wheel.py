@@ -1,4 +1,4 @@
-"""The official Python client against a running cluster: raw and transactional work, each result checked.
+"""Checks raw and transactional calls of the official Python client against a running cluster.
 
 Usage: python wheel.py PD_ADDRESS, for instance 127.0.0.1:2379
 Needs the wheel: pip install tikv-client==0.0.4
