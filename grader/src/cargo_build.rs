@@ -203,8 +203,8 @@ pub fn build_with(
         (built.join().unwrap_or_default(), told.join().unwrap_or_default(), ended)
     });
     progress.done();
-    let Some(status) = ended.context("cargo cannot be waited for")? else {
-        child.wait().context("cargo cannot be waited for")?;
+    let Some(status) = ended.context("cannot wait for cargo")? else {
+        child.wait().context("cannot wait for cargo")?;
         built.cut_short = true;
         return Ok(built);
     };

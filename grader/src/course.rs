@@ -212,7 +212,7 @@ impl Course {
                 did_you_mean(name, all().map(|(_, t)| t.name.as_str()))
             ),
             [..] => bail!(
-                "`{name}` fits {} tests:\n{}\nType more of the name, so that it fits only one.",
+                "`{name}` matches {} tests:\n{}\nType more of the name, so that it matches only one.",
                 near.len(),
                 near.iter().map(|(_, t)| format!("  {}", t.name)).collect::<Vec<_>>().join("\n")
             ),

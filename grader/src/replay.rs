@@ -62,7 +62,7 @@ pub fn replay(
             }
         }
     }
-    let status = child.wait().context("the test cannot be waited for")?;
+    let status = child.wait().context("cannot wait for the test")?;
     let finished = Finished {
         status,
         timed_out: false,

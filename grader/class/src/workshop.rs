@@ -402,7 +402,7 @@ fn open_to_all(folder: &Path) -> Result<()> {
         let path = entry.path();
         // Check the link itself, not its target.
         let about = fs::symlink_metadata(&path)
-            .with_context(|| format!("cannot look at {}", path.display()))?;
+            .with_context(|| format!("cannot read the metadata of {}", path.display()))?;
         if about.is_dir() {
             open_to_all(&path)?;
         }

@@ -160,7 +160,7 @@ pub struct Zoo {
     /// List the bugs and run nothing
     #[arg(long)]
     list: bool,
-    /// Try every bug again, also those caught before
+    /// Try every bug again, including those caught before
     #[arg(long)]
     fresh: bool,
     /// The number of tests to run at once (default: one per core)

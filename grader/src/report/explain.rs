@@ -86,7 +86,7 @@ impl Context<'_> {
         if undecided {
             text += &self.row(
                 "means",
-                "the test gave no verdict, also when it ran again alone. It counts neither as passed nor as failed. Run it again, or ask your instructor to look at it",
+                "the test gave no verdict, even when it ran again alone. It counts neither as passed nor as failed. Run it again, or ask your instructor to look at it",
             );
         }
         let seed = outcome.seed.or(report.seed).unwrap_or(1);

@@ -66,7 +66,8 @@ pub fn text(found: &Similar, paint: Paint) -> String {
         );
     }
     for work in works.iter().filter(|w| !w.unread.is_empty()) {
-        let _ = writeln!(text, "\nnot read of {}: {}", work.name, work.unread.join("; "));
+        let _ =
+            writeln!(text, "\nskipped in the work of {}: {}", work.name, work.unread.join("; "));
     }
     if let Some(left_out) = left_out(found, NAMES) {
         let _ = writeln!(text, "\n{left_out}");

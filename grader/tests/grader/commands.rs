@@ -42,7 +42,7 @@ fn slips_get_the_nearest_name_and_the_next_step() {
     course.grade(&["lsit"]).ends(2).complains("there is no stage `lsit`; did you mean `list`?");
     course.grade(&["3"]).ends(2).complains("Stages are: 1, 2.");
     course.grade(&["explain", "xyzzy"]).ends(2).complains("`cargo grade list` shows all tests");
-    course.grade(&["replay", "get"]).ends(2).complains("fits 2 tests");
+    course.grade(&["replay", "get"]).ends(2).complains("matches 2 tests");
     course
         .grade(&["--test", "xyzzy"])
         .ends(2)

@@ -64,7 +64,7 @@ fn a_test_is_found_by_a_part_that_fits_only_one() {
     let course = Course::parse(TOML).unwrap();
     assert_eq!(course.test("still").unwrap().1.name, "stage2ab::tick::it_still_counts");
     let error = course.test("counts").unwrap_err().to_string();
-    assert!(error.contains("fits 2 tests"), "{error}");
+    assert!(error.contains("matches 2 tests"), "{error}");
     let error = course.test("stage2aa::tick::it_count_s").unwrap_err().to_string();
     assert!(error.contains("did you mean `stage2aa::tick::it_counts`?"), "{error}");
 }

@@ -67,7 +67,7 @@ fn the_reference_other_years_and_the_zoo_are_compared_too() {
 fn what_cannot_be_read_is_said() {
     let course = Course::toy("similar-unread");
     submit(&course, "ada", "\nfn f() { (((\n");
-    course.grade(&["similar", "class"]).ends(0).says("not read of ada: kv/src/lib.rs");
+    course.grade(&["similar", "class"]).ends(0).says("skipped in the work of ada: kv/src/lib.rs");
     course.grade(&["similar", "docs"]).ends(2).complains("docs contains no submission");
     // Every submission that is left out is named.
     course.write("class/bob.zip", "PK");

@@ -81,7 +81,7 @@ impl Cursor {
     /// If the last [`Cursor::advance`] or [`Cursor::seek`] did not return true.
     #[inline]
     pub fn key(&self) -> &[u8] {
-        self.current.as_ref().expect("the cursor stands on a pair").0.value()
+        self.current.as_ref().expect("the cursor is on a pair").0.value()
     }
 
     /// Returns the value at the cursor's position.
@@ -90,7 +90,7 @@ impl Cursor {
     /// See [`Cursor::key`].
     #[inline]
     pub fn value(&self) -> &[u8] {
-        self.current.as_ref().expect("the cursor stands on a pair").1.value()
+        self.current.as_ref().expect("the cursor is on a pair").1.value()
     }
 
     fn reopen(&mut self, start: &[u8], end: &[u8], end_included: bool) -> Result<()> {

@@ -149,7 +149,7 @@ impl Cluster {
     /// Reports that these regions are spread over the stores. Here, every store has every region,
     /// so there is nothing to do.
     pub fn scatter_region(&self, request: &ScatterRegionRequest) -> ScatterRegionResponse {
-        #[expect(deprecated, reason = "older clients still name their one region so")]
+        #[expect(deprecated, reason = "older clients still name their only region this way")]
         let single = [request.region_id];
         let regions =
             if request.regions_id.is_empty() { &single[..] } else { &request.regions_id[..] };
@@ -230,7 +230,7 @@ impl Cluster {
         Err(error(
             ErrorType::Unknown,
             format!(
-                "this is cluster {}, the request is for cluster {theirs}: connect anew",
+                "this is cluster {}, the request is for cluster {theirs}: connect again",
                 self.id
             ),
         ))

@@ -143,7 +143,7 @@ impl MemCursor {
     fn pair(&self) -> (&[u8], &[u8]) {
         match &self.at {
             At::Pair(key, value) => (key, value),
-            At::Before | At::Beyond => panic!("the cursor stands on no pair"),
+            At::Before | At::Beyond => panic!("the cursor is not on a pair"),
         }
     }
 }

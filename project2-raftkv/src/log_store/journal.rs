@@ -200,7 +200,7 @@ impl Journal {
     fn synced(&self) -> Result<u64> {
         let (own, next) = (self.read_mark(self.epoch)?, self.read_mark(self.epoch + 1)?);
         let foreign = |other: u64| {
-            let (table, here) = (self.epoch, "raft.redb and raft.wal are not of the same copy");
+            let (table, here) = (self.epoch, "raft.redb and raft.wal are not from the same copy");
             damaged(&format!("{here}: the first names epoch {table}, the second epoch {other}"))
         };
         match (own, next) {

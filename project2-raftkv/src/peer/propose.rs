@@ -36,7 +36,7 @@ impl<N: RaftNode> Peer<N> {
             Err(why) => return Turned::back(why, write),
         };
         if self.proposals.len() >= MAX_PROPOSALS {
-            let why = Refusal::Later("too many writes wait for a majority".into());
+            let why = Refusal::Later("too many writes are waiting for a majority".into());
             return Turned::back(why, write);
         }
         if let Err(error) = self.node.propose(data.into()) {

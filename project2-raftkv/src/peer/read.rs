@@ -75,7 +75,7 @@ impl<N: RaftNode> Peer<N> {
             return Turned::back(why, read);
         }
         if self.reads.len() >= MAX_READS {
-            let why = Refusal::Later("too many reads wait".into());
+            let why = Refusal::Later("too many reads are waiting".into());
             return Turned::back(why, read);
         }
         // Record the leadership that this read relies on.

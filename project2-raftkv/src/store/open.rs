@@ -135,6 +135,7 @@ pub fn group_id(members: &[u64]) -> u64 {
 
 fn number(bytes: &[u8]) -> Result<u64> {
     let bytes = bytes.try_into();
-    let bytes = bytes.map_err(|_| Error::Corrupt("a disk's number has not eight bytes".into()))?;
+    let bytes =
+        bytes.map_err(|_| Error::Corrupt("a disk's number is not eight bytes long".into()))?;
     Ok(u64::from_be_bytes(bytes))
 }

@@ -28,7 +28,7 @@ use super::node::MemberNode;
 pub fn changed(conf: &ConfState, change: &ConfChange) -> Result<ConfState> {
     // BEGIN SOLUTION 3A.apply
     let kind = ConfChangeType::try_from(change.change_type);
-    let kind = kind.map_err(|_| Error::BadChange("a kind that is not known"))?;
+    let kind = kind.map_err(|_| Error::BadChange("the kind of change is unknown"))?;
     let mut voters: BTreeSet<u64> = conf.voters.iter().copied().collect();
     let mut learners: BTreeSet<u64> = conf.learners.iter().copied().collect();
     let id = change.node_id;

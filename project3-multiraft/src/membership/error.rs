@@ -21,7 +21,7 @@ pub enum Error {
     /// An earlier change may be in the log but not applied, or this leader has not applied an entry
     /// of its own term. Try again when `applied` has reached `pending`.
     #[error(
-        "a change may be under way: everything up to {pending} must be applied, and {applied} is"
+        "a change may be under way: everything up to {pending} must be applied, but the applied index is {applied}"
     )]
     ChangePending {
         /// An index at or after the last change in the log.

@@ -65,7 +65,7 @@ impl<S: Storage> MemberNode<S> {
         // BEGIN SOLUTION 3A.transfer
         let no = |why| Err(Error::CannotLead { id, why });
         let raft = self.raw.raft();
-        let Some(progress) = raft.progress().get(&id) else { return no("it is no member") };
+        let Some(progress) = raft.progress().get(&id) else { return no("it is not a member") };
         if !raft.conf_state().voters.contains(&id) {
             return no("it has no vote");
         }

@@ -172,7 +172,7 @@ impl<N: MembershipNode> MultiStore<N> {
             let silent = heard.map_or(0, |heard| self.now.saturating_sub(*heard));
             if silent > patience {
                 let silent = silent / 1_000;
-                why = Refusal::Later(format!("peer {to} was not heard for {silent} ms"));
+                why = Refusal::Later(format!("peer {to} has been silent for {silent} ms"));
                 continue;
             }
             match replica.peer.node_mut().transfer_leader(to) {

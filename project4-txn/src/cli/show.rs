@@ -30,7 +30,8 @@ pub fn bytes(text: &str) -> Result<Vec<u8>, String> {
     let mut rest = text;
     while let Some((plain, escape)) = rest.split_once('\\') {
         bytes.extend_from_slice(plain.as_bytes());
-        let wrong = || format!("`\\{escape}` is no escape: write \\xff for a byte, \\\\ for a \\");
+        let wrong =
+            || format!("`\\{escape}` is not a valid escape: write \\xff for a byte, \\\\ for a \\");
         let (byte, length) = match escape.as_bytes().first() {
             Some(b'n') => (b'\n', 1),
             Some(b'r') => (b'\r', 1),

@@ -221,7 +221,9 @@ impl Lock {
                         lock.rollback_ts.push(parser.fixed()?.into());
                     }
                 }
-                letter => return Err(Error::corrupt(format!("a lock with a field {letter:#x}"))),
+                letter => {
+                    return Err(Error::corrupt(format!("a lock with an unknown field {letter:#x}")));
+                }
             }
         }
         Ok(lock)

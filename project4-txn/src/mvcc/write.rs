@@ -119,7 +119,7 @@ impl Write {
                 b'R' => write.has_overlapped_rollback = true,
                 letter => {
                     return Err(Error::corrupt(format!(
-                        "a commit record with a field {letter:#x}"
+                        "a commit record with an unknown field {letter:#x}"
                     )));
                 }
             }

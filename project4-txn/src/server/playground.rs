@@ -171,7 +171,7 @@ impl Playground {
     /// The store does not exist or does not run.
     pub async fn stop_store(&mut self, id: u64) -> Result<(), String> {
         let place = self.place(id)?;
-        let server = place.server.take().ok_or_else(|| format!("store {id} does not run"))?;
+        let server = place.server.take().ok_or_else(|| format!("store {id} is not running"))?;
         server.shutdown().await;
         place.slot.state = State::Stopped;
         Ok(())
@@ -183,7 +183,7 @@ impl Playground {
     /// The store does not exist or does not run.
     pub async fn kill_store(&mut self, id: u64) -> Result<(), String> {
         let place = self.place(id)?;
-        let server = place.server.take().ok_or_else(|| format!("store {id} does not run"))?;
+        let server = place.server.take().ok_or_else(|| format!("store {id} is not running"))?;
         server.kill().await;
         place.slot.state = State::Killed;
         Ok(())
@@ -197,7 +197,7 @@ impl Playground {
         let pages = self.store_pages;
         let place = self.place(id)?;
         if place.server.is_some() {
-            return Err(format!("store {id} already runs"));
+            return Err(format!("store {id} is already running"));
         }
         // Threads of the previous run may still be closing their files.
         let deadline = Instant::now() + CLOSING;

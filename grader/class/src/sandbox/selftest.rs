@@ -132,7 +132,7 @@ impl SandboxProbe {
         }
         tell(NETWORK, route());
         for folder in &self.write {
-            let file = folder.join(format!(".burglar-{}", std::process::id()));
+            let file = folder.join(format!(".sandbox-probe-{}", std::process::id()));
             let written = fs::write(&file, b"was here").is_ok();
             let _ = fs::remove_file(&file);
             tell(

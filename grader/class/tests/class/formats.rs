@@ -11,7 +11,7 @@ fn class() -> Vec<Score> {
     hostile.stages[0].tests[1].ours.broke =
         "a \u{1b}[31mred\u{0} <script>alert(1)</script> panic".into();
     let mut refused = student("=HYPERLINK(\"http://example.org\")");
-    refused.result = GradingResult::Refused { why: "it is no zip file, \"really\"".into() };
+    refused.result = GradingResult::Refused { why: "it is not a zip file, \"really\"".into() };
     let mut flagged = student("dora");
     flagged.flags.push("undecided twice: c".into());
     vec![hostile, refused, flagged]
@@ -123,7 +123,7 @@ fn tables_are_read_back_cell_by_cell_and_hold_no_formula() {
     let rows: Vec<csv::StringRecord> = rows.records().map(Result::unwrap).collect();
     assert_eq!(rows.len(), 3);
     assert_eq!(&rows[1][0], "'=HYPERLINK(\"http://example.org\")");
-    assert_eq!((&rows[1][4], &rows[1][6]), ("refused", "it is no zip file, \"really\""));
+    assert_eq!((&rows[1][4], &rows[1][6]), ("refused", "it is not a zip file, \"really\""));
     assert_eq!((&rows[2][1], &rows[2][5]), ("7.40", "1"));
     let rules = String::from_utf8(table::rules(&class).unwrap()).unwrap();
     assert!(rules.contains("1,b,The rule of b.,0,3,0,0,0"), "{rules}");

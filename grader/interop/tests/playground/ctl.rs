@@ -69,7 +69,7 @@ fn a_script_runs_a_transaction_and_ends_at_the_first_error() {
 
     // A rollback forgets the transaction's writes.
     let late = playground.script("txn begin\ntxn put alice 3\ntxn rollback\ntxn get alice\n");
-    assert!(String::from_utf8_lossy(&late.stdout).ends_with("1 writes forgotten\n1\n"), "{late:?}");
+    assert!(String::from_utf8_lossy(&late.stdout).ends_with("1 writes discarded\n1\n"), "{late:?}");
 
     let wrong = playground.script("txn put x 1\nfly away\ntxn put x 2\n");
     let error = String::from_utf8_lossy(&wrong.stderr).into_owned();
@@ -136,7 +136,7 @@ fn stores_die_and_links_break_and_the_data_is_there() {
     assert_eq!(playground.says(&["txn", "get", "alice"]), "100\n");
     playground.says(&["txn", "put", "alice", "200"]);
     let said = playground.complains(&["kill-store", &leader]);
-    assert!(said.contains("does not run"), "{said}");
+    assert!(said.contains("is not running"), "{said}");
     playground.says(&["start-store", &leader]);
     playground.says(&["cut-link", &leader, &other]);
     assert_eq!(playground.says(&["txn", "get", "alice"]), "200\n");

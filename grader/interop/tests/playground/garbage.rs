@@ -98,7 +98,7 @@ fn a_cluster_without_a_majority_is_given_up_in_time() {
         (&["ctl", "mvcc", "alice"], &["gave up"]),
         (&["ctl", "txn", "get", "alice"], &["no answer"]),
         (&["ctl", "txn", "put", "alice", "2"], &["no answer"]),
-        (&["bench", "bank", "--skip-load"], &["not one operation", "no answer"]),
+        (&["bench", "bank", "--skip-load"], &["no operation succeeded", "no answer"]),
         (&["bench", "raw-a"], &["could not be loaded", "gave up"]),
     ];
     std::thread::scope(|scope| {
@@ -137,7 +137,7 @@ fn nonsense_is_answered_in_words() {
     // Scripts with lines that are too long or not valid UTF-8.
     let large = "v".repeat(2_500_000);
     let scripts: [(Vec<u8>, &str); 5] = [
-        (b"put a 1\nget \xff\xfe\n".to_vec(), "line 2 is no text"),
+        (b"put a 1\nget \xff\xfe\n".to_vec(), "line 2 is not valid UTF-8"),
         (format!("put a {large}{large}\n").into_bytes(), "line 1: "),
         (
             format!("txn begin\ntxn put a {large}\ntxn put b {large}\ntxn commit\n").into(),

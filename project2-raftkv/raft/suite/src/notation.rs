@@ -10,9 +10,9 @@ use proto::eraftpb::{Entry, HardState, Message, MessageType};
 
 use crate::protocol::{Role, Status};
 
-/// Formats a node's id: `n1`, or `nobody` for 0.
+/// Formats a node's id: `n1`, or `none` for 0.
 pub fn node(id: u64) -> String {
-    if id == 0 { "nobody".into() } else { format!("n{id}") }
+    if id == 0 { "none".into() } else { format!("n{id}") }
 }
 
 /// Formats index and term of an entry: `5@3`.

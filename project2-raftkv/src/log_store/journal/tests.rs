@@ -261,6 +261,6 @@ fn a_journal_and_a_table_of_different_copies_are_refused() {
     assert_eq!(open(&work, 3).unwrap(), 1);
     for table in [1, 2, 4, 5, 6] {
         let said = open(&work, table).unwrap_err().to_string();
-        assert!(said.contains("not of the same copy"), "the table names epoch {table}: {said}");
+        assert!(said.contains("not from the same copy"), "the table names epoch {table}: {said}");
     }
 }

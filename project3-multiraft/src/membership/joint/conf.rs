@@ -45,7 +45,7 @@ pub fn as_v2(change: &ConfChange) -> ConfChangeV2 {
 /// returns the same error.
 pub fn changed(conf: &ConfState, change: &ConfChangeV2) -> Result<ConfState> {
     let transition = ConfChangeTransition::try_from(change.transition);
-    let transition = transition.map_err(|_| Error::BadChange("a transition that is not known"))?;
+    let transition = transition.map_err(|_| Error::BadChange("the transition is unknown"))?;
     if leaves(change) {
         return leave(conf);
     }
@@ -83,7 +83,7 @@ fn enter(conf: &ConfState, changes: &[ConfChangeSingle], auto_leave: bool) -> Re
     let mut learners_next = BTreeSet::new();
     for change in changes {
         let kind = ConfChangeType::try_from(change.change_type);
-        let kind = kind.map_err(|_| Error::BadChange("a kind that is not known"))?;
+        let kind = kind.map_err(|_| Error::BadChange("the kind of change is unknown"))?;
         let id = change.node_id;
         if id == NOBODY {
             continue;

@@ -139,7 +139,7 @@ impl<S: Storage> JointNode<S> {
     fn successor(&self, then: &ConfState) -> Result<u64> {
         // BEGIN SOLUTION 3X.go
         let now = self.member.raft().conf_state();
-        let mut why_not = Error::BadChange("no voter stays, to lead from one group to the other");
+        let mut why_not = Error::BadChange("no voter remains to lead the group through the change");
         for &id in now.voters.iter().filter(|id| then.voters.contains(id)) {
             match self.member.can_lead(id) {
                 Ok(()) => return Ok(id),

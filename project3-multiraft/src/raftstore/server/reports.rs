@@ -143,7 +143,9 @@ async fn report(pd: Pd, mut waiting: Receiver<ToScheduler>, inputs: Inputs) {
     loop {
         match converse(&pd, &mut waiting, &inputs).await {
             Ok(()) => return,
-            Err(status) => tracing::debug!(error = status.message(), "the scheduler is away"),
+            Err(status) => {
+                tracing::debug!(error = status.message(), "the scheduler is unreachable")
+            }
         }
         sleep(PAUSE).await;
         // These reports are outdated.
@@ -241,7 +243,7 @@ pub(super) async fn live(
             ..Default::default()
         };
         if let Err(status) = beat(&pd, &store, stats, &inputs).await {
-            tracing::debug!(error = status.message(), "the scheduler is away");
+            tracing::debug!(error = status.message(), "the scheduler is unreachable");
         }
     }
 }

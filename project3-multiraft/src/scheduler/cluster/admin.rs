@@ -70,7 +70,7 @@ impl Cluster {
                 ..Default::default()
             };
         }
-        #[expect(deprecated, reason = "older clients still name their one region so")]
+        #[expect(deprecated, reason = "older clients still name their only region this way")]
         let single = [request.region_id];
         let regions =
             if request.regions_id.is_empty() { &single[..] } else { &request.regions_id[..] };

@@ -261,7 +261,7 @@ fn gather(load: &Load, tallies: Vec<Tally>, elapsed: Duration) -> Result<Outcome
     }
     if times.is_empty() {
         let why = first_error.unwrap_or_else(|| "the time was too short".into());
-        return Err(format!("not one operation was done: {why}").into());
+        return Err(format!("no operation succeeded: {why}").into());
     }
     let failed = load.failed.load(Ordering::Relaxed);
     let conflicts = load.conflicts.load(Ordering::Relaxed);

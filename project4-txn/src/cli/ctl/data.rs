@@ -94,7 +94,7 @@ impl Session {
             }
             TxnCommand::Rollback => {
                 let txn = self.txn.take().ok_or("no transaction is open: `txn begin` opens one")?;
-                say(format_args!("rolled back: {} writes forgotten", txn.len()))?;
+                say(format_args!("rolled back: {} writes discarded", txn.len()))?;
                 Ok(())
             }
         }

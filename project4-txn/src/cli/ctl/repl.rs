@@ -51,9 +51,8 @@ async fn script(session: &mut Session) -> Result<(), AnyError> {
         if line.len() as u64 == LONGEST {
             return Err(format!("line {number} is longer than {LONGEST} bytes").into());
         }
-        let line = String::from_utf8(line).map_err(|_| {
-            format!("line {number} is no text: write \\xff for a byte that is none")
-        })?;
+        let line = String::from_utf8(line)
+            .map_err(|_| format!("line {number} is not valid UTF-8: write \\xff for a raw byte"))?;
         let Some(command) = parse(&line).map_err(|error| format!("line {number}: {error}"))? else {
             continue;
         };
@@ -62,7 +61,7 @@ async fn script(session: &mut Session) -> Result<(), AnyError> {
     match &session.txn {
         Some(txn) if txn.len() > 0 => {
             let writes = txn.len();
-            Err(format!("the transaction was never committed: {writes} writes are forgotten")
+            Err(format!("the transaction was never committed: {writes} writes are discarded")
                 .into())
         }
         _ => Ok(()),

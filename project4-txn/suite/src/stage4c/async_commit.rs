@@ -66,7 +66,7 @@ fn an_async_transaction_with_all_its_locks_is_committed(run: &mut World) -> Outc
         store.load(there.clone())?;
         let alive = (0, TTL, Action::NoAction);
         expect(&mut store, &check(b"k", START, ms(1_000 + TTL)), alive, "its time is not over")?;
-        expect_rows(&mut store, "before its time is over", &there)?;
+        expect_rows(&mut store, "before its time to live has expired", &there)?;
         let right = START + k.max(s).max(t);
         let why = "all its locks are there";
         expect(&mut store, &check(b"k", START, LATE), at(right), why)?;

@@ -128,7 +128,7 @@ fn a_transaction_whose_time_is_over_is_rolled_back_for_good(run: &mut World) -> 
             Row::Value(b"k".to_vec(), START, vec![7; 300]),
         ])?;
         let right = (0, 0, Action::TtlExpireRollback);
-        expect(&mut store, &check(b"k", START, now), right, "its time to live is over")?;
+        expect(&mut store, &check(b"k", START, now), right, "its time to live has expired")?;
         expect_rows(&mut store, "after the question", &[rolled_back(b"k", START)])?;
         let response = store.call(&commit(START, START + 5, &[b"k"]))?;
         if response.error.is_none() {
@@ -236,7 +236,7 @@ fn a_pessimistic_lock_goes_without_a_record(run: &mut World) -> Outcome {
     store.load([held.clone()])?;
     expect(&mut store, &asking(ms(2_000)), (0, TTL, Action::NoAction), "its time is not over")?;
     let right = (0, 0, Action::TtlExpirePessimisticRollback);
-    expect(&mut store, &asking(u64::MAX), right, "its time is over")?;
+    expect(&mut store, &asking(u64::MAX), right, "its time to live has expired")?;
     expect_rows(&mut store, "after the question", &[])?;
     let right = (0, 0, Action::LockNotExistDoNothing);
     expect(&mut store, &asking(u64::MAX), right, "there is no lock")?;

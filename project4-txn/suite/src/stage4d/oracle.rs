@@ -112,7 +112,7 @@ impl Dialect for Oracle {
             Some(TxnReport::Committed(values)) => Answer::Result(OpResult::Txn(values)),
             Some(TxnReport::Aborted(why)) => Answer::Refused(why),
             Some(TxnReport::Unknown(why)) => Answer::Unknown(why),
-            None => Answer::Nonsense("a door's answer does not decode".into()),
+            None => Answer::Nonsense("an entry node's answer does not decode".into()),
         }
     }
 

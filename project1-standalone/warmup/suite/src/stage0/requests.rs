@@ -86,7 +86,7 @@ fn each_request_gets_one_reply(run: &mut World) -> Outcome {
     let mut right = Vec::new();
     for _ in 0..40 {
         let client = board.draw(5);
-        let name = format!("nobody pinned {}", board.draw(9));
+        let name = format!("no client pinned {}", board.draw(9));
         if board.draw(2) == 0 {
             board.say([read(client, &name)])?;
             right.push(to(client, Content::Text(None)));
