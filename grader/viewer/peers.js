@@ -61,8 +61,8 @@ function drawPeer(lanes, row, region) {
       } else if (!state.down && x2 - x > 14 && (states[k - 1]?.term !== state.term || x <= left)) {
         g.fillStyle = lanes.colour("--dim");
         const role = `${state.role === "Follower" ? "term" : "campaigns in term"} ${state.term}`;
-        const born = k === 0 && x > left ? changeOf(model, states, k, many) : null;
-        labels.put(born ? `${born.text}, ${role}` : role, Math.max(x, left) + 3, y + BAR, Math.max(x2 - x, 190));
+        const created = k === 0 && x > left ? changeOf(model, states, k, many) : null;
+        labels.put(created ? `${created.text}, ${role}` : role, Math.max(x, left) + 3, y + BAR, Math.max(x2 - x, 190));
       }
     }
     k = next - 1;

@@ -17,7 +17,7 @@ use standalone::Storage;
 use super::TxnApi;
 use super::waits::later;
 use crate::Result;
-use crate::commands::{self, Fate};
+use crate::commands::{self, TxnOutcome};
 use crate::timer::before;
 
 /// The longest wait for answers of other regions, in milliseconds. Official clients limit each call
@@ -87,7 +87,7 @@ impl<S: Storage> TxnApi<S> {
         let asking = self.check_everywhere(context, primary.lock_version, keys);
         let Ok(answers) = self.in_time(asking).await else { return };
         let written = match commands::async_fate(primary, &answers) {
-            Fate::Committed(commit_ts) => {
+            TxnOutcome::Committed(commit_ts) => {
                 let request = CommitRequest {
                     context: Some(context.clone()),
                     start_version: primary.lock_version,
@@ -96,7 +96,7 @@ impl<S: Storage> TxnApi<S> {
                 };
                 self.kv_commit(request).await.map(drop)
             }
-            Fate::RolledBack => {
+            TxnOutcome::RolledBack => {
                 self.roll_back_here(context, primary.lock_version, primary.key.to_vec()).await
             }
         };

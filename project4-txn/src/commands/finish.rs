@@ -36,12 +36,16 @@ use crate::{Result, TimeStamp};
 
 /// The outcome of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum TxnOutcome {
     /// The transaction is committed at this `commit_ts`.
     Committed(TimeStamp),
     /// The transaction is rolled back.
     RolledBack,
 }
+
+/// The former name of [`TxnOutcome`].
+#[deprecated(since = "0.1.1", note = "renamed to `TxnOutcome`")]
+pub type Fate = TxnOutcome;
 
 /// Returns the outcome of an async-commit transaction. `primary` is its lock on the primary.
 /// `answers` has the responses of `check_secondary_locks` for the other keys, one per region. They
@@ -51,20 +55,21 @@ pub enum Fate {
 /// primary's lock, and the table at the top of this file. The order of its rows matters: if one key
 /// is committed, a missing lock on another key has already been resolved. A transaction without
 /// secondaries is complete with the primary's lock.
+#[allow(deprecated, reason = "a new signature would conflict with solutions in an upgrade")]
 pub fn async_fate(primary: &LockInfo, answers: &[CheckSecondaryLocksResponse]) -> Fate {
     // BEGIN SOLUTION 4C.async_fate
     // The transaction is being resolved, so locks may be missing on other keys.
     if let Some(answer) = answers.iter().find(|answer| answer.commit_ts > 0) {
-        return Fate::Committed(answer.commit_ts.into());
+        return TxnOutcome::Committed(answer.commit_ts.into());
     }
     let locks = || answers.iter().flat_map(|answer| &answer.locks);
     let held: BTreeSet<_> = locks().filter(|l| l.use_async_commit).map(|lock| &lock.key).collect();
     if !primary.secondaries.iter().all(|key| held.contains(key)) {
-        return Fate::RolledBack;
+        return TxnOutcome::RolledBack;
     }
     // The same timestamp that the client chose. A read at or above it cannot have missed the locks.
     let promised = locks().map(|lock| lock.min_commit_ts).max().unwrap_or_default();
-    Fate::Committed(promised.max(primary.min_commit_ts).into())
+    TxnOutcome::Committed(promised.max(primary.min_commit_ts).into())
     // END SOLUTION
 }
 

@@ -62,7 +62,9 @@ mod status;
 use standalone::Modify;
 
 pub use commit::commit;
-pub use finish::{Fate, absent_primary, async_fate, async_primary, is_outlived, outlived};
+#[allow(deprecated, reason = "the former name stays available")]
+pub use finish::Fate;
+pub use finish::{TxnOutcome, absent_primary, async_fate, async_primary, is_outlived, outlived};
 pub use gc::{Garbage, collect, delete_range, garbage};
 pub use get::{batch_get, get, point_get, read};
 pub use inspect::mvcc_info;

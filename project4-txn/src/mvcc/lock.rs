@@ -222,7 +222,9 @@ impl Lock {
                     }
                 }
                 letter => {
-                    return Err(Error::corrupt(format!("a lock with an unknown field {letter:#x}")));
+                    return Err(Error::corrupt(format!(
+                        "a lock with an unknown field {letter:#x}"
+                    )));
                 }
             }
         }

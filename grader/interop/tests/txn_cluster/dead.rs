@@ -149,7 +149,7 @@ async fn a_cleanup_finishes(cluster: &Cluster, client: &TransactionClient) {
     let keys: Vec<String> = REGIONS.iter().map(|region| format!("{region}/cleanup")).collect();
     let (start_version, promised) = leave(cluster, client, &keys, 4).await;
     let current_ts = client.current_timestamp().await.unwrap().version();
-    let fate = until("a cleanup", async || {
+    let commit_version = until("a cleanup", async || {
         let (mut store, context) = cluster.leader(&keys[0]).await?;
         let key = keys[0].clone().into();
         let request = CleanupRequest { context: Some(context), key, start_version, current_ts };
@@ -157,5 +157,5 @@ async fn a_cleanup_finishes(cluster: &Cluster, client: &TransactionClient) {
         (answer.region_error.is_none() && answer.error.is_none()).then_some(answer.commit_version)
     })
     .await;
-    assert_eq!(fate, promised);
+    assert_eq!(commit_version, promised);
 }

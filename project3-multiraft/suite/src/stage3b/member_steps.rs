@@ -51,7 +51,7 @@ pub(super) fn gone(cluster: &mut TestCluster<'_, '_>, node: u64, span: u64) -> O
 
 /// Removes and destroys n3's peer while n2 is cut off, perhaps with a power cut. Then n2 comes back
 /// and can reach only n3.
-pub(super) fn is_not_born_again(
+pub(super) fn is_not_recreated(
     mut cluster: TestCluster<'_, '_>,
     cut: Option<Cut>,
     fact: &str,

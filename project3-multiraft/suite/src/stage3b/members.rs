@@ -10,7 +10,7 @@ use sim::harness::{Run, Test};
 use sim::history::{Op, OpResult};
 
 use super::config::StoreConfig;
-use super::member_steps::{caught_up, gone, is_not_born_again, learner, on};
+use super::member_steps::{caught_up, gone, is_not_recreated, learner, on};
 use super::pd::Wish;
 use super::test_cluster::{CommandOutcome, REGION, TestCluster, broke, change_command, epoch};
 
@@ -465,7 +465,7 @@ fn even_the_dead_tell_who_was_removed(run: &mut Run<'_, Cluster>) -> Outcome {
 fn the_dead_do_not_vote(run: &mut Run<'_, Cluster>) -> Outcome {
     let cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     let fact = "n3 has destroyed its peer of the region, which was removed";
-    is_not_born_again(cluster, None, fact)
+    is_not_recreated(cluster, None, fact)
 }
 
 // graded: 3B after 3B.restart, seeds 4, chapter-3b.md#members
@@ -480,7 +480,7 @@ fn the_dead_of_a_power_cut_do_not_vote(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = StoreConfig::new(3, 3).setup();
     setup.times.apply = (20 * MS, 30 * MS);
     let fact = "n3 had durably applied the removal of its peer when its power was cut";
-    is_not_born_again(TestCluster::with(run, setup)?, Some(Cut::Power), fact)
+    is_not_recreated(TestCluster::with(run, setup)?, Some(Cut::Power), fact)
 }
 
 // graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
@@ -495,8 +495,8 @@ fn a_peer_without_data_goes_when_nobody_wants_it(run: &mut Run<'_, Cluster>) -> 
     // Store 4 cannot send, so it gets no snapshot either.
     let mute = cluster.world.fault(Fault::Half(Who::Node(4), true), None)?;
     cluster.make(b"", Wish::Add(4))?;
-    let born = cluster.world.run_until(5 * SECOND, |world| world.view(4, REGION).is_some())?;
-    if !born {
+    let created = cluster.world.run_until(5 * SECOND, |world| world.view(4, REGION).is_some())?;
+    if !created {
         return broke(
             "a leader's first message did not create a peer",
             "a member was added on n4, which can receive messages",

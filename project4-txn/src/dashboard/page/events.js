@@ -8,7 +8,7 @@ export function compare(before, after) {
   for (const region of after.regions) {
     const was = old.get(region.id);
     old.delete(region.id);
-    if (!was) born(region, before, after, say);
+    if (!was) created(region, before, after, say);
     else changed(was, region, say);
   }
   // On a store's own page, regions can disappear.
@@ -28,7 +28,7 @@ function has(links, a, b) {
   return links.some(([c, d]) => a === c && b === d);
 }
 
-function born(region, before, after, say) {
+function created(region, before, after, say) {
   // The left part of a split is the new region. Its right neighbour existed before.
   const right = after.regions.find((other) => other.start === region.end && region.end !== '');
   const was = right && before.regions.find((other) => other.id === right.id);
