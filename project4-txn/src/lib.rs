@@ -31,7 +31,7 @@
 //! and reads on.
 //!
 //! If the client had died before the commit, the same question would have rolled back `alice`, once
-//! the lock's time to live was over. `bob` would have followed. A rollback is final.
+//! the lock's time to live had expired. `bob` would have followed. A rollback is final.
 //!
 //! # Invariants
 //!

@@ -74,8 +74,8 @@ impl Drop for Turn {
 }
 
 impl<S: Storage> TxnApi<S> {
-    /// Decides an async-commit transaction whose time to live is over, and writes the outcome at
-    /// its primary. `primary` is the lock there.
+    /// Decides an async-commit transaction whose time to live has expired, and writes the outcome
+    /// at its primary. `primary` is the lock there.
     ///
     /// The attempt can fail without an error: another request may be faster, or a region may not
     /// answer. So check the primary again afterwards.

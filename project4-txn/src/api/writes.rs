@@ -162,7 +162,7 @@ impl<S: Storage> TxnApi<S> {
         .await
     }
 
-    /// Rolls back a transaction at its primary if its time to live is over.
+    /// Rolls back a transaction at its primary if its time to live has expired.
     ///
     /// # Errors
     /// `error`: see [`commands::cleanup`]. Errors of the storage.
@@ -207,8 +207,8 @@ impl<S: Storage> TxnApi<S> {
         .await
     }
 
-    /// Returns the status of a transaction. If it uses async commit and its time to live is over,
-    /// it is finished first.
+    /// Returns the status of a transaction. If it uses async commit and its time to live has
+    /// expired, it is finished first.
     ///
     /// # Errors
     /// `error`: see [`commands::check_txn_status`]. Errors of the storage.

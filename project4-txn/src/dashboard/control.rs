@@ -52,7 +52,7 @@ pub struct Control {
     token: String,
     orders: mpsc::Sender<PendingOrder>,
     links: Links,
-    /// A mutex, because the loop writes and views read. It is held for a copy.
+    /// A mutex, because the loop writes and views read. It is locked only to copy the value.
     slots: Mutex<Vec<Slot>>,
     /// PD's address, which is known once the scheduler runs.
     pd: OnceCell<String>,

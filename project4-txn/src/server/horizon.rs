@@ -5,7 +5,7 @@
 //! The store asks the scheduler for the time regularly. In between, it adds the time that has
 //! passed, even if it cannot reach the scheduler.
 //!
-//! Before each question, the store reports the largest timestamp that it has seen (`seen`). A
+//! Before each request, the store reports the largest timestamp that it has seen (`seen`). A
 //! scheduler that was restored from an older copy then continues above it.
 //!
 //! The horizon is ten seconds above the oracle's time. Clocks differ, and a restarted scheduler is

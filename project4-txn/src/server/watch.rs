@@ -34,7 +34,7 @@ pub struct Watch {
     pub(super) inputs: Inputs,
     pub(super) leaderships: Leaderships,
     pub(super) txn: TxnApi<RaftStorage<Inputs>>,
-    /// A mutex, because several users may look at once. It is held for a copy.
+    /// A mutex, because several users may look at once. It is locked only to copy the value.
     pub(super) counted: Arc<Mutex<Option<(Instant, u64)>>>,
 }
 
@@ -61,7 +61,7 @@ impl Watch {
         told.await.unwrap_or_default()
     }
 
-    /// Returns the number of locks whose time to live is over, in the regions that this store
+    /// Returns the number of locks whose time to live has expired, in the regions that this store
     /// leads. Their clients are probably gone. The count covers at most 64 regions and 256 locks in
     /// each, and may be a few seconds old.
     pub async fn old_locks(&self) -> u64 {

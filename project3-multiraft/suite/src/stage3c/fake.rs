@@ -63,7 +63,7 @@ impl Fake {
         }
     }
 
-    /// Lets all regions report again, as real leaders do every minute.
+    /// Lets all regions report again, as real leaders do every two seconds.
     pub fn report_all(&mut self) {
         self.changed.extend(self.regions.keys());
     }

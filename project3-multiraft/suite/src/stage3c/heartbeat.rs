@@ -71,7 +71,7 @@ fn expect_owner(pd: &mut Pd, key: &[u8], wanted: u64) -> Outcome {
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
 /// A report with the same epoch as the known region is accepted.
 ///
-/// Leaders report every minute, and usually nothing has changed.
+/// Leaders report every two seconds, and usually nothing has changed.
 ///
 /// Hint: a report is only stale if it is *older*.
 fn a_report_can_be_repeated(run: &mut World) -> Outcome {
