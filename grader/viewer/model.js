@@ -171,7 +171,7 @@ const readers = {
   send(line, i, model, { sent, nodes }) {
     nodes.add(line.to);
     if (line.ch === "Scheduler") model.names[line.to] = line.kind.toLowerCase();
-    if (line.ch === "Client" && !line.text?.startsWith("answer")) model.names[line.n] = `entry node n${line.n}`;
+    if (line.ch === "Client" && !line.text?.startsWith("answer")) model.names[line.n] = `entry n${line.n}`;
     const kind = family(line.kind);
     const arrow = { i, end: -1, from: line.n, to: line.to, kind: line.kind, family: kind, text: line.text ?? "",
       region: line.region, why: "", twice: false };

@@ -144,7 +144,7 @@ async fn report(pd: Pd, mut waiting: Receiver<ToScheduler>, inputs: Inputs) {
         match converse(&pd, &mut waiting, &inputs).await {
             Ok(()) => return,
             Err(status) => {
-                tracing::debug!(error = status.message(), "the scheduler is unreachable")
+                tracing::debug!(error = status.message(), "the scheduler is unreachable");
             }
         }
         sleep(PAUSE).await;
