@@ -135,13 +135,13 @@ fn nonsense_is_answered_in_words() {
         has(&format!("{words:?}"), &said, &[part]);
     }
     // Scripts with lines that are too long or not valid UTF-8.
-    let large = "v".repeat(2_500_000);
+    let large = "v".repeat(4_200_000);
     let scripts: [(Vec<u8>, &str); 5] = [
         (b"put a 1\nget \xff\xfe\n".to_vec(), "line 2 is not valid UTF-8"),
         (format!("put a {large}{large}\n").into_bytes(), "line 1: "),
         (
             format!("txn begin\ntxn put a {large}\ntxn put b {large}\ntxn commit\n").into(),
-            "4194304",
+            "8388608",
         ),
         (format!("get {}\n", "k".repeat(100_000)).into_bytes(), "line 1: "),
         (b"get 'a\n".to_vec(), "never closed"),

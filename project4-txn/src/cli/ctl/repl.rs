@@ -20,7 +20,7 @@ use crate::AnyError;
 
 /// The maximum length of a line in a script, in bytes. It is enough for every value, even if each
 /// byte is written as `\xff`.
-const LONGEST: u64 = 16 << 20;
+const LONGEST: u64 = 32 << 20;
 
 /// One line of input.
 #[derive(Parser)]
