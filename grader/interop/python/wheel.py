@@ -50,7 +50,7 @@ def transactions(pd):
         assert txn.get(alice) == b"100", "its own write"
         before = client.current_timestamp()
         txn.commit()
-        assert client.snapshot(before, pessimistic).get(alice) is None, "the past stays"
+        assert client.snapshot(before, pessimistic).get(alice) is None, "an older snapshot is unchanged"
 
         txn = client.begin(pessimistic=pessimistic)
         assert txn.get_for_update(alice) == b"100"
@@ -72,7 +72,7 @@ def transactions(pd):
     one.put(b"contested", b"one")
     two.put(b"contested", b"two")
     two.commit()
-    assert fails(one.commit), "of two that overlap and write one key, one fails"
+    assert fails(one.commit), "the second of two conflicting commits fails"
     now = client.snapshot(client.current_timestamp(), False)
     assert now.get(b"contested") == b"two"
 
@@ -81,4 +81,4 @@ if __name__ == "__main__":
     asyncio.set_event_loop(asyncio.new_event_loop())
     raw(sys.argv[1:])
     transactions(sys.argv[1:])
-    print("well: raw and transactional work")
+    print("ok: raw and transactional work")

@@ -29,6 +29,6 @@ fn the_wheel_does_raw_and_transactional_work() {
         let output = output.expect("it has just run");
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{said}");
-        assert!(output.stdout.starts_with(b"well"), "it ended early: {said}");
+        assert!(output.stdout.starts_with(b"ok"), "it ended early: {said}");
     }
 }
