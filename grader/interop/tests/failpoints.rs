@@ -50,8 +50,9 @@ const MOST: u64 = 40_000;
 /// The pause between two writes of a loader. It keeps the load moderate.
 const PAUSE: Duration = Duration::from_millis(20);
 
+/// Returns a key of eight bytes. A split only separates raw keys that differ within this length.
 fn key(n: u64) -> String {
-    format!("load/{n:08}")
+    format!("ld/{n:05}")
 }
 
 /// Returns a value of four kilobytes that contains the key's number.

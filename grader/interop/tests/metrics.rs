@@ -46,7 +46,7 @@ async fn put_many(client: &RawClient, pd: &[String], from: u32) {
         let (mut client, pd) = (client.clone(), pd.to_vec());
         writers.spawn(async move {
             for n in (first..from + 400).step_by(WRITERS) {
-                let (key, value) = (format!("metrics/{n:06}"), format!("{n:>4096}"));
+                let (key, value) = (format!("m/{n:06}"), format!("{n:>4096}"));
                 while client.put(key.clone(), value.clone()).await.is_err() {
                     client = connect(&pd, TIMEOUT).await;
                 }
@@ -82,7 +82,7 @@ async fn each_metric_moves() {
     let mut cluster = Cluster::start(3, SCHEDULE, &FLAGS);
     let client = connect(cluster.pd(), TIMEOUT).await;
     put_many(&client, cluster.pd(), 0).await;
-    client.get("metrics/000000".to_owned()).await.expect("it is there");
+    client.get("m/000000".to_owned()).await.expect("it is there");
     // Each region must be on three stores, so that one may be down.
     until(|| match cluster.status() {
         Some(status) if status.regions > 1 && status.is_whole(3) => Vec::new(),

@@ -44,12 +44,33 @@ pub fn is_boundary(position: &[u8]) -> bool {
     encoding_in(position).is_some_and(|encoding| encoding.len() == position.len())
 }
 
-/// Returns the boundary for an engine key. For a raw key that is its encoding. A transactional key
-/// begins with its encoding, and a timestamp may follow.
+/// Returns the boundary for an engine key. A transactional key begins with its encoding, and a
+/// timestamp may follow.
+///
+/// For a raw key, the boundary is the encoding of its first eight bytes. So keys that cannot be
+/// separated have the same boundary. If each had its own, a large region of such keys would split
+/// off an empty region after every measurement.
 pub fn boundary_of(engine_key: &[u8]) -> Option<Vec<u8>> {
     let (letter, position) = engine_key.split_first()?;
     if *letter == RAW_PREFIX {
-        return Some(encode(position));
+        return Some(encode(&position[..position.len().min(GROUP)]));
     }
     encoding_in(position).map(<[u8]>::to_vec)
+}
+
+#[cfg(test)]
+mod tests {
+    use standalone::keys::raw_key;
+
+    use super::*;
+
+    #[test]
+    fn raw_keys_that_cannot_be_separated_have_one_boundary() {
+        let boundary = |key: &[u8]| boundary_of(&raw_key(key)).unwrap();
+        let shared = boundary(b"demo/chunks/1");
+        assert_eq!(boundary(b"demo/chunks/2"), shared);
+        assert!(is_boundary(&shared));
+        assert!(b"demo/chunks/2"[..] < shared[..] && shared[..] < b"demo/chv"[..]);
+        assert_eq!(boundary(b"k"), encode(b"k"));
+    }
 }
