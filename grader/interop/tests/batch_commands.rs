@@ -198,6 +198,7 @@ async fn a_bad_command_is_its_own_affair() {
     });
     stream.until(6).await;
     assert_eq!((stream.answer(2), stream.answer(3), stream.answer(5)), (None, None, None));
+    assert!(server.said().contains("fewer keys"), "the log explains the refused scan");
     assert!(matches!(stream.answer(4), Some(Answer::RawGet(a)) if a.error.contains("colour")));
     // If there are more numbers than commands or the other way round, the complete pairs are
     // answered.

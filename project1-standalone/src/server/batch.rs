@@ -9,8 +9,8 @@
 //! status, the answer has no field for the status. The stream cannot end with it, because the
 //! stream carries other calls, too. So the client gets an answer without content, treats it like a
 //! failed call, and tries again. (TiKV sends no answer in this case, and its client waits until it
-//! times out.) A command that is not served is answered in the same way, and named once per stream
-//! in the server's log.
+//! times out.) A command that is not served is answered in the same way. The server's log names
+//! such a command, and an answer that is too large, once per stream.
 //!
 //! # Bounds
 //!
@@ -169,7 +169,7 @@ async fn take_in<C: Commands>(
                     Some(command) => match service.run(command).await {
                         Ok(answer) => Some(answer),
                         Err(status) => {
-                            log_unserved(&logged, &status);
+                            log_refusal(&logged, &status);
                             None
                         }
                     },
@@ -183,9 +183,14 @@ async fn take_in<C: Commands>(
     }
 }
 
-fn log_unserved(logged: &Mutex<BTreeSet<String>>, status: &Status) {
-    let mut logged = logged.lock().unwrap_or_else(PoisonError::into_inner);
-    if status.code() == Code::Unimplemented && logged.insert(status.message().to_owned()) {
+/// Logs a refusal that a retry cannot fix, because the client never sees its text.
+fn log_refusal(logged: &Mutex<BTreeSet<String>>, status: &Status) {
+    let kind = match status.code() {
+        Code::Unimplemented => status.message(),
+        Code::ResourceExhausted => status.code().description(),
+        _ => return,
+    };
+    if logged.lock().unwrap_or_else(PoisonError::into_inner).insert(kind.to_owned()) {
         tracing::warn!("{}", status.message());
     }
 }

@@ -132,7 +132,10 @@ async fn who_is_there(address: &str, security: &Security) -> String {
         }
         Ok(Ok(Some(status))) => {
             let said = said(&status);
-            format!("this is not PD, but it may be the status pages ({said}). {START}")
+            format!(
+                "the call failed ({said}). If PD uses TLS, pass --cacert, --cert and --key. \
+                 Otherwise this is not PD, but it may be the status pages. {START}"
+            )
         }
         Ok(Err(error)) if security.is_on() => {
             format!(
