@@ -21,6 +21,16 @@ enum Op {
     DeleteRange { range: KeyRange },
 }
 
+impl Op {
+    /// Returns the key, or `None` for a range.
+    fn key(&self) -> Option<&[u8]> {
+        match self {
+            Op::Put { key, .. } | Op::Delete { key } => Some(key),
+            Op::DeleteRange { .. } => None,
+        }
+    }
+}
+
 impl WriteBatch {
     /// Creates an empty batch.
     pub fn new() -> Self {
@@ -63,6 +73,18 @@ impl WriteBatch {
         self.bytes
     }
 
+    /// Sorts the writes by key, and drops those that a later one replaces. The batch has the same
+    /// effect, but commits faster. No write moves past the removal of a range. [`Self::bytes`]
+    /// still counts the dropped writes.
+    pub fn simplify(&mut self) {
+        for run in self.ops.split_mut(|(_, op)| op.key().is_none()) {
+            // The sort is stable, so the last write of each key comes first and stays.
+            run.reverse();
+            run.sort_by(|a, b| (a.1.key(), a.0).cmp(&(b.1.key(), b.0)));
+        }
+        self.ops.dedup_by(|a, b| a.1.key().is_some() && (a.1.key(), a.0) == (b.1.key(), b.0));
+    }
+
     pub(super) fn apply(&self, transaction: &WriteTransaction, cfs: &[CfName]) -> Result<()> {
         let failed = |e: redb::Error| open::storage_error("apply a batch", e);
         // Check all names before any change, so that an unknown one does not leave half a batch.
@@ -96,5 +118,41 @@ impl WriteBatch {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::{DATA_CFS, Durability, Engine, Options};
+
+    #[test]
+    fn a_simplified_batch_has_the_same_effect() {
+        let engines = [(); 2].map(|()| Engine::in_memory(&Options::default()).unwrap());
+        let mut state = 1_u64;
+        let mut below = |n: u8| {
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            state.to_be_bytes()[0] % n
+        };
+        for _ in 0..200 {
+            let mut batch = WriteBatch::new();
+            for value in 0..60_u8 {
+                let (cf, key) = (DATA_CFS[usize::from(below(2))], below(4));
+                match below(10) {
+                    0 => batch.delete_range(cf, KeyRange { start: vec![key], end: vec![key + 2] }),
+                    1..4 => batch.delete(cf, [key]),
+                    _ => batch.put(cf, [key], [value]),
+                }
+            }
+            engines[0].write(&batch, Durability::None).unwrap();
+            batch.simplify();
+            assert!(batch.len() < 60);
+            engines[1].write(&batch, Durability::None).unwrap();
+            let [plain, simplified] = engines.each_ref().map(|engine| {
+                let view = engine.snapshot().unwrap();
+                DATA_CFS.map(|cf| [0, 1, 2, 3].map(|key| view.get(cf, &[key]).unwrap()))
+            });
+            assert_eq!(plain, simplified);
+        }
     }
 }

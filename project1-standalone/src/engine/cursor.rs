@@ -31,11 +31,19 @@ pub struct Cursor {
     direction: Direction,
     inner: Option<Inner>,
     current: Option<(Guard, Guard)>,
+    /// Keeps the file open while the engine replaces it.
+    _reader: Arc<()>,
 }
 
 impl Cursor {
-    pub(super) fn new(table: Arc<Table>, range: KeyRange, direction: Direction) -> Result<Self> {
-        let mut cursor = Cursor { table, range, direction, inner: None, current: None };
+    pub(super) fn new(
+        table: Arc<Table>,
+        range: KeyRange,
+        direction: Direction,
+        reader: Arc<()>,
+    ) -> Result<Self> {
+        let mut cursor =
+            Cursor { table, range, direction, inner: None, current: None, _reader: reader };
         let (start, end) = (cursor.range.start.clone(), cursor.range.end.clone());
         cursor.reopen(&start, &end, false)?;
         Ok(cursor)

@@ -31,17 +31,22 @@ mod cursor;
 mod measure;
 mod open;
 mod paced;
+mod shrink;
 mod snapshot;
 
-use std::sync::Arc;
+use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
 pub use batch::WriteBatch;
 pub use cursor::{Cursor, Direction};
 pub use measure::RangeSize;
 pub use open::{Options, sync_dir};
+pub use shrink::WasteCheck;
 pub use snapshot::Snapshot;
 
 use crate::{Error, Result};
+use shrink::Shrink;
 
 /// The name of a column family.
 pub type CfName = &'static str;
@@ -89,8 +94,26 @@ fn definition(cf: CfName) -> TableDefinition {
 /// An open database. Clones share it.
 #[derive(Clone)]
 pub struct Engine {
-    db: Arc<redb::Database>,
+    shared: Arc<Shared>,
     cfs: Arc<[CfName]>,
+}
+
+/// The state of an engine. Everything but the database is for [`Engine::shrink`], which replaces
+/// the file while it is in use.
+struct Shared {
+    current: RwLock<Current>,
+    /// Locked during each write.
+    shrink: Mutex<Shrink>,
+    shrinking: AtomicBool,
+    /// The path and the options, if the database is in a file.
+    file: Option<(PathBuf, Options)>,
+}
+
+/// The database that new snapshots read.
+struct Current {
+    db: redb::Database,
+    /// Counts the database's snapshots and cursors: each has a clone.
+    readers: Arc<()>,
 }
 
 impl Engine {
@@ -104,8 +127,27 @@ impl Engine {
         if batch.is_empty() {
             return Ok(());
         }
+        let mut shrink = self.lock_writers();
+        if let Shrink::Broken(what) = &*shrink {
+            return Err(Error::Io { doing: "sync the data directory", what: what.clone() });
+        }
+        self.commit(&self.current().db, batch, durability)?;
+        if let Shrink::Copying(copy) = &*shrink
+            && let Err(error) = self.commit(copy, batch, Durability::None)
+        {
+            *shrink = Shrink::Failed(error);
+        }
+        Ok(())
+    }
+
+    fn commit(
+        &self,
+        db: &redb::Database,
+        batch: &WriteBatch,
+        durability: Durability,
+    ) -> Result<()> {
         let failed = |e: redb::Error| open::storage_error("commit a batch", e);
-        let mut transaction = self.db.begin_write().map_err(|e| failed(e.into()))?;
+        let mut transaction = db.begin_write().map_err(|e| failed(e.into()))?;
         transaction
             .set_durability(match durability {
                 Durability::Immediate => redb::Durability::Immediate,
@@ -121,6 +163,14 @@ impl Engine {
     /// # Errors
     /// [`Error::Io`] or [`Error::Corrupt`].
     pub fn snapshot(&self) -> Result<Snapshot> {
-        Snapshot::new(&self.db, self.cfs.clone())
+        Snapshot::new(&self.current(), self.cfs.clone())
+    }
+
+    fn current(&self) -> RwLockReadGuard<'_, Current> {
+        self.shared.current.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn lock_writers(&self) -> MutexGuard<'_, Shrink> {
+        self.shared.shrink.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

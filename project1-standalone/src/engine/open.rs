@@ -3,12 +3,13 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, RwLock};
 
 use redb::backends::FileBackend;
 
 use super::paced::Paced;
-use super::{CfName, DATA_CFS, Engine, MAX_CFS, definition};
+use super::shrink::copy_of;
+use super::{CfName, Current, DATA_CFS, Engine, MAX_CFS, Shared, definition};
 use crate::{Error, Result};
 
 /// Options for opening an [`Engine`].
@@ -44,6 +45,36 @@ impl Options {
         builder.set_cache_size(self.cache_bytes).set_check_integrity_on_open(self.verify);
         builder
     }
+
+    /// Opens an existing file. An empty one becomes a new database.
+    pub(super) fn open_file(&self, path: &Path) -> Result<redb::Database> {
+        let file = fs::File::options().read(true).write(true).open(path);
+        let file = file.map_err(|e| open_error(path, redb::StorageError::Io(e).into()))?;
+        let file = FileBackend::new(file).map_err(|e| open_error(path, e))?;
+        let file = Paced::new(file, self.portion_bytes);
+        self.builder().create_with_backend(file).map_err(|e| open_error(path, e))
+    }
+
+    // Creates the missing tables, because a snapshot cannot. redb creates a table when a write
+    // transaction first opens it.
+    pub(super) fn create_tables(&self, db: &redb::Database) -> Result<()> {
+        let count = self.cfs.len();
+        assert!(count <= MAX_CFS, "an engine has at most {MAX_CFS} column families, not {count}");
+        let failed = |e: redb::Error| storage_error("create the column families", e);
+        let have = {
+            let transaction =
+                redb::ReadableDatabase::begin_read(db).map_err(|e| failed(e.into()))?;
+            self.cfs.iter().all(|&cf| transaction.open_table(definition(cf)).is_ok())
+        };
+        if !have {
+            let transaction = db.begin_write().map_err(|e| failed(e.into()))?;
+            for &cf in &self.cfs {
+                transaction.open_table(definition(cf)).map_err(|e| failed(e.into()))?;
+            }
+            transaction.commit().map_err(|e| failed(e.into()))?;
+        }
+        Ok(())
+    }
 }
 
 impl Engine {
@@ -68,12 +99,10 @@ impl Engine {
             let what = "it is empty".into();
             return Err(Error::Corrupt { file: path.display().to_string(), what });
         }
-        let file = fs::File::options().read(true).write(true).open(&path);
-        let file = file.map_err(|e| open_error(&path, redb::StorageError::Io(e).into()))?;
-        let file = FileBackend::new(file).map_err(|e| open_error(&path, e))?;
-        let file = Paced::new(file, options.portion_bytes);
-        let db = options.builder().create_with_backend(file).map_err(|e| open_error(&path, e))?;
-        Self::with_tables(db, options)
+        let db = options.open_file(&path)?;
+        // Usually there is no copy. If it cannot be removed, the next shrink overwrites it.
+        let _ = fs::remove_file(copy_of(&path));
+        Self::new(db, options, Some(path))
     }
 
     // redb's commits survive a power failure, but its first write to a new file does not: redb
@@ -87,7 +116,7 @@ impl Engine {
             _ => {}
         }
         let made = options.builder().create(&unfinished);
-        drop(Self::with_tables(made.map_err(|e| open_error(&unfinished, e))?, options)?);
+        options.create_tables(&made.map_err(|e| open_error(&unfinished, e))?)?;
         fs::rename(&unfinished, path).map_err(unusable)?;
         // The new name must be durable, too.
         sync_dir(dir).map_err(unusable)
@@ -110,28 +139,18 @@ impl Engine {
             .builder()
             .create_with_backend(backend)
             .map_err(|e| open_error(Path::new("in memory"), e))?;
-        Self::with_tables(db, options)
+        Self::new(db, options, None)
     }
 
-    // Creates the missing tables, because a snapshot cannot. redb creates a table when a write
-    // transaction first opens it.
-    fn with_tables(db: redb::Database, options: &Options) -> Result<Self> {
-        let count = options.cfs.len();
-        assert!(count <= MAX_CFS, "an engine has at most {MAX_CFS} column families, not {count}");
-        let failed = |e: redb::Error| storage_error("create the column families", e);
-        let have = {
-            let transaction =
-                redb::ReadableDatabase::begin_read(&db).map_err(|e| failed(e.into()))?;
-            options.cfs.iter().all(|&cf| transaction.open_table(definition(cf)).is_ok())
+    fn new(db: redb::Database, options: &Options, path: Option<PathBuf>) -> Result<Self> {
+        options.create_tables(&db)?;
+        let shared = Shared {
+            current: RwLock::new(Current { db, readers: Arc::default() }),
+            shrink: Mutex::default(),
+            shrinking: false.into(),
+            file: path.map(|path| (path, options.clone())),
         };
-        if !have {
-            let transaction = db.begin_write().map_err(|e| failed(e.into()))?;
-            for &cf in &options.cfs {
-                transaction.open_table(definition(cf)).map_err(|e| failed(e.into()))?;
-            }
-            transaction.commit().map_err(|e| failed(e.into()))?;
-        }
-        Ok(Engine { db: Arc::new(db), cfs: options.cfs.clone().into() })
+        Ok(Engine { shared: Arc::new(shared), cfs: options.cfs.clone().into() })
     }
 }
 

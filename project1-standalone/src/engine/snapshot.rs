@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use redb::{ReadTransaction, ReadableDatabase};
 
-use super::{CfName, Cursor, Direction, MAX_CFS, Table, definition, open};
+use super::{CfName, Current, Cursor, Direction, MAX_CFS, Table, definition, open};
 use crate::keys::KeyRange;
 use crate::{Error, Result};
 
@@ -18,13 +18,21 @@ pub struct Snapshot {
     // Opened on first use, because most requests read only one of the column families. This is an
     // array because every request creates a snapshot: a `Vec` took a twentieth of a get's time.
     tables: [OnceLock<Arc<Table>>; MAX_CFS],
+    reader: Arc<()>,
 }
 
 impl Snapshot {
-    pub(super) fn new(db: &redb::Database, cfs: Arc<[CfName]>) -> Result<Self> {
-        let transaction =
-            db.begin_read().map_err(|e| open::storage_error("open a snapshot", e.into()))?;
-        Ok(Snapshot { transaction, cfs, tables: Default::default() })
+    pub(super) fn new(current: &Current, cfs: Arc<[CfName]>) -> Result<Self> {
+        let transaction = current
+            .db
+            .begin_read()
+            .map_err(|e| open::storage_error("open a snapshot", e.into()))?;
+        Ok(Snapshot {
+            transaction,
+            cfs,
+            tables: Default::default(),
+            reader: current.readers.clone(),
+        })
     }
 
     /// Returns the value of `key`, or `None` if the key is absent.
@@ -43,7 +51,7 @@ impl Snapshot {
     /// # Errors
     /// See [`Snapshot::get`].
     pub fn cursor(&self, cf: CfName, range: KeyRange, direction: Direction) -> Result<Cursor> {
-        Cursor::new(self.table(cf)?.clone(), range, direction)
+        Cursor::new(self.table(cf)?.clone(), range, direction, self.reader.clone())
     }
 
     pub(super) fn table(&self, cf: CfName) -> Result<&Arc<Table>> {
