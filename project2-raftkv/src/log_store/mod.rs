@@ -27,6 +27,7 @@ mod wal;
 use prost::Message as _;
 use proto::eraftpb::Entry;
 use proto::raft_serverpb::RaftLocalState;
+use standalone::engine::Engine;
 
 pub use redb::RedbLog;
 pub use wal::WalLog;
@@ -81,6 +82,15 @@ impl LogBatch {
         self.ops.is_empty()
     }
 
+    /// Returns the size of the data in the new entries, in bytes.
+    pub fn bytes(&self) -> u64 {
+        let entries = self.ops.iter().flat_map(|op| match op {
+            LogOp::Append { entries, .. } => &entries[..],
+            _ => &[],
+        });
+        entries.map(|entry| entry.data.len() as u64).sum()
+    }
+
     /// Appends the operations of `later`.
     pub fn merge(&mut self, later: LogBatch) {
         self.ops.extend(later.ops);
@@ -110,6 +120,24 @@ pub trait LogStore: Send + Sync + 'static {
     /// Any error of the disk, and damage. A missing entry is damage, because callers ask only for
     /// entries that exist.
     fn entries(&self, region: u64, low: u64, high: u64, max_size: u64) -> Result<Vec<Entry>>;
+
+    /// Returns the approximate size of a region's entries in bytes, or 0 if it is unknown. Call
+    /// this only at the start, because it may read all of them.
+    ///
+    /// # Errors
+    /// Any error of the disk.
+    fn size(&self, _region: u64) -> Result<u64> {
+        Ok(0)
+    }
+
+    /// Carries out removals that were postponed. Returns the engine that holds the entries, if
+    /// there is one, so that the caller can shrink its file. Call this every few seconds.
+    ///
+    /// # Errors
+    /// See [`commit`](Self::commit).
+    fn reclaim(&self) -> Result<Option<Engine>> {
+        Ok(None)
+    }
 }
 
 /// Returns how many of the entries fit into `max_size` bytes. At least one does, if there is one.

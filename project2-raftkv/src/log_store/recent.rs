@@ -60,6 +60,11 @@ impl Recent {
         }
     }
 
+    /// Returns true if the changes allow the table to remove entries.
+    pub(super) fn has_removals(&self) -> bool {
+        self.0.values().any(|changes| changes.clear || changes.compact.is_some())
+    }
+
     /// Returns the operations that have the same effect on the table. All [`LogOp::Compact`] are at
     /// the end, so that the table can handle them together.
     pub(super) fn ops(&self) -> Vec<LogOp> {

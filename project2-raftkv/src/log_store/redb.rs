@@ -124,6 +124,15 @@ impl LogStore for RedbLog {
         Ok(self.engine.write(&self.prepare(&batch.ops)?, durability)?)
     }
 
+    fn size(&self, region: u64) -> Result<u64> {
+        let range = keys::log_range(region, 0, None);
+        Ok(self.engine.snapshot()?.measure(CF_DEFAULT, range, u64::MAX)?.bytes)
+    }
+
+    fn reclaim(&self) -> Result<Option<Engine>> {
+        Ok(Some(self.engine.clone()))
+    }
+
     fn state(&self, region: u64) -> Result<Option<RaftLocalState>> {
         let Some(bytes) = self.engine.snapshot()?.get(CF_DEFAULT, &keys::raft_state_key(region))?
         else {

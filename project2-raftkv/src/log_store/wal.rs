@@ -31,12 +31,13 @@
 //! megabytes every few seconds. TiKV's raft-engine never folds, because its journal is the log,
 //! with an index in memory.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use proto::eraftpb::Entry;
 use proto::raft_serverpb::RaftLocalState;
 use redb::StorageBackend;
-use standalone::engine::{CF_DEFAULT, Durability};
+use standalone::engine::{CF_DEFAULT, Durability, Engine};
 
 use super::journal::{Epoch, Journal, failed};
 use super::recent::Recent;
@@ -53,6 +54,8 @@ pub struct WalLog {
     /// The changes that the table does not have yet. They have a separate lock, which is never held
     /// during a write. Only the holder of the journal's lock replaces them.
     recent: Mutex<Arc<Recent>>,
+    /// The epoch of the journal at the last call of `reclaim`.
+    reclaimed: AtomicU64,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -75,8 +78,12 @@ impl WalLog {
         };
         let mut recent = Recent::default();
         recent.add(&left.ops);
-        let log =
-            WalLog { table, journal: Mutex::new(journal), recent: Mutex::new(Arc::new(recent)) };
+        let log = WalLog {
+            table,
+            journal: Mutex::new(journal),
+            recent: Mutex::new(Arc::new(recent)),
+            reclaimed: AtomicU64::new(0),
+        };
         log.fold(&mut lock(&log.journal))?;
         Ok(log)
     }
@@ -86,6 +93,9 @@ impl WalLog {
         journal.prepare_next().map_err(failed("write the log's journal"))?;
         // Readers find the changes here until the table has them.
         let recent = lock(&self.recent).clone();
+        // After a failure, the table may name either epoch. A full journal accepts no record that
+        // a restart could then ignore.
+        journal.end = journal.len;
         self.table.fold(&recent, journal.epoch + 1)?;
         *lock(&self.recent) = Arc::default();
         journal.begin_next();
@@ -112,6 +122,21 @@ impl LogStore for WalLog {
         // No fold is under way, because it would hold the journal's lock. So this copies nothing.
         Arc::make_mut(&mut lock(&self.recent)).add(&batch.ops);
         Ok(())
+    }
+
+    fn size(&self, region: u64) -> Result<u64> {
+        // Opening ends with a fold, so at the start the table has all entries.
+        self.table.size(region)
+    }
+
+    fn reclaim(&self) -> Result<Option<Engine>> {
+        let mut journal = lock(&self.journal);
+        // A busy journal is folded often enough, whenever it is full.
+        let slow = self.reclaimed.swap(journal.epoch, Ordering::Relaxed) == journal.epoch;
+        if slow && lock(&self.recent).has_removals() {
+            self.fold(&mut journal)?;
+        }
+        self.table.reclaim()
     }
 
     fn state(&self, region: u64) -> Result<Option<RaftLocalState>> {

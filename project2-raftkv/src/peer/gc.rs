@@ -7,8 +7,9 @@
 
 use proto::raft_cmdpb::{AdminRequest, RaftRequestHeader};
 
-use super::Peer;
-use crate::apply::CompactLog;
+use super::{Micros, Peer, Write};
+use crate::apply::{Applied, CompactLog};
+use crate::callback::{Waiter, callback};
 use crate::node::RaftNode;
 
 /// The length at which a log is truncated.
@@ -21,6 +22,38 @@ pub struct GcLimits {
 }
 
 impl<N: RaftNode> Peer<N> {
+    /// Sets the size of the log that the disk already has, in bytes. Call this after a restart.
+    #[must_use]
+    pub fn with_log_bytes(self, log_bytes: u64) -> Self {
+        Peer { log_bytes, ..self }
+    }
+
+    /// Returns the approximate size of the log in bytes.
+    pub fn log_bytes(&self) -> u64 {
+        self.log_bytes
+    }
+
+    /// Proposes to truncate a long log, unless the last such proposal still waits in `proposed`.
+    pub fn truncate_log(
+        &mut self,
+        proposed: &mut Option<Waiter<Applied>>,
+        limits: GcLimits,
+        durable: u64,
+        now: Micros,
+    ) {
+        proposed.take_if(|waiter| waiter.try_take().is_some());
+        if proposed.is_some() || !self.log_is_long(limits, durable) {
+            return;
+        }
+        let Some((header, admin)) = self.log_gc(limits, durable) else { return };
+        let (callback, waiter) = callback();
+        let request = crate::cmd::admin_request(header, admin);
+        let deadline = now.saturating_add(10_000_000);
+        if self.propose(Write { request, callback, deadline }).is_ok() {
+            *proposed = Some(waiter);
+        }
+    }
+
     /// Returns true if this peer leads and its log is too long. Only entries up to `durable` count:
     /// their effect is durable in the data engine.
     pub fn log_is_long(&self, limits: GcLimits, durable: u64) -> bool {

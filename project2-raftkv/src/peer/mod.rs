@@ -54,6 +54,7 @@ use crate::apply::Applied;
 use crate::callback::Callback;
 use crate::error::Refusal;
 use crate::node::{NodeStatus, RaftNode};
+use crate::observer::PeerView;
 use crate::storage::RegionReader;
 
 /// The maximum number of remembered non-members. They are only hints: if there are too many, all
@@ -202,6 +203,28 @@ impl<N: RaftNode> Peer<N> {
     /// Returns the number of waiting writes and reads.
     pub fn waiting(&self) -> usize {
         self.proposals.len() + self.reads.len()
+    }
+
+    /// Returns true if any read is waiting.
+    pub fn has_readers(&self) -> bool {
+        self.reads.len() > 0
+    }
+
+    /// Returns the state for observers, or `None` if it equals the one that they were `told`.
+    pub fn changed_view(&self, told: Option<&PeerView>) -> Option<PeerView> {
+        let status = self.status();
+        let (leader, is_leader, term) = (self.certain_leader(), status.is_leader(), status.term);
+        let same = told.is_some_and(|told| {
+            (told.leader, told.is_leader, told.term) == (leader, is_leader, term)
+                && told.region == *self.region()
+        });
+        (!same).then(|| PeerView {
+            region: self.region().clone(),
+            me: self.me,
+            leader,
+            is_leader,
+            term,
+        })
     }
 
     /// Returns the leader, if this peer is certain of it: itself, or a leader that it has heard

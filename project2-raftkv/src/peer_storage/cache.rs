@@ -24,7 +24,7 @@ pub struct EntryCache {
 }
 
 fn weight(entry: &Entry) -> usize {
-    entry.data.len() + entry.context.len() + 64
+    entry.data.len() + entry.context.len() + size_of::<Entry>()
 }
 
 impl EntryCache {
@@ -74,6 +74,9 @@ impl EntryCache {
         let last = durable.min(self.handed_out);
         while self.bytes > limit && self.first_index().is_some_and(|first| first <= last) {
             self.bytes -= self.entries.pop_front().as_ref().map_or(0, weight);
+        }
+        if self.entries.capacity() > 4 * self.entries.len() {
+            self.entries.shrink_to(2 * self.entries.len());
         }
     }
 

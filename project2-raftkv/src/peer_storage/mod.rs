@@ -150,6 +150,11 @@ impl PeerStorage {
         self.cache.evict(index, ENTRY_CACHE_BYTES);
     }
 
+    /// Evicts entries that were handed out to be applied, until the cache has at most `limit` bytes.
+    pub fn trim_cache(&mut self, limit: usize) {
+        self.cache.evict(u64::MAX, limit);
+    }
+
     /// Moves the start of the log to the entry after this one. The store removes the entries
     /// themselves, when the change is durable in the data engine (R4).
     pub fn compacted(&mut self, truncated: RaftTruncatedState) {

@@ -29,8 +29,25 @@ const JOURNAL: &str = "raft.wal";
 /// The length of the log's journal in bytes.
 const JOURNAL_BYTES: usize = 16 << 20;
 
-/// Memory for cached pages of the log, in bytes.
-const LOG_CACHE: usize = 16 << 20;
+/// The shares of a store's memory for caches, in bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MemoryBudget {
+    /// Pages of the data.
+    pub data_pages: usize,
+    /// Pages of the log, which are read only for followers that are far behind.
+    pub log_pages: usize,
+    /// The newest entries of all regions.
+    pub entries: usize,
+}
+
+impl MemoryBudget {
+    /// Divides this many bytes among the caches.
+    pub fn of(bytes: usize) -> Self {
+        let (log_pages, entries) = (bytes / 16, bytes / 8);
+        MemoryBudget { data_pages: bytes - log_pages - entries, log_pages, entries }
+    }
+}
 
 /// The data is synced in portions of this many bytes. Otherwise the log would wait for twenty
 /// megabytes of data if both are on the same disk. (Smaller portions slow down the data more than
@@ -51,8 +68,8 @@ fn failed(e: io::Error) -> Error {
     Error::System { doing: "prepare the data directory", what: e.to_string() }
 }
 
-/// Opens the store in `data`, or creates it. `cache_bytes` is the memory for cached pages of the
-/// data. The caller must have locked the directory, and must know that a missing store is a new
+/// Opens the store in `data`, or creates it. `cache_bytes` is its whole [`MemoryBudget`].
+/// The caller must have locked the directory, and must know that a missing store is a new
 /// one; see [`DataDir`](standalone::server::DataDir).
 ///
 /// A new store is created in a directory with another name, which is renamed when it is complete.
@@ -88,9 +105,15 @@ fn open_in<S>(
     cache_bytes: usize,
     store: &impl Fn(&Engine, &Arc<dyn LogStore>) -> Result<S>,
 ) -> Result<Opened<S>> {
-    let options = Options { cache_bytes, portion_bytes: PORTION_BYTES, ..Options::default() };
+    let budget = MemoryBudget::of(cache_bytes);
+    let options = Options {
+        cache_bytes: budget.data_pages,
+        portion_bytes: PORTION_BYTES,
+        ..Options::default()
+    };
     let kv = Engine::open(dir, DATA, &options)?;
-    let options = Options { cfs: vec![CF_DEFAULT], cache_bytes: LOG_CACHE, ..Options::default() };
+    let options =
+        Options { cfs: vec![CF_DEFAULT], cache_bytes: budget.log_pages, ..Options::default() };
     let table = Engine::open(dir, LOG, &options)?;
     // The functions below do not know the path, so add it to their errors.
     let named = |error| match error {

@@ -9,6 +9,7 @@ use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
 
+use super::backlog::Backlog;
 use super::inputs::Input;
 use super::workers::Done;
 use crate::Result;
@@ -49,6 +50,11 @@ pub trait Driven: Send + 'static {
     /// The store is broken, or a worker has ended.
     fn round(&mut self, now: Micros, idle: bool) -> Result<()>;
 
+    /// Returns true if the disk has enough work. The loop then delays inputs that bring more.
+    fn is_behind(&self) -> bool {
+        false
+    }
+
     /// Shuts down the store. All waiting callers get an answer first.
     ///
     /// # Errors
@@ -79,8 +85,7 @@ pub fn runtime() -> Result<Runtime> {
 /// stores and their clients on two cores: a single client lost a tenth of its speed, and 64 clients
 /// lost a sixth of their throughput.
 ///
-/// A round never blocks, except on a full queue of a disk's thread. The loop itself writes only
-/// data that needs no fsync.
+/// A round never waits for a worker. The loop itself writes only data that needs no fsync.
 ///
 /// # Errors
 /// The thread cannot be started.
@@ -116,12 +121,17 @@ async fn run<D: Driven>(
     // The clock is read only here. The store gets the time since the start.
     let began = Instant::now();
     let now = || Micros::try_from(began.elapsed().as_micros()).unwrap_or(Micros::MAX);
+    let mut backlog = Backlog::new();
     loop {
+        let has_work = !backlog.is_empty() && !driven.is_behind();
         // Handle finished work first, because other work may wait for it.
         let mut goes_on = tokio::select! {
             biased;
             Some(done) = dones.recv() => driven.done(done).map(|()| true)?,
-            input = inputs.recv() => take(&mut driven, input.unwrap_or(Input::Stop), now())?,
+            input = inputs.recv() => {
+                take(&mut driven, &mut backlog, input.unwrap_or(Input::Stop), now())?
+            }
+            () = async {}, if has_work => true,
         };
         if shares {
             // Let other tasks add their inputs first, so that one round handles all of them.
@@ -131,10 +141,13 @@ async fn run<D: Driven>(
             if let Ok(done) = dones.try_recv() {
                 driven.done(done)?;
             } else if let Ok(input) = inputs.try_recv() {
-                goes_on &= take(&mut driven, input, now())?;
+                goes_on &= take(&mut driven, &mut backlog, input, now())?;
             } else {
                 break;
             }
+        }
+        for input in backlog.release(driven.is_behind()) {
+            driven.input(input, now())?;
         }
         driven.round(now(), inputs.is_empty() && dones.is_empty())?;
         if !goes_on {
@@ -143,10 +156,17 @@ async fn run<D: Driven>(
     }
 }
 
-fn take<D: Driven>(driven: &mut D, input: Input<D::Word>, now: Micros) -> Result<bool> {
+fn take<D: Driven>(
+    driven: &mut D,
+    backlog: &mut Backlog<D::Word>,
+    input: Input<D::Word>,
+    now: Micros,
+) -> Result<bool> {
     if matches!(input, Input::Stop) {
         return Ok(false);
     }
-    driven.input(input, now)?;
+    if let Some(input) = backlog.filter(input) {
+        driven.input(input, now)?;
+    }
     Ok(true)
 }

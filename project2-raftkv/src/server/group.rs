@@ -3,27 +3,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::mpsc::SyncSender;
 
-use standalone::engine::Engine;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 use super::driver::{Driven, TIMEOUT};
+use super::executor::Executor;
 use super::inputs::{Input, Inputs};
 use super::service::number;
-use super::transport::{Neighbours, Transport};
-use super::workers::{Done, KvWriter};
-use crate::callback::callback;
+use super::transport::Neighbours;
+use super::workers::Done;
+use crate::callback::{Callback, callback};
 use crate::error::Error;
 use crate::peer::Micros;
-use crate::storage::Inbox;
-use crate::store::{Effect, JobDone, LogWrite, RegionJob, Request, answer};
+use crate::store::{Effect, JobDone, RegionJob};
 use crate::{Result, Store};
 
 /// The members' messages about their disks.
 #[derive(Debug)]
 pub(super) enum Word {
+    /// Another store asks whether we accept its disk; see [`Store::meet`].
+    Meet { store: u64, disk: u64, callback: Callback<bool> },
     /// Another store has accepted our disk.
     Accepted(u64),
     /// Another store has seen us with a different disk, and rejects this one.
@@ -62,7 +62,7 @@ impl Neighbours for Members {
             ));
         };
         let (callback, welcome) = callback();
-        self.inputs.send(Request::Meet { store, disk, callback }).await;
+        self.inputs.put(Input::Word(Word::Meet { store, disk, callback })).await;
         match welcome.await {
             Some(true) => Ok(store),
             Some(false) => Err(Status::failed_precondition(format!(
@@ -85,13 +85,7 @@ impl Neighbours for Members {
 /// The store, with its workers and its transport.
 pub(super) struct Driver {
     pub(super) store: Store,
-    pub(super) kv: Engine,
-    pub(super) log: SyncSender<LogWrite>,
-    pub(super) data: KvWriter,
-    pub(super) region: SyncSender<Box<RegionJob>>,
-    /// The number of jobs that the region worker has not finished.
-    pub(super) jobs: usize,
-    pub(super) transport: Transport<Members>,
+    pub(super) executor: Executor<RegionJob, Members>,
     /// All other members, and those of them that have accepted our disk.
     pub(super) others: BTreeSet<u64>,
     pub(super) accepted: BTreeSet<u64>,
@@ -100,6 +94,7 @@ pub(super) struct Driver {
 impl Driver {
     fn word(&mut self, word: Word) -> Result<()> {
         match word {
+            Word::Meet { store, disk, callback } => self.store.meet(store, disk, callback),
             Word::Rejected(why) => return Err(Error::Config(why)),
             Word::Accepted(store) => {
                 self.accepted.insert(store);
@@ -114,20 +109,7 @@ impl Driver {
 
     /// Carries out an effect. Returns true if it was a write of the data and is already complete.
     fn carry_out(&mut self, effect: Effect, idle: bool) -> Result<bool> {
-        let gone = || Error::System { doing: "hand on work", what: "a worker has ended".into() };
-        match effect {
-            Effect::Send(message) => self.transport.send(*message),
-            Effect::WriteLog(write) => self.log.send(write).map_err(|_| gone())?,
-            Effect::WriteKv(write) => return self.data.write(write, idle && self.jobs == 0),
-            Effect::Answer(given) => answer(given, &self.kv)?,
-            Effect::Met(callback, welcome) => callback.complete(welcome),
-            Effect::Region(job) => {
-                self.jobs += 1;
-                self.region.send(job).map_err(|_| gone())?;
-            }
-            Effect::Stream(stream) => self.transport.stream(*stream),
-        }
-        Ok(false)
+        effect.into_action().map_or(Ok(false), |action| self.executor.carry_out(action, idle))
     }
 }
 
@@ -138,9 +120,6 @@ impl Driven for Driver {
     fn input(&mut self, input: Input<Word>, now: Micros) -> Result<()> {
         match input {
             Input::Word(word) => self.word(word),
-            Input::Request(request @ Request::Meet { .. }, _) => {
-                self.store.request(request, now, now)
-            }
             // A disk that was not accepted yet must not send messages or vote. A request is
             // dropped, and its caller gets an unknown outcome.
             _ if !self.store.has_joined() => Ok(()),
@@ -161,13 +140,11 @@ impl Driven for Driver {
     }
 
     fn done(&mut self, done: Done<JobDone>) -> Result<()> {
+        self.executor.done(&done)?;
         match done {
             Done::Log(result) => self.store.log_written(result?),
             Done::Kv(result) => result.and_then(|()| self.store.kv_written()),
-            Done::Job(done) => {
-                self.jobs -= 1;
-                self.store.region_done(done)
-            }
+            Done::Job(done) => self.store.region_done(done),
         }
     }
 
@@ -183,6 +160,10 @@ impl Driven for Driver {
             }
             self.store.kv_written()?;
         }
+    }
+
+    fn is_behind(&self) -> bool {
+        self.store.is_behind() || self.executor.is_behind()
     }
 
     fn close(&mut self) -> Result<()> {

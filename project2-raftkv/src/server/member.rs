@@ -15,12 +15,12 @@ use tokio::task::JoinSet;
 
 use super::disk::{Opened, STORE, draw, open};
 use super::driver::spawn;
+use super::executor::Executor;
 use super::group::{Driver, Members, Word};
 use super::inputs::{Input, Inputs, TICK};
 use super::pd::{Facade, PeerTopology, ViewForwarder};
 use super::service::{StoreService, between_stores};
 use super::transport::Transport;
-use super::workers::{Done, KvWriter, REGION_QUEUE, log_writer, worker};
 use crate::error::Error;
 use crate::store::RegionJob;
 use crate::{RaftStorage, Result, Store, store};
@@ -117,20 +117,9 @@ impl Member {
             // messages.
             transport.way(other);
         }
-        let scanned = kv.clone();
-        let driver = Driver {
-            store,
-            log: log_writer(log, done.clone())?,
-            data: KvWriter::start(kv.clone(), done.clone(), |_, _| ())?,
-            region: worker("region worker", REGION_QUEUE, done, move |job: Box<RegionJob>| {
-                Done::Job(job.run(&scanned))
-            })?,
-            kv,
-            jobs: 0,
-            transport,
-            others,
-            accepted: BTreeSet::new(),
-        };
+        store.commit_lazily();
+        let executor = Executor::start(kv, log, transport, done, RegionJob::run, |_, _| ())?;
+        let driver = Driver { store, executor, others, accepted: BTreeSet::new() };
         let ended = spawn(driver, incoming, dones)?;
 
         let stop = Stop::new();

@@ -8,14 +8,15 @@
 //! ```
 //!
 //! - [`Member`]: one complete member of the group.
-//! - `group`: the parts that belong to a fixed group. It knows the members, checks their disks, and
-//!   carries out the effects of their store.
+//! - `group`: the parts that belong to a fixed group. It knows the members and checks their disks.
 //! - `inputs`: the queue into the loop.
 //! - `driver`: the loop. It takes all waiting inputs, runs one round, and carries out the effects
 //!   in order. It is a thread, or a task if the runtime has only one worker.
+//! - `backlog`: delays new entries while the disk is behind.
+//! - `executor`: passes each action of the pipeline to a worker or to the transport.
 //! - `workers`: the log writer merges all waiting writes into one commit. The kv writer and the
 //!   region worker do one job after the other. If the loop is idle, it does small writes of the
-//!   data itself.
+//!   data itself. The shrinker gives unused disk space back.
 //! - `transport`: two bounded queues and connections for each other store, so that a slow or dead
 //!   store does not delay the others, and heartbeats do not wait behind entries. There is a growing
 //!   pause between attempts to connect. A snapshot has its own stream.
@@ -36,10 +37,12 @@
 //! |---|---|---|
 //! | inputs of the loop | 4096 | clients' calls and other stores' streams wait |
 //! | parts of snapshots among these inputs | 64 | the streams with the parts wait |
-//! | writes for the log writer | 64 | the loop waits for the disk |
+//! | entries in the backlog | 64 MiB | the oldest go to the store |
+//! | writes for the log writer | 64, or 512 KiB | new entries stay in the backlog |
 //! | writes for the kv writer | 1 | never: the store requests one commit at a time |
-//! | data for the next such commit | 64 MiB | the store takes no Ready until it has caught up |
-//! | jobs for the region worker | 64 | the loop waits |
+//! | data for the next such commit | 512 KiB | new entries stay in the backlog |
+//! | the same, if the backlog is full | 64 MiB | the store takes no Ready until it has caught up |
+//! | jobs for the region worker | 64 | the executor keeps them; a region has only a few |
 //! | messages to another store, per connection | 4096 | the message is dropped; Raft repeats what matters |
 //! | frames on the wire, per connection | 16 | the messages wait in the queue above |
 //! | a snapshot to another store | 4 chunks | the reader of the snapshot waits |
@@ -54,9 +57,11 @@
 //! only when all others have accepted the disk. At the first start of a group, this takes a moment.
 //! After the loss of a disk it never happens, and the member stops with an error that explains why.
 
+mod backlog;
 mod disk;
 mod driver;
 mod endpoint;
+mod executor;
 mod frames;
 mod group;
 mod inputs;
@@ -67,9 +72,10 @@ mod service;
 mod transport;
 mod workers;
 
-pub use disk::{Opened, STORE, draw, open};
+pub use disk::{MemoryBudget, Opened, STORE, draw, open};
 pub use driver::{Driven, TIMEOUT, runtime, spawn};
 pub use endpoint::endpoint;
+pub use executor::Executor;
 pub use inputs::{Input, Inputs, TICK};
 pub use member::{Config, Member};
 pub use service::{StoreService, between_stores, number};

@@ -111,6 +111,8 @@ impl Lane {
                 | MessageType::MsgRequestPreVoteResponse
                 | MessageType::MsgTimeoutNow,
             ) => Lane::Leadership,
+            // A request to sleep must not overtake the heartbeat before it.
+            None if message.extra_msg.is_some() => Lane::Leadership,
             _ => Lane::Entries,
         }
     }

@@ -1,11 +1,11 @@
-//! The threads for slow work: the log writer, the kv writer, and the region worker.
+//! The threads for slow work: the log writer, the kv writer, the region worker and the shrinker.
 
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, channel, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use standalone::engine::{Durability, Engine};
+use standalone::engine::{Durability, Engine, WasteCheck};
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::Result;
@@ -25,6 +25,10 @@ const SMALL_BYTES: u64 = 16 << 10;
 
 /// The maximum number of jobs that wait for the region worker.
 pub const REGION_QUEUE: usize = 64;
+
+/// The time between two checks of the files for unused space, and between two steps of a shrink.
+const SHRINK_CHECK: Duration = Duration::from_secs(5);
+const SHRINK_PAUSE: Duration = Duration::from_millis(5);
 
 /// The result of a worker. The queue of results has no bound of its own: there are never more
 /// results than requests, and the queues of requests are bounded. With a bound, a worker could wait
@@ -104,8 +108,9 @@ impl KvWriter {
         took: impl Fn(Duration, Durability) + Send + 'static,
     ) -> Result<Self> {
         let engine = kv.clone();
-        let queue = worker("kv writer", KV_QUEUE, done, move |write: KvWrite| {
+        let queue = worker("kv writer", KV_QUEUE, done, move |mut write: KvWrite| {
             let began = Instant::now();
+            write.batch.simplify();
             let done = write.run(&engine);
             took(began.elapsed(), write.durability);
             Done::Kv(done)
@@ -118,9 +123,10 @@ impl KvWriter {
     ///
     /// # Errors
     /// Any error of the disk, or the writer thread has ended.
-    pub fn write(&self, write: KvWrite, idle: bool) -> Result<bool> {
+    pub fn write(&self, mut write: KvWrite, idle: bool) -> Result<bool> {
         let small = write.durability == Durability::None && write.batch.bytes() <= SMALL_BYTES;
         if idle && small {
+            write.batch.simplify();
             write.run(&self.kv)?;
             return Ok(true);
         }
@@ -151,4 +157,35 @@ pub fn worker<W: Send + 'static, J: Send + 'static>(
         }
     })?;
     Ok(queue)
+}
+
+/// Starts the thread that shrinks the files of the data and the log. It ends when the result is
+/// dropped.
+pub(super) fn shrinker<J: Send + 'static>(
+    kv: Engine,
+    log: Arc<dyn LogStore>,
+    done: UnboundedSender<Done<J>>,
+) -> Result<Sender<()>> {
+    let (alive, dropped) = channel();
+    spawn("shrinker", move || {
+        let sleep = |time| dropped.recv_timeout(time) == Err(RecvTimeoutError::Timeout);
+        let shrink = |file: &str, engine: &Engine, check: &mut WasteCheck| {
+            let result = check.should_shrink(engine).and_then(|wasteful| {
+                if wasteful { engine.shrink(|| sleep(SHRINK_PAUSE)) } else { Ok(()) }
+            });
+            if let Err(error) = result {
+                tracing::warn!(file, %error, "could not shrink a file: will try again");
+            }
+        };
+        let (mut kv_check, mut log_check) = (WasteCheck::default(), WasteCheck::default());
+        while sleep(SHRINK_CHECK) {
+            match log.reclaim() {
+                Ok(Some(table)) => shrink("raft.redb", &table, &mut log_check),
+                Ok(None) => {}
+                Err(error) => return drop(done.send(Done::Log(Err(error)))),
+            }
+            shrink("kv.redb", &kv, &mut kv_check);
+        }
+    })?;
+    Ok(alive)
 }

@@ -43,15 +43,14 @@ pub use source::{Parts, SnapSource};
 /// The format of our snapshots. A receiver refuses other formats.
 pub const VERSION: u64 = 1;
 
-/// Decides whether a snapshot can be received and installed now. It is asked for each part. Here
-/// there is only one region, which is always accepted. A store with many regions refuses a snapshot
-/// that overlaps another region.
+/// Decides whether a snapshot can be received and installed now. No store uses this trait.
+#[deprecated(since = "0.1.2", note = "each store decides this itself")]
 pub trait SnapGate: Send {
     /// Decides whether the snapshot's region can be placed on this store.
     fn admit(&mut self, region: &Region, label: &eraftpb::SnapshotMetadata) -> Admission;
 }
 
-/// The decision of a [`SnapGate`].
+/// A store's decision about a snapshot that arrives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Admission {
     /// Receive the snapshot.
@@ -64,6 +63,7 @@ pub enum Admission {
 #[derive(Debug, Clone, Copy)]
 pub struct OneRegion(pub u64);
 
+#[allow(deprecated, reason = "the trait stays available")]
 impl SnapGate for OneRegion {
     fn admit(&mut self, region: &Region, _: &eraftpb::SnapshotMetadata) -> Admission {
         if region.id == self.0 { Admission::Now } else { Admission::Later }

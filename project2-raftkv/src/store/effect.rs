@@ -1,33 +1,15 @@
-//! The effects of a store, in the order in which they must be carried out.
-//!
-//! A store makes decisions, and its driver carries them out. The driver gets a list of [`Effect`]s,
-//! and their order matters: an effect may depend on all effects before it. If one fails, the ones
-//! after it must not be carried out.
-//!
-//! | effect | carried out by | reported with |
-//! |---|---|---|
-//! | `Send` | the transport | (`unreachable`) |
-//! | `WriteLog` | the log writer, in order | `log_written` |
-//! | `WriteKv` | the kv writer, one at a time | `kv_written` |
-//! | `Answer`, `Met` | the driver itself, before the next effect | |
-//! | `Region` | the region worker, in order | `region_done` |
-//! | `Stream` | the transport, on a separate connection | `snapshot_sent` |
-//!
-//! If an effect depends on work in another thread, the store returns it only after this work was
-//! reported. So a driver cannot break the rule that a reader sees all writes that were answered
-//! before it.
+//! The effects of a store with one peer: the pipeline's [`Action`]s, and answers about disks.
 
 use std::sync::Arc;
 
 use proto::raft_serverpb::RaftMessage;
-use standalone::engine::{Durability, Engine, WriteBatch};
+use standalone::engine::Engine;
 
+use crate::Result;
 use crate::callback::Callback;
-use crate::log_store::LogBatch;
 use crate::peer::Answer;
+use crate::pipeline::{Action, KvWrite, LogWrite, SnapStream};
 use crate::snapshot::{Install, SnapSource};
-use crate::storage::RegionReader;
-use crate::{Refusal, Result};
 
 /// Work for the driver.
 #[derive(Debug)]
@@ -40,7 +22,7 @@ pub enum Effect {
     /// Commit this to the data. Then call [`kv_written`](super::Store::kv_written). The store
     /// requests no other `WriteKv` before that.
     WriteKv(KvWrite),
-    /// Send this answer now, with [`answer`].
+    /// Send this answer now, with [`answer`](super::answer).
     Answer(Answer),
     /// Complete the callback of another store's question about its disk.
     Met(Callback<bool>, bool),
@@ -52,31 +34,33 @@ pub enum Effect {
     Stream(Box<SnapStream>),
 }
 
-/// One commit of the log.
-#[derive(Debug)]
-pub struct LogWrite {
-    /// The number of the write. It increases with each write.
-    pub id: u64,
-    /// The changes.
-    pub batch: LogBatch,
+impl Effect {
+    /// Returns the action for the driver. [`Effect::Met`] needs none, and is completed here.
+    pub fn into_action(self) -> Option<Action<RegionJob>> {
+        Some(match self {
+            Effect::Send(message) => Action::Send(message),
+            Effect::WriteLog(write) => Action::WriteLog(write),
+            Effect::WriteKv(write) => Action::WriteKv(write),
+            Effect::Answer(answer) => Action::Answer(answer),
+            Effect::Region(job) => Action::Job(job),
+            Effect::Stream(stream) => Action::Stream(stream),
+            Effect::Met(callback, welcome) => {
+                callback.complete(welcome);
+                return None;
+            }
+        })
+    }
 }
 
-/// One commit of the data.
-#[derive(Debug)]
-pub struct KvWrite {
-    /// The changes.
-    pub batch: WriteBatch,
-    /// `Immediate` if the commit must be durable when it returns.
-    pub durability: Durability,
+impl From<LogWrite> for Effect {
+    fn from(write: LogWrite) -> Self {
+        Effect::WriteLog(write)
+    }
 }
 
-impl KvWrite {
-    /// Commits the changes.
-    ///
-    /// # Errors
-    /// Any error of the disk. The store must then stop.
-    pub fn run(&self, kv: &Engine) -> Result<()> {
-        Ok(kv.write(&self.batch, self.durability)?)
+impl From<KvWrite> for Effect {
+    fn from(write: KvWrite) -> Self {
+        Effect::WriteKv(write)
     }
 }
 
@@ -113,40 +97,4 @@ impl RegionJob {
             RegionJob::Install(install) => JobDone::Installed(install.run(kv)),
         }
     }
-}
-
-/// An outgoing snapshot.
-#[derive(Debug, Clone)]
-pub struct SnapStream {
-    /// `MsgSnapshot` in its envelope, which has the receiver and the label.
-    pub message: RaftMessage,
-    /// The snapshot with its parts.
-    pub source: Arc<SnapSource>,
-}
-
-impl SnapStream {
-    /// Returns the id of the receiving store.
-    pub fn to_store(&self) -> u64 {
-        self.message.to_peer.map_or(0, |peer| peer.store_id)
-    }
-}
-
-/// Sends an answer. Readers get the data as it is now, so call this in the order of the effects.
-///
-/// # Errors
-/// Any error of the disk. The callers then get an unknown outcome.
-pub fn answer(answer: Answer, kv: &Engine) -> Result<()> {
-    match answer {
-        Answer::Write(callback, answer) => callback.complete(answer),
-        Answer::NoRead(callback, refusal) => callback.complete(Err(refusal)),
-        Answer::Grant(callbacks, grant) => {
-            // All callers share one view, because all of them asked before it was opened.
-            let view = Arc::new(kv.snapshot()?);
-            for callback in callbacks {
-                let reader = RegionReader::new(view.clone(), grant.region.clone(), grant.term);
-                callback.complete(Ok::<_, Refusal>(reader));
-            }
-        }
-    }
-    Ok(())
 }

@@ -5,6 +5,13 @@ use crate::peer::{GcLimits, Micros};
 /// The size of the durable entries that a peer keeps in memory for its followers, in bytes.
 pub const ENTRY_CACHE_BYTES: usize = 8 << 20;
 
+/// The amount of data that should wait for one of the two files, in bytes. From here on, the server
+/// delays new entries.
+pub const BEHIND_BYTES: u64 = 512 << 10;
+
+/// The same limit as a number of writes to the data. Even a small write may change a whole page.
+pub const BEHIND_WRITES: usize = 16 << 10;
+
 /// The amount of data that can wait for the next commit, in bytes, while another commit is running.
 /// Above this, the store takes no Ready until its disk has caught up. Other stores then see a slow
 /// store.
@@ -74,7 +81,7 @@ impl Config {
             raft,
             gc: GcLimits { entries: 50_000, bytes: 64 << 20 },
             flush_every: 1_000_000,
-            flush_bytes: 32 << 20,
+            flush_bytes: 4 << 20,
             part_bytes: 256 << 10,
             install_at_once: 8 << 20,
             snapshot_patience: 200,

@@ -23,20 +23,13 @@
 //! The store has no thread, no socket and no clock. The server's driver and the simulator's adapter
 //! only pass events to it, and carry out its effects in order.
 //!
-//! Project 3 replaces this loop by one for many peers. The parts below it (peers, apply, snapshots)
-//! stay.
+//! Project 3 replaces this loop by one for many peers. The parts below it (the [`pipeline`], peers,
+//! apply, snapshots) stay.
 //!
 //! # Invariants
 //!
 //! - `durable_applied <= applied`. `durable_applied` is the last entry whose effect is durable in
 //!   the data engine. The log is never truncated after it.
-//! - Log writes are reported in the order in which they were requested.
-//! - A reader is granted only when its data is committed. A writer is answered earlier, when its
-//!   entry is applied into the next batch. A majority has the entry, so no crash can undo it, and
-//!   every reader waits for the commit. So a sync of the data, which takes as long as hundreds of
-//!   writes, delays readers but few writers. The exceptions are writes that are applied together
-//!   with a truncation of the log, or after it and before its commit. They wait for the commit,
-//!   like the proposer of the truncation.
 //! - After an error, no further effect may be carried out. Drop the store, and open it again from
 //!   the durable data.
 
@@ -46,54 +39,36 @@ mod open;
 pub mod retry_queue;
 mod rounds;
 mod snapshots;
-mod unsynced;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use proto::raft_serverpb::RaftMessage;
 use standalone::engine::{CF_DEFAULT, WriteBatch};
 
-pub use effect::{Effect, JobDone, KvWrite, LogWrite, RegionJob, SnapStream, answer};
+pub use crate::pipeline::{KvWrite, LogWrite, SnapStream, Unsynced, answer};
+pub use effect::{Effect, JobDone, RegionJob};
 pub use limits::Config;
 pub use open::group_id;
 pub use retry_queue::Request;
-pub use unsynced::Unsynced;
 
-use crate::apply::{AdminExec, Applied, Apply, ApplyResult, CompactLog, Compacted};
-use crate::callback::{Callback, Waiter, callback};
+use crate::apply::{AdminExec, Applied, Apply, CompactLog, Compacted};
+use crate::callback::{Callback, Waiter};
 use crate::node::Node;
 use crate::observer::{PeerObserver, PeerView};
-use crate::peer::{Answer, Micros, Peer, Read, Round, Write};
-use crate::snapshot::SnapGate;
+use crate::peer::{Micros, Peer, Read, Round, Write};
+use crate::pipeline::{self, LogWrites, Pipeline};
 use crate::{Refusal, Result, keys, region};
 
 use retry_queue::{Held, RetryQueue};
 
-/// A requested log write, with the Ready that it makes durable.
-struct Writing {
-    id: u64,
-    ready: Option<u64>,
-}
-
-/// Work that depends on a commit of the data.
-#[derive(Default)]
-struct Resting {
-    /// The results of the applied entries in this commit.
-    applied: Vec<ApplyResult<Compacted>>,
-    /// Effects that must wait until the commit is durable.
-    effects: Vec<Effect>,
-    /// The last applied index in this commit.
-    upto: u64,
-    /// True if the commit is synced.
-    synced: bool,
-}
+/// Work that waits for a commit of the data. Its jobs are the effects that must wait.
+type Resting = pipeline::Resting<Compacted, Effect>;
 
 /// A store. The module's documentation explains it.
 pub struct Store {
     config: Config,
     peer: Peer<Node>,
     apply: Apply<CompactLog>,
-    gate: Box<dyn SnapGate>,
     observers: Vec<Box<dyn PeerObserver>>,
     told: Option<PeerView>,
     retries: RetryQueue,
@@ -102,16 +77,13 @@ pub struct Store {
     /// The changes for the next commit of the data, and the work that depends on it.
     data: WriteBatch,
     resting: Resting,
-    /// The number of apply results whose writers have no answer yet. The writers of later results
-    /// must wait for them.
-    unanswered: usize,
     /// The work that depends on the running commit.
     committing: Option<Resting>,
     outbox: Vec<Effect>,
     began: Micros,
     now: Micros,
-    writing: VecDeque<Writing>,
-    next_write: u64,
+    writing: LogWrites<Effect>,
+    lazy: bool,
     unsynced: Unsynced,
     durable_applied: u64,
     /// The log can be truncated at this index when the data is synced.
@@ -155,7 +127,13 @@ impl Store {
         self.set_now(now);
         self.peer.tick(self.now, &mut self.round)?;
         self.tick_transfers();
-        self.cut_the_log();
+        self.peer.truncate_log(
+            &mut self.gc_proposed,
+            self.config.gc,
+            self.durable_applied,
+            self.now,
+        );
+        self.resting.needed = true;
         Ok(())
     }
 
@@ -183,6 +161,7 @@ impl Store {
         let held = match request {
             Request::Write(request, callback) => Held::Write(Write { request, callback, deadline }),
             Request::Read(header, callback) => Held::Read(Read { header, callback, deadline }),
+            #[allow(deprecated, reason = "older drivers still send it")]
             Request::Meet { store, disk, callback } => {
                 self.meet(store, disk, callback);
                 return Ok(());
@@ -242,16 +221,7 @@ impl Store {
     }
 
     fn refuse(&mut self, why: Refusal, request: Held) {
-        let answer = match request {
-            Held::Write(write) => {
-                let header = write.request.header.unwrap_or_default();
-                Answer::Write(write.callback, Err(retry_queue::at_last(why, header.region_id)))
-            }
-            Held::Read(read) => {
-                Answer::NoRead(read.callback, retry_queue::at_last(why, read.header.region_id))
-            }
-        };
-        self.round.answers.push(answer);
+        self.round.answers.push(request.refuse(why));
     }
 
     /// Checks the disk of another store. Only the first known disk of a store is accepted. A store
@@ -265,7 +235,7 @@ impl Store {
             self.data.put(CF_DEFAULT, keys::known_disk_key(store), disk.to_be_bytes());
             self.known_disks.insert(store, disk);
             // The disk must be remembered durably before the other store gets its answer.
-            self.resting.effects.push(Effect::Met(callback, welcome));
+            self.resting.jobs.push(Effect::Met(callback, welcome));
             self.resting.synced = true;
         } else {
             self.outbox.push(Effect::Met(callback, welcome));
@@ -273,8 +243,8 @@ impl Store {
     }
 
     /// Returns true if all other members have accepted this disk at some time. Before that, it may
-    /// be a new disk under an old id. The driver must then pass only [`Request::Meet`] to the
-    /// store. Otherwise a candidate could get a second vote of this member in one term.
+    /// be a new disk under an old id. The driver must then call only [`Store::meet`].
+    /// Otherwise a candidate could get a second vote of this member in one term.
     pub fn has_joined(&self) -> bool {
         self.joined || self.config.members.len() == 1
     }
@@ -291,13 +261,8 @@ impl Store {
     /// # Errors
     /// The store is broken.
     pub fn log_written(&mut self, id: u64) -> Result<()> {
-        while let Some(first) = self.writing.front()
-            && first.id <= id
-            && let Some(written) = self.writing.pop_front()
-        {
-            if let Some(ready) = written.ready {
-                self.peer.on_persisted(ready, &mut self.round)?;
-            }
+        for (_, _, ready) in self.pipeline().log_written(id) {
+            self.peer.on_persisted(ready, &mut self.round)?;
         }
         Ok(())
     }
@@ -310,24 +275,19 @@ impl Store {
         Ok(self.peer.node_mut().campaign()?)
     }
 
-    /// Proposes to truncate the log, if it is long and no such proposal is waiting.
-    fn cut_the_log(&mut self) {
-        if self.gc_proposed.as_mut().is_some_and(|proposed| proposed.try_take().is_none()) {
-            return;
-        }
-        self.gc_proposed = None;
-        if !self.peer.log_is_long(self.config.gc, self.durable_applied) {
-            return;
-        }
-        let Some((header, admin)) = self.peer.log_gc(self.config.gc, self.durable_applied) else {
-            return;
-        };
-        let (callback, waiter) = callback();
-        let request = crate::cmd::admin_request(header, admin);
-        let deadline = self.now.saturating_add(10_000_000);
-        if self.peer.propose(Write { request, callback, deadline }).is_ok() {
-            self.gc_proposed = Some(waiter);
-        }
+    /// Postpones small commits of the data until the next tick, unless some work needs them.
+    pub fn commit_lazily(&mut self) {
+        self.lazy = true;
+    }
+
+    /// Returns true if the driver should delay new entries until the next commit of the data.
+    pub fn is_behind(&self) -> bool {
+        pipeline::is_behind(&self.data)
+    }
+
+    fn pipeline(&mut self) -> Pipeline<'_, Compacted, Effect, Effect> {
+        let Self { writing, data, resting, committing, unsynced, outbox, lazy, now, .. } = self;
+        Pipeline { writing, data, resting, committing, unsynced, outbox, lazy: *lazy, now: *now }
     }
 
     /// Closes the store. The returned effects answer all waiting callers.

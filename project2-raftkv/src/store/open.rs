@@ -16,8 +16,9 @@ use crate::log_store::LogStore;
 use crate::node::Node;
 use crate::peer::{Micros, Peer, Round};
 use crate::peer_storage::{self, INIT_INDEX, Opened, load, load_region};
+use crate::pipeline::LogWrites;
 use crate::region::{FIRST_REGION, first_region};
-use crate::snapshot::{self, OneRegion};
+use crate::snapshot;
 use crate::{Result, keys};
 
 impl Store {
@@ -60,9 +61,8 @@ impl Store {
         let node = Node::new(raft, storage)?;
         let unsynced = Unsynced::new(config.store_id, config.flush_every, config.flush_bytes);
         Ok(Store {
-            peer: Peer::new(node, me, applied, hint_ticks),
+            peer: Peer::new(node, me, applied, hint_ticks).with_log_bytes(log.size(FIRST_REGION)?),
             apply: Apply::new(region, apply_state, CompactLog),
-            gate: Box::new(OneRegion(FIRST_REGION)),
             config,
             observers: Vec::new(),
             told: None,
@@ -70,13 +70,12 @@ impl Store {
             round: Round::default(),
             data: WriteBatch::new(),
             resting: super::Resting::default(),
-            unanswered: 0,
             committing: None,
             outbox: Vec::new(),
             began: now,
             now,
-            writing: std::collections::VecDeque::new(),
-            next_write: 0,
+            writing: LogWrites::default(),
+            lazy: false,
             unsynced,
             durable_applied: applied,
             // Repeat the removal of old log entries, which may not have been completed before the

@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 
 use crate::callback::Callback;
 use crate::error::Refusal;
-use crate::peer::{Micros, Read, ReadCallback, Write, WriteCallback};
+use crate::peer::{Answer, Micros, Read, ReadCallback, Write, WriteCallback};
 use crate::region;
 use proto::raft_cmdpb::{RaftCmdRequest, RaftRequestHeader};
 
@@ -27,6 +27,7 @@ pub enum Request {
     Read(RaftRequestHeader, ReadCallback),
     /// A question from another store: is `disk` the known disk of that store? See
     /// [`Store::meet`](super::Store::meet).
+    #[deprecated(since = "0.1.2", note = "call `Store::meet`")]
     Meet {
         /// The other store.
         store: u64,
@@ -44,6 +45,19 @@ pub enum Held {
     Write(Write),
     /// A read.
     Read(Read),
+}
+
+impl Held {
+    /// Returns the answer that refuses this request.
+    pub fn refuse(self, why: Refusal) -> Answer {
+        match self {
+            Held::Write(write) => {
+                let region = write.request.header.unwrap_or_default().region_id;
+                Answer::Write(write.callback, Err(at_last(why, region)))
+            }
+            Held::Read(read) => Answer::NoRead(read.callback, at_last(why, read.header.region_id)),
+        }
+    }
 }
 
 /// The held requests, the oldest first.

@@ -3,14 +3,18 @@
 use std::mem;
 
 use proto::eraftpb::MessageType;
+#[allow(unused_imports, reason = "for solutions that build the commit themselves")]
 use standalone::engine::{Durability, WriteBatch};
 
 use super::limits::GATHERED_BYTES;
-use super::{Effect, KvWrite, LogWrite, Store, Writing};
+#[allow(unused_imports, reason = "for solutions that build the commit themselves")]
+use super::{Effect, KvWrite, Store};
 use crate::Result;
 use crate::apply::Compacted;
 use crate::log_store::{LogBatch, LogOp};
-use crate::observer::PeerView;
+
+/// The life of the only peer, which is never replaced.
+const LIFE: u64 = 0;
 
 impl Store {
     /// Runs a round. Call it after events were reported. Carry out all effects in their order,
@@ -27,7 +31,7 @@ impl Store {
                 break;
             }
         }
-        self.resting.upto = self.apply.state().applied_index;
+        self.resting.needed |= self.peer.has_readers() || self.round.restore.is_some();
         // Snapshots are built and installed after all other work of the round.
         let (restore, build) = (self.round.restore.take(), mem::take(&mut self.round.build));
         self.seal();
@@ -41,20 +45,13 @@ impl Store {
         self.committing.is_some() && self.data.bytes() >= GATHERED_BYTES
     }
 
-    /// Applies the entries from consensus, into the round's only batch of data. Writers need not
-    /// wait for its commit; see [`Peer::answer`](crate::peer::Peer::answer). The proposer of an
-    /// admin command is answered only after the peer has changed. Entries after it in the log are
-    /// answered then or later.
+    /// Applies the entries from consensus, into the batch for the next commit of the data.
     fn apply_committed(&mut self) -> Result<()> {
         for task in mem::take(&mut self.round.apply) {
-            let mut result = self.apply.apply(task, &mut self.data)?;
-            if result.outcomes.is_empty() && self.unanswered == 0 {
-                self.peer.answer(mem::take(&mut result.entries), &mut self.round);
-            } else {
-                self.unanswered += 1;
-            }
+            let result = self.apply.apply(task, &mut self.data)?;
             self.unsynced.add(result.written, self.now);
-            self.resting.applied.push(result);
+            let answers = self.resting.add(self.committing.as_ref(), LIFE, result);
+            self.peer.answer(answers, &mut self.round);
         }
         Ok(())
     }
@@ -66,34 +63,23 @@ impl Store {
     /// The store is broken.
     pub fn kv_written(&mut self) -> Result<()> {
         let Some(done) = self.committing.take() else { return Ok(()) };
-        for result in done.applied {
+        for (_, _, result) in done.applied {
             for observer in &mut self.observers {
                 observer.applied(result.region, result.applied_index, result.written);
             }
-            self.unanswered -= usize::from(!result.entries.is_empty());
             for Compacted(truncated) in self.peer.on_applied(result, &mut self.round) {
                 self.peer.on_compacted(truncated);
                 self.gc_waits = Some(truncated.index);
             }
         }
-        self.answer_writers();
-        self.outbox.extend(done.effects);
+        for (_, _, answers) in self.resting.release() {
+            self.peer.answer(answers, &mut self.round);
+        }
+        self.pipeline().start(done.jobs);
         if done.synced {
-            self.on_synced(done.upto);
+            self.on_synced(self.peer.applied());
         }
         Ok(())
-    }
-
-    /// Answers the writers whose entries were applied after the completed commit, up to the next
-    /// admin command. All earlier writers have their answers, so these need not wait for their own
-    /// commit.
-    fn answer_writers(&mut self) {
-        let writes =
-            self.resting.applied.iter_mut().take_while(|result| result.outcomes.is_empty());
-        for result in writes.filter(|result| !result.entries.is_empty()) {
-            self.unanswered -= 1;
-            self.peer.answer(mem::take(&mut result.entries), &mut self.round);
-        }
     }
 
     /// Turns the round's work into effects.
@@ -130,47 +116,29 @@ impl Store {
 
     /// Requests a commit of the log that makes this Ready durable.
     pub(super) fn write_log(&mut self, batch: LogBatch, ready: Option<u64>) {
-        if batch.is_empty() {
-            return;
-        }
-        self.next_write += 1;
-        let id = self.next_write;
-        self.writing.push_back(Writing { id, ready });
-        self.outbox.push(Effect::WriteLog(LogWrite { id, batch }));
+        let ready = ready.map(|number| (self.peer.region().id, LIFE, number));
+        self.pipeline().write_log(batch, Vec::from_iter(ready));
     }
 
     /// Requests a commit of the collected data, unless another commit is running.
     ///
-    /// You will need `self.data`, `self.resting` and [`Apply::save`](crate::apply::Apply::save).
-    /// The commit is synced if `self.flush_is_due` says so (R5), or if `resting.synced` is already
-    /// set. A synced commit must not be empty, so save the apply state if there is no other data.
-    /// Without a sync, an empty batch needs no commit. The work in `self.resting` then moves to
-    /// `self.committing`, and [`kv_written`](Self::kv_written) completes it.
+    /// `self.committing` shows whether one is running. The commit must be synced if
+    /// `self.flush_is_due` says so (R5), or if `self.resting.synced` is already set. The pipeline
+    /// syncs it if that flag is set. An empty commit syncs nothing, so save the apply state if a
+    /// sync is needed and there is no other data.
     ///
-    /// `self.unsynced` measures the data since the last sync. Add at least one byte for each
-    /// commit, and clear it with a sync.
+    /// You will need `self.data`, [`Apply::save`](crate::apply::Apply::save) and
+    /// `self.pipeline().commit()`. [`kv_written`](Self::kv_written) completes the commit.
     fn commit_data(&mut self) {
         // BEGIN SOLUTION 2B.round
         if self.committing.is_some() {
             return;
         }
-        let mut resting = mem::take(&mut self.resting);
-        resting.synced |= self.flush_is_due();
-        let mut batch = mem::replace(&mut self.data, WriteBatch::new());
-        if resting.synced && batch.is_empty() {
-            self.apply.save(&mut batch);
+        self.resting.synced |= self.flush_is_due();
+        if self.resting.synced && self.data.is_empty() {
+            self.apply.save(&mut self.data);
         }
-        if batch.is_empty() {
-            return;
-        }
-        // Even a small commit writes a page or two.
-        self.unsynced.add(1, self.now);
-        if resting.synced {
-            self.unsynced.clear();
-        }
-        let durability = if resting.synced { Durability::Immediate } else { Durability::None };
-        self.committing = Some(resting);
-        self.outbox.push(Effect::WriteKv(KvWrite { batch, durability }));
+        self.pipeline().commit();
         // END SOLUTION
     }
 
@@ -185,7 +153,7 @@ impl Store {
         }
     }
 
-    /// Returns true if a sync is due (R5): after a second, after 32 MiB, or when the log waits to
+    /// Returns true if a sync is due (R5): after a second, after 4 MiB, or when the log waits to
     /// be truncated. Never syncs while a snapshot replaces the data, because the installation has
     /// its own commits.
     fn flush_is_due(&self) -> bool {
@@ -199,17 +167,7 @@ impl Store {
         if self.observers.is_empty() {
             return;
         }
-        let status = self.peer.status();
-        let view = PeerView {
-            region: self.peer.region().clone(),
-            me: self.peer.me(),
-            leader: self.peer.certain_leader(),
-            is_leader: status.is_leader(),
-            term: status.term,
-        };
-        if self.told.as_ref() == Some(&view) {
-            return;
-        }
+        let Some(view) = self.peer.changed_view(self.told.as_ref()) else { return };
         for observer in &mut self.observers {
             observer.changed(&view);
         }

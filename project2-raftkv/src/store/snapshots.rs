@@ -12,7 +12,7 @@ use super::{Effect, JobDone, RegionJob, SnapStream, Store};
 use crate::log_store::LogBatch;
 use crate::node::RaftNode as _;
 use crate::peer::Restore;
-use crate::snapshot::{Admission, Incoming, Install, Received, label};
+use crate::snapshot::{Incoming, Install, Received, label};
 use crate::{Result, keys};
 
 /// The snapshots in transfer.
@@ -53,7 +53,7 @@ impl Store {
             let first = part.get(..4) == Some(&[0; 4]);
             return if first { self.peer.step_snapshot(message) } else { Ok(()) };
         }
-        if region.id != message.region_id || self.gate.admit(&region, &metadata) != Admission::Now {
+        if region.id != message.region_id || region.id != self.peer.region().id {
             return Ok(());
         }
         let at = (metadata.index, metadata.term);

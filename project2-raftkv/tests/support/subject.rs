@@ -1,6 +1,5 @@
 //! The subject of the world tests: one run of one store.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,28 +7,22 @@ use prost::Message as _;
 use proto::raft_serverpb::{RaftMessage, SnapshotChunk};
 use raftkv::log_store::{LogStore, RedbLog, WalLog};
 use raftkv::peer::GcLimits;
-use raftkv::store::{Config, Effect as Wanted, KvWrite, LogWrite, RegionJob, SnapStream, answer};
+use raftkv::pipeline::Action;
+use raftkv::store::{Config, Effect as Wanted, RegionJob};
 use raftkv::{Error, Result, Store};
 use raftkv_suite::config::StoreConfig;
 use redb::StorageBackend as _;
-use sim::cluster::protocol::{Channel, Cluster, Effect, Event, Input, Lane, Micros, Open, Status};
+use sim::cluster::protocol::{Channel, Cluster, Effect, Event, Input, Micros, Open, Status};
 use sim::cluster::recorder::Recorder;
 use sim::seam::Subject;
 use standalone::engine::{CF_DEFAULT, Engine, Options};
 
 use super::calls::Calls;
+use super::jobs::{Jobs, Ran};
 use super::look::inspect;
 
 /// A small size, so that the journal is often full.
 const JOURNAL_BYTES: usize = 4 << 10;
-
-/// Work that waits until the world runs it.
-enum Job {
-    Log(LogWrite),
-    Kv(KvWrite),
-    Region(Box<RegionJob>),
-    Stream(Box<SnapStream>),
-}
 
 /// One run of a store, from its `Open` on.
 #[derive(Default)]
@@ -42,10 +35,8 @@ pub struct Life {
 struct Running {
     store: Store,
     kv: Engine,
-    log: Arc<dyn LogStore>,
     calls: Calls,
-    jobs: BTreeMap<u64, Job>,
-    next_job: u64,
+    jobs: Jobs<RegionJob>,
     recorder: Recorder,
 }
 
@@ -143,8 +134,8 @@ impl Running {
         let store = Store::open(kv.clone(), log.clone(), config(open), now)?;
         let failed = |e: std::io::Error| Error::System { doing: "start", what: e.to_string() };
         note_whole(&recorder).map_err(failed)?;
-        let (calls, jobs) = (Calls::new(open.seed), BTreeMap::new());
-        Ok(Running { store, kv, log, calls, jobs, next_job: 0, recorder })
+        let (calls, jobs) = (Calls::new(open.seed), Jobs::new(kv.clone(), log, recorder.clone()));
+        Ok(Running { store, kv, calls, jobs, recorder })
     }
 
     fn handle(&mut self, event: Event, now: Micros) -> Result<()> {
@@ -192,28 +183,11 @@ impl Running {
     }
 
     fn job(&mut self, id: u64) -> Result<()> {
-        match self.jobs.remove(&id) {
-            Some(Job::Log(write)) => {
-                self.log.commit(&write.batch)?;
-                self.store.log_written(write.id)
-            }
-            Some(Job::Kv(write)) => {
-                write.run(&self.kv)?;
-                self.store.kv_written()
-            }
-            Some(Job::Region(job)) => self.store.region_done(job.run(&self.kv)),
-            Some(Job::Stream(stream)) => {
-                let to = stream.to_store();
-                let mut parts = stream.source.parts();
-                while let Some(part) = parts.next_part()? {
-                    let message = Some(stream.message.clone());
-                    let chunk = SnapshotChunk { message, data: part.encode().into() };
-                    let bytes = chunk.encode_to_vec().into();
-                    self.recorder.note(Effect::Send { to, channel: Channel::Snapshot, bytes });
-                }
-                Ok(())
-            }
-            None => Ok(()),
+        match self.jobs.run(id)? {
+            Ran::Log(id) => self.store.log_written(id),
+            Ran::Kv => self.store.kv_written(),
+            Ran::Job(job) => self.store.region_done(job.run(&self.kv)),
+            Ran::Nothing => Ok(()),
         }
     }
 
@@ -236,32 +210,15 @@ impl Running {
     }
 
     fn carry_out(&mut self, effect: Wanted) -> Result<()> {
-        match effect {
-            Wanted::Send(message) => {
-                let to = message.to_peer.map_or(0, |peer| peer.store_id);
-                let bytes = message.encode_to_vec().into();
-                self.recorder.note(Effect::Send { to, channel: Channel::Raft, bytes });
-            }
-            Wanted::WriteLog(write) => self.ask(Lane::LogWrite, Job::Log(write)),
-            Wanted::WriteKv(write) => self.ask(Lane::Apply, Job::Kv(write)),
-            Wanted::Answer(given) => {
-                answer(given, &self.kv)?;
-                // Reply at once, so that the effects are recorded in the right order.
-                self.calls.run();
-                self.reply();
-            }
-            Wanted::Met(callback, welcome) => callback.complete(welcome),
-            Wanted::Region(job) => self.ask(Lane::Region, Job::Region(job)),
-            Wanted::Stream(stream) => self.ask(Lane::Region, Job::Stream(stream)),
+        let Some(action) = effect.into_action() else { return Ok(()) };
+        let answers = matches!(action, Action::Answer(_));
+        self.jobs.carry_out(action)?;
+        if answers {
+            // Reply at once, so that the effects are recorded in the right order.
+            self.calls.run();
+            self.reply();
         }
         Ok(())
-    }
-
-    fn ask(&mut self, lane: Lane, job: Job) {
-        self.next_job += 1;
-        let id = self.next_job;
-        self.jobs.insert(id, job);
-        self.recorder.note(Effect::Job { id, lane });
     }
 
     fn reply(&mut self) {

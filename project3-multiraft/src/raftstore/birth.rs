@@ -309,6 +309,7 @@ impl<N: MembershipNode> MultiStore<N> {
         let kind = message.extra_msg.as_ref().map(ExtraMessage::r#type);
         match kind {
             Some(ExtraMessageType::MsgCheckStalePeer) => self.answer_stale(message),
+            Some(ExtraMessageType::MsgRegionWakeUp) => self.wake(message.region_id),
             Some(_) => self.hear_sleep(message),
             None => {}
         }

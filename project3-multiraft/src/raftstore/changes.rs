@@ -48,20 +48,12 @@ impl<N: MembershipNode> MultiStore<N> {
                 // On other stores, the parts of a split may have leaders earlier than here.
                 replica.peer.node_mut().suspend_lease();
             }
-            if result.outcomes.is_empty() && replica.unanswered == 0 {
-                // A majority has these entries, so their clients need not wait for the data. After
-                // a change they must wait: an entry that is refused because of the change would
-                // reveal it. All later entries must then wait, too. A client that still waits when
-                // a later entry is answered is told that its entry was replaced.
-                replica.peer.answer(std::mem::take(&mut result.entries), &mut self.round);
-            } else {
-                replica.unanswered += 1;
-            }
             self.leave_out_taken(region, &mut result.outcomes);
             for outcome in &result.outcomes {
                 self.foresee(region, outcome);
             }
-            self.resting.applied.push((region, life, result));
+            let answers = self.resting.add(self.committing.as_ref(), life, result);
+            self.answer_writers(region, life, answers);
         }
         Ok(())
     }
@@ -103,7 +95,6 @@ impl<N: MembershipNode> MultiStore<N> {
         // Skip this result if another peer has replaced the one that applied the entries.
         let here = self.replicas.get_mut(&region).filter(|replica| replica.life == life);
         let Some(replica) = here else { return Ok(()) };
-        replica.unanswered -= u32::from(!result.entries.is_empty());
         replica.grown += result.written;
         replica.written += result.written;
         replica.size += result.written;
@@ -164,6 +155,8 @@ impl<N: MembershipNode> MultiStore<N> {
                 if let Some(replica) = self.replicas.get_mut(&region) {
                     replica.peer.on_compacted(truncated);
                     replica.gc_waits = Some(truncated.index);
+                    // R4: the entries are removed after the next sync, unless this commit was synced.
+                    self.resting.synced |= self.syncing.is_empty();
                 }
                 Ok(())
             }

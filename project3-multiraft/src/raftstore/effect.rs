@@ -1,6 +1,5 @@
-//! The effects that a store requests. They must be carried out in the order of the list, as in
-//! project 2 (`raftkv::store::Effect`). Work that depends on an unfinished effect is not in the
-//! list yet: the store holds it until that effect is reported as done.
+//! The effects of a store with many regions: the pipeline's [`Action`]s, and messages to the
+//! scheduler. They must be carried out in the order of the list.
 
 use std::sync::Arc;
 
@@ -9,8 +8,8 @@ use proto::pdpb;
 use proto::raft_serverpb::RaftMessage;
 use raftkv::Result;
 use raftkv::peer::Answer;
+use raftkv::pipeline::{Action, KvWrite, LogWrite, SnapStream};
 use raftkv::snapshot::{Install, SnapSource};
-use raftkv::store::{KvWrite, LogWrite, SnapStream};
 use standalone::engine::Engine;
 
 use super::{cleanup, split_check};
@@ -36,6 +35,42 @@ pub enum Effect {
     Stream(Box<SnapStream>),
     /// Send this to the scheduler.
     Scheduler(Box<ToScheduler>),
+}
+
+impl Effect {
+    /// Returns the action for the driver. A message to the scheduler goes to `scheduler` instead.
+    pub fn into_action(self, scheduler: impl FnOnce(ToScheduler)) -> Option<Action<Job>> {
+        Some(match self {
+            Effect::Send(message) => Action::Send(message),
+            Effect::WriteLog(write) => Action::WriteLog(write),
+            Effect::WriteKv(write) => Action::WriteKv(write),
+            Effect::Answer(answer) => Action::Answer(answer),
+            Effect::Job(job) => Action::Job(job),
+            Effect::Stream(stream) => Action::Stream(stream),
+            Effect::Scheduler(message) => {
+                scheduler(*message);
+                return None;
+            }
+        })
+    }
+}
+
+impl From<LogWrite> for Effect {
+    fn from(write: LogWrite) -> Self {
+        Effect::WriteLog(write)
+    }
+}
+
+impl From<KvWrite> for Effect {
+    fn from(write: KvWrite) -> Self {
+        Effect::WriteKv(write)
+    }
+}
+
+impl From<Job> for Effect {
+    fn from(job: Job) -> Self {
+        Effect::Job(Box::new(job))
+    }
 }
 
 /// A message to the scheduler. Its response comes back as an input. If a response is lost, the

@@ -18,6 +18,7 @@
 //! | `ids` | the ids in use here: reported to the scheduler, refused in splits |
 //! | `scheduler` | heartbeats of the leaders, and the operators that answer them |
 //! | `sleep` | idle regions go to sleep and cost nothing |
+//! | `budget` | limits for the cached entries and the logs of all regions together |
 //! | `look` | reports for status pages |
 //! | [`effect`], [`cleanup`], [`split_check`] | work that runs outside the loop |
 //! | [`keys`] | the keys at which a region can be split |
@@ -29,21 +30,10 @@
 //!
 //! # One write
 //!
-//! `RawPut(k)` names region 7, epoch 3:5 and peer 71. `route` finds peer 71 and checks the request:
-//! the `version` is 5, the peer leads, and `k` is in the region. The write becomes entry 9. In the
-//! same round, region 12 must save a vote, and region 7's followers have acknowledged entry 8:
-//!
-//! ```text
-//!   1. Send      region 7: append [9]             need not wait for the disk
-//!   2. WriteLog  region 7: [9]; region 12: vote   one fsync for both; votes and acks wait for it
-//!   3. WriteKv   region 7: entry 8's data         by the kv writer, usually not synced (R2)
-//!   4. Answer    entry 8's client                 a majority has the entry in its logs
-//!      ... kv_written: readers see the data
-//! ```
-//!
-//! Later, entry 9 is committed and applied. If the log has a split before entry 9, the entry's
-//! `version` is now out of date. Every replica then refuses the entry *when it applies it*, with
-//! `EpochNotMatch`: the key may belong to another region by now.
+//! A write takes the path that [`raftkv::pipeline`] describes, with two additions. `route` first
+//! finds the peer of the request's region. And a split may come before the write's entry in the
+//! log. Every replica then refuses the entry *when it applies it*, with `EpochNotMatch`: the key
+//! may belong to another region by now.
 //!
 //! # One split
 //!
@@ -95,6 +85,7 @@
 
 pub mod admin;
 mod birth;
+mod budget;
 mod changes;
 pub mod cleanup;
 mod config;
@@ -116,20 +107,20 @@ mod sleep;
 mod snapshots;
 pub mod split_check;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use proto::metapb::Region;
 use proto::raft_serverpb::RaftMessage;
 use raftkv::Result;
-use raftkv::apply::ApplyResult;
 use raftkv::log_store::{LogBatch, LogStore};
 use raftkv::observer::PeerObserver;
 use raftkv::peer::{Micros, Peer, Round};
 use raftkv::peer_storage::PeerStorage;
-use raftkv::store::Unsynced;
+use raftkv::pipeline::{self, LogWrites, Pipeline, ReadyId, Unsynced};
 use standalone::engine::WriteBatch;
 
+pub use budget::Budget;
 pub use config::Config;
 pub use effect::{Effect, Job, JobDone, ToScheduler};
 pub use look::PeerReport;
@@ -145,33 +136,8 @@ pub type Store = MultiStore<membership::Node>;
 /// Creates a consensus node: this project's, or another one that keeps the same contract.
 pub type MakeNode<N> = fn(raftcore::Config, PeerStorage) -> raftcore::Result<N>;
 
-/// A log write that has been requested.
-///
-/// - `readys`: the Readys that this write makes durable, each as (region, life of its peer,
-///   number).
-/// - `jobs`: work for the region worker that must wait for this write, or must not overtake such
-///   work.
-struct Writing {
-    id: u64,
-    readys: Vec<(u64, u64, u64)>,
-    jobs: Vec<Job>,
-}
-
 /// Work that waits for a commit of the data.
-#[derive(Default)]
-struct Resting {
-    /// The results of applying entries into this commit, in order: region, life of its peer,
-    /// result.
-    applied: Vec<(u64, u64, ApplyResult<Changed>)>,
-    /// Log operations that follow this commit.
-    log: LogBatch,
-    /// Jobs for the region worker that need this commit and the log operations after it.
-    jobs: Vec<Job>,
-    /// True if the commit is synced, or must be.
-    synced: bool,
-    /// The applied index that a synced commit makes durable, per region and life.
-    durable: Vec<(u64, u64, u64)>,
-}
+type Resting = pipeline::Resting<Changed, Job>;
 
 /// A store with a peer in each of many regions. See the module.
 pub struct MultiStore<N: MembershipNode> {
@@ -192,7 +158,7 @@ pub struct MultiStore<N: MembershipNode> {
     observers: Vec<Box<dyn PeerObserver>>,
     /// The output that the peers have collected for the next round.
     round: Round,
-    readys: Vec<(u64, u64, u64)>,
+    readys: Vec<ReadyId>,
     /// The next commit of the data, and the work that waits for it.
     data: WriteBatch,
     resting: Resting,
@@ -201,7 +167,7 @@ pub struct MultiStore<N: MembershipNode> {
     /// Log operations whose commit of the data is done.
     after_data: LogBatch,
     /// New regions whose first raft state is in `after_data`, as Readys with the number 0.
-    born: Vec<(u64, u64, u64)>,
+    born: Vec<ReadyId>,
     to_scheduler: Vec<ToScheduler>,
     outbox: Vec<Effect>,
     /// Messages that must leave after all others of the round.
@@ -210,12 +176,15 @@ pub struct MultiStore<N: MembershipNode> {
     ticks: u64,
     /// The first tick at which a warning about too many uninitialized peers may be logged again.
     complains_at: u64,
-    writing: VecDeque<Writing>,
-    next_write: u64,
+    writing: LogWrites<Job>,
+    lazy: bool,
+    budget: Option<Budget>,
     lives: u64,
     /// Bytes that were committed to the data but not synced, and their regions.
     unsynced: Unsynced,
     unsynced_regions: BTreeSet<u64>,
+    /// The region, life and applied index of each peer that the commit under way makes durable.
+    syncing: Vec<(u64, u64, u64)>,
     liveness: sleep::Liveness,
 }
 
@@ -294,15 +263,18 @@ impl<N: MembershipNode> MultiStore<N> {
             replica.peer.tick(self.now, &mut self.round)?;
             self.busy.insert(region);
             self.tick_transfers(region);
-            self.cut_the_log(region);
+            self.truncate_log(region, self.config.gc);
             self.tick_heartbeat(region);
             self.tick_split(region);
             self.ask_whether_stale(region);
             if self.config.sleep_ticks > 0 {
+                self.wake_leader(region);
                 self.tick_sleep(region);
             }
         }
         self.tick_liveness();
+        self.tick_budget();
+        self.resting.needed = true;
         Ok(())
     }
 
@@ -349,27 +321,21 @@ impl<N: MembershipNode> MultiStore<N> {
     /// # Errors
     /// The store is broken.
     pub fn log_written(&mut self, id: u64) -> Result<()> {
-        while let Some(first) = self.writing.front()
-            && first.id <= id
-            && let Some(written) = self.writing.pop_front()
-        {
-            for (region, life, ready) in written.readys {
-                // Skip this Ready if another peer has replaced the one that wrote it.
-                if let Some(replica) = self.replicas.get_mut(&region)
-                    && replica.life == life
-                {
-                    if ready > 0 {
-                        replica.peer.on_persisted(ready, &mut self.round)?;
-                    } else if let Some(asked) = replica.asked.take() {
-                        // The uninitialized peer had not answered this vote request when the split
-                        // replaced it. The old peer's term and vote are durable now, so ask the new
-                        // peer.
-                        replica.peer.step(asked)?;
-                    }
-                    self.busy.insert(region);
+        for (region, life, ready) in self.pipeline().log_written(id) {
+            // Skip this Ready if another peer has replaced the one that wrote it.
+            if let Some(replica) = self.replicas.get_mut(&region)
+                && replica.life == life
+            {
+                if ready > 0 {
+                    replica.peer.on_persisted(ready, &mut self.round)?;
+                } else if let Some(asked) = replica.asked.take() {
+                    // The uninitialized peer had not answered this vote request when the split
+                    // replaced it. The old peer's term and vote are durable now, so ask the new
+                    // peer.
+                    replica.peer.step(asked)?;
                 }
+                self.busy.insert(region);
             }
-            self.send_off(written.jobs);
         }
         Ok(())
     }
@@ -396,6 +362,21 @@ impl<N: MembershipNode> MultiStore<N> {
         let mut effects = std::mem::take(&mut self.outbox);
         effects.extend(self.round.answers.drain(..).map(Effect::Answer));
         effects
+    }
+
+    /// Postpones small commits of the data until the next tick, unless some work needs them.
+    pub fn commit_lazily(&mut self) {
+        self.lazy = true;
+    }
+
+    /// Returns true if the driver should delay new entries until the next commit of the data.
+    pub fn is_behind(&self) -> bool {
+        pipeline::is_behind(&self.data)
+    }
+
+    fn pipeline(&mut self) -> Pipeline<'_, Changed, Job, Effect> {
+        let Self { writing, data, resting, committing, unsynced, outbox, lazy, now, .. } = self;
+        Pipeline { writing, data, resting, committing, unsynced, outbox, lazy: *lazy, now: *now }
     }
 
     fn new_life(&mut self) -> u64 {

@@ -11,7 +11,7 @@
 //! | tombstone and apply state | anything | a crash while destroying the peer | destroy it again |
 //! | tombstone only | nothing, or a vote | the peer was destroyed | keep the tombstone |
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use prost::Message as _;
@@ -24,7 +24,7 @@ use raftkv::apply::Apply;
 use raftkv::log_store::{LogBatch, LogOp, LogStore};
 use raftkv::peer::{Micros, Peer, Round};
 use raftkv::peer_storage::{self, INIT_INDEX, Opened, load};
-use raftkv::store::Unsynced;
+use raftkv::pipeline::{LogWrites, Unsynced};
 use raftkv::{Error, Result, keys, snapshot};
 use standalone::engine::{CF_DEFAULT, Direction, Durability, Engine, WriteBatch};
 use standalone::keys::KeyRange;
@@ -81,11 +81,13 @@ impl<N: MembershipNode> MultiStore<N> {
             now,
             ticks: 0,
             complains_at: 0,
-            writing: VecDeque::new(),
-            next_write: 0,
+            writing: LogWrites::default(),
+            lazy: false,
+            budget: None,
             lives: 0,
             unsynced,
             unsynced_regions: BTreeSet::new(),
+            syncing: Vec::new(),
             liveness: sleep::Liveness::default(),
         };
         let mut states = Vec::new();
@@ -192,6 +194,7 @@ impl<N: MembershipNode> MultiStore<N> {
         let life = self.new_life();
         let node = self.node(me.id, apply_state.applied_index, storage)?;
         let peer = Peer::new(node, me, apply_state.applied_index, self.hint_ticks());
+        let peer = peer.with_log_bytes(self.log.size(id)?);
         let apply = Apply::new(region.clone(), apply_state, self.admin());
         let mut replica = Replica::new(peer, apply, life, self.now);
         // Truncate the log if the last run did not get to it.

@@ -64,9 +64,8 @@ pub(super) struct Replica<N: MembershipNode> {
     /// of them until then. Meanwhile it takes no snapshot and is not destroyed, because both would
     /// use the old region.
     pub changing: u32,
-    /// The number of applied results whose clients have no answer yet. Later results must wait for
-    /// them.
-    pub unanswered: u32,
+    /// The last index of the log, and the tick at which the budget first saw it.
+    pub last_growth: (u64, u64),
     /// The peer's own removal is applied. It executes no later entries.
     pub removed: bool,
     /// The peer will be destroyed as soon as its snapshot is installed or its change is durable.
@@ -87,6 +86,8 @@ pub(super) struct Replica<N: MembershipNode> {
     /// The time at which this peer last heard from each member.
     pub heard: BTreeMap<u64, Micros>,
     pub sleep: Sleep,
+    /// True if this peer has woken and has not heard its leader since.
+    pub leader_may_sleep: bool,
 }
 
 impl<N: MembershipNode> Replica<N> {
@@ -107,7 +108,7 @@ impl<N: MembershipNode> Replica<N> {
             gc_waits: None,
             gc_proposed: None,
             changing: 0,
-            unanswered: 0,
+            last_growth: (0, 0),
             removed: false,
             doomed: false,
             size: 0,
@@ -119,6 +120,7 @@ impl<N: MembershipNode> Replica<N> {
             heartbeat_in: 0,
             heard: BTreeMap::new(),
             sleep: Sleep::default(),
+            leader_may_sleep: false,
         }
     }
 

@@ -22,16 +22,14 @@ use std::mem;
 use proto::eraftpb::MessageType;
 use proto::raft_serverpb::RaftMessage;
 use raftkv::Result;
-use raftkv::callback::callback;
-use raftkv::cmd;
+use raftkv::apply::Applied;
 use raftkv::log_store::{LogBatch, LogOp};
 use raftkv::observer::PeerView;
-use raftkv::peer::Write;
+use raftkv::peer::GcLimits;
+use raftkv::pipeline::ReadyId;
 use raftkv::store::limits::GATHERED_BYTES;
-use raftkv::store::{KvWrite, LogWrite};
-use standalone::engine::{Durability, WriteBatch};
 
-use super::{Effect, Job, MultiStore, Writing};
+use super::{Effect, MultiStore};
 use crate::membership::MembershipNode;
 
 impl<N: MembershipNode> MultiStore<N> {
@@ -61,6 +59,7 @@ impl<N: MembershipNode> MultiStore<N> {
             let now = (self.now - replica.began) / self.config.tick;
             replica.peer.node_mut().set_now(now);
             let more = replica.peer.handle_ready(&mut self.round)?;
+            self.resting.needed |= replica.peer.has_readers();
             if let Some(ready) = self.round.ready.take() {
                 self.readys.push((region, replica.life, ready));
             }
@@ -117,14 +116,8 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     /// Requests a commit of the log that makes these Readys durable.
-    pub(super) fn write_log(&mut self, batch: LogBatch, readys: Vec<(u64, u64, u64)>) {
-        if batch.is_empty() {
-            return;
-        }
-        self.next_write += 1;
-        let id = self.next_write;
-        self.writing.push_back(Writing { id, readys, jobs: Vec::new() });
-        self.outbox.push(Effect::WriteLog(LogWrite { id, batch }));
+    pub(super) fn write_log(&mut self, batch: LogBatch, readys: Vec<ReadyId>) {
+        self.pipeline().write_log(batch, readys);
     }
 
     /// Commits the collected data, unless a commit is under way. Syncs it if a region or the state
@@ -133,50 +126,24 @@ impl<N: MembershipNode> MultiStore<N> {
         if self.committing.is_some() {
             return;
         }
-        let mut resting = mem::take(&mut self.resting);
-        let mut batch = mem::replace(&mut self.data, WriteBatch::new());
-        resting.synced |= self.flush_is_due();
-        if resting.synced && batch.is_empty() {
+        self.resting.synced |= self.unsynced.is_due(self.now);
+        if self.resting.synced && self.data.is_empty() {
             // A sync needs something to commit, so save an apply state again. Skip peers whose data
             // is being replaced by a snapshot.
             let steady = |region: &u64| {
                 self.replicas.get(region).filter(|replica| !replica.peer.is_installing())
             };
             if let Some(replica) = self.unsynced_regions.iter().find_map(steady) {
-                replica.apply.save(&mut batch);
+                replica.apply.save(&mut self.data);
             }
         }
-        if batch.is_empty() {
-            // These jobs wait for nothing else.
-            self.begin(resting.jobs);
-            return;
-        }
-        // Count at least one byte, because every commit writes a page or two.
-        self.unsynced.add(1, self.now);
-        if resting.synced {
-            self.unsynced.clear();
+        self.pipeline().commit();
+        if self.committing.as_ref().is_some_and(|commit| commit.synced) {
             for region in mem::take(&mut self.unsynced_regions) {
                 let Some(replica) = self.replicas.get(&region) else { continue };
-                let upto = replica.apply.state().applied_index;
-                resting.durable.push((region, replica.life, upto));
+                self.syncing.push((region, replica.life, replica.apply.state().applied_index));
             }
         }
-        let durability = if resting.synced { Durability::Immediate } else { Durability::None };
-        self.committing = Some(resting);
-        self.outbox.push(Effect::WriteKv(KvWrite { batch, durability }));
-    }
-
-    /// Starts jobs of the region worker, but never before older jobs that still wait for the log.
-    /// Otherwise, removing a destroyed peer's data could also remove the data of its successor.
-    fn begin(&mut self, jobs: Vec<Job>) {
-        match self.writing.iter_mut().rfind(|write| !write.jobs.is_empty()) {
-            Some(waiting) => waiting.jobs.extend(jobs),
-            None => self.send_off(jobs),
-        }
-    }
-
-    pub(super) fn send_off(&mut self, jobs: Vec<Job>) {
-        self.outbox.extend(jobs.into_iter().map(|job| Effect::Job(Box::new(job))));
     }
 
     /// Reports that the data is committed. The work that waited for the commit continues.
@@ -188,36 +155,36 @@ impl<N: MembershipNode> MultiStore<N> {
         for (region, life, result) in done.applied {
             self.applied(region, life, result)?;
         }
-        self.answer_writers();
+        for (region, life, answers) in self.resting.release() {
+            self.answer_writers(region, life, answers);
+        }
         let cleared = !done.log.is_empty();
         self.after_data.merge(done.log);
-        for (region, life, upto) in done.durable {
+        for (region, life, upto) in mem::take(&mut self.syncing) {
             self.durable(region, life, upto);
         }
         let (after, born) = (mem::take(&mut self.after_data), mem::take(&mut self.born));
         self.write_log(after, born);
-        match self.writing.back_mut() {
+        if cleared {
             // Remove a destroyed peer's data after its log. While the data exists, a restart knows
             // that something is left to remove.
-            Some(last) if cleared => last.jobs = done.jobs,
-            _ => self.begin(done.jobs),
+            self.pipeline().start_after_log(done.jobs);
+        } else {
+            self.pipeline().start(done.jobs);
         }
         Ok(())
     }
 
-    /// Answers writes that are applied but not committed to the data yet. They had to wait only for
-    /// the answers before them. In each region, stops at the next admin command.
-    fn answer_writers(&mut self) {
-        let mut change = BTreeSet::new();
-        for (region, life, result) in &mut self.resting.applied {
-            let here = self.replicas.get_mut(region).filter(|replica| replica.life == *life);
-            let Some(replica) = here.filter(|replica| replica.unanswered > 0) else { continue };
-            if !result.outcomes.is_empty() {
-                change.insert(*region);
-            } else if !result.entries.is_empty() && !change.contains(region) {
-                replica.unanswered -= 1;
-                replica.peer.answer(mem::take(&mut result.entries), &mut self.round);
-            }
+    /// Answers the writers of these entries, unless their peer was replaced.
+    pub(super) fn answer_writers(
+        &mut self,
+        region: u64,
+        life: u64,
+        answers: Vec<(u64, u64, Applied)>,
+    ) {
+        if let Some(replica) = self.replicas.get_mut(&region).filter(|replica| replica.life == life)
+        {
+            replica.peer.answer(answers, &mut self.round);
         }
     }
 
@@ -235,52 +202,20 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Returns true if the data must be synced now (R5): after a second, after 32 MiB, or when a
-    /// log waits to be truncated.
-    fn flush_is_due(&self) -> bool {
-        let waits = |region: &u64| {
-            self.replicas.get(region).is_some_and(|replica| replica.gc_waits.is_some())
-        };
-        self.unsynced.is_due(self.now) || self.unsynced_regions.iter().any(waits)
-    }
-
     /// Proposes to truncate a region's log, if it is long enough and no such proposal is under way.
-    pub(super) fn cut_the_log(&mut self, region: u64) {
+    pub(super) fn truncate_log(&mut self, region: u64, limits: GcLimits) {
         let Some(replica) = self.replicas.get_mut(&region) else { return };
-        if replica.gc_proposed.as_mut().is_some_and(|proposed| proposed.try_take().is_none()) {
-            return;
-        }
-        replica.gc_proposed = None;
         let durable = replica.durable_applied;
-        if !replica.peer.log_is_long(self.config.gc, durable) {
-            return;
-        }
-        let Some((header, admin)) = replica.peer.log_gc(self.config.gc, durable) else { return };
-        let (callback, waiter) = callback();
-        let request = cmd::admin_request(header, admin);
-        let deadline = self.now.saturating_add(10_000_000);
-        if replica.peer.propose(Write { request, callback, deadline }).is_ok() {
-            replica.gc_proposed = Some(waiter);
-        }
+        replica.peer.truncate_log(&mut replica.gc_proposed, limits, durable, self.now);
     }
 
-    fn tell_observers(&mut self, regions: &std::collections::BTreeSet<u64>) {
+    fn tell_observers(&mut self, regions: &BTreeSet<u64>) {
         for region in regions {
             let Some(replica) = self.replicas.get_mut(region) else { continue };
             if !replica.is_initialised() {
                 continue;
             }
-            let status = replica.peer.status();
-            let view = PeerView {
-                region: replica.region().clone(),
-                me: replica.me,
-                leader: replica.peer.certain_leader(),
-                is_leader: status.is_leader(),
-                term: status.term,
-            };
-            if replica.told.as_ref() == Some(&view) {
-                continue;
-            }
+            let Some(view) = replica.peer.changed_view(replica.told.as_ref()) else { continue };
             for observer in &mut self.observers {
                 observer.changed(&view);
             }

@@ -46,8 +46,9 @@ impl<N: MembershipNode> MultiStore<N> {
             }
             // The scheduler assigns each store id once, to one disk. So there is no disk to
             // compare.
+            #[allow(deprecated, reason = "older drivers still send it")]
             Request::Meet { callback, .. } => {
-                self.outbox_met(callback);
+                callback.complete(true);
                 return Ok(());
             }
         };
@@ -66,11 +67,6 @@ impl<N: MembershipNode> MultiStore<N> {
             self.refuse(why, held);
         }
         Ok(())
-    }
-
-    fn outbox_met(&mut self, callback: raftkv::callback::Callback<bool>) {
-        let _ = self;
-        callback.complete(true);
     }
 
     /// Passes a request to its peer, or returns it with the reason for a refusal.
@@ -216,16 +212,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Refuses a request with the error that its client needs.
     pub(super) fn refuse(&mut self, why: Refusal, request: Held) {
-        let answer = match request {
-            Held::Write(write) => {
-                let region = write.request.header.unwrap_or_default().region_id;
-                Answer::Write(write.callback, Err(retry_queue::at_last(why, region)))
-            }
-            Held::Read(read) => {
-                Answer::NoRead(read.callback, retry_queue::at_last(why, read.header.region_id))
-            }
-        };
-        self.round.answers.push(answer);
+        self.round.answers.push(request.refuse(why));
     }
 
     /// Adds the next region to an `EpochNotMatch` error. After a split, the client lacks that one,

@@ -10,7 +10,7 @@
 //!   agreed. A follower goes to sleep when it agrees; the next heartbeat would wake it.
 //! - **Any event wakes the region**: a message, a request, or an operator. A peer that wakes waits
 //!   a full election timeout before it campaigns, because its last event was a message from its
-//!   leader.
+//!   leader. In that time it wakes the leader, which it would otherwise replace.
 //! - **Failed leaders are detected per store.** A sleeping follower does not notice that its leader
 //!   has failed. So *stores* send each other liveness messages, one for each pair of stores instead
 //!   of one for each region. If a store is silent for too long, every sleeping region whose leader
@@ -82,6 +82,7 @@ impl<N: MembershipNode> Replica<N> {
         if self.sleep.asleep {
             // Sleeping members were silent, but not down.
             self.heard.clear();
+            self.leader_may_sleep = true;
             self.peer.node_mut().resume_lease();
         }
         self.sleep.wake();
@@ -101,6 +102,21 @@ impl<N: MembershipNode> MultiStore<N> {
         let Some(replica) = self.replicas.get_mut(&message.region_id) else { return };
         if replica.sleep.asleep || means_work(message) {
             replica.wake();
+        }
+        if message.from_peer.is_some_and(|from| from.id == replica.peer.status().leader_id) {
+            replica.leader_may_sleep = false;
+        }
+    }
+
+    /// Wakes the leader of a follower that has woken alone. This is repeated at each tick until the
+    /// leader is heard, because the message may be lost.
+    pub(super) fn wake_leader(&mut self, region: u64) {
+        if let Some(replica) = self.replicas.get(&region)
+            && replica.leader_may_sleep
+            && !replica.leads()
+            && let Some(leader) = replica.peer.address_of(replica.peer.status().leader_id)
+        {
+            self.answer(region, leader, ExtraMessageType::MsgRegionWakeUp);
         }
     }
 

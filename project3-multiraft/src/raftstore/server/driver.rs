@@ -1,16 +1,19 @@
 //! The driver of a store: it passes inputs to the store and carries out the effects.
 
-use std::sync::mpsc::SyncSender;
+use std::sync::Arc;
 use std::time::Instant;
 
 use proto::metapb::{Peer, Region};
 use proto::pdpb::{RegionHeartbeatResponse, SplitId, StoreReport};
+use proto::raft_serverpb::RaftMessage;
+use raftkv::log_store::LogStore;
 use raftkv::peer::Micros;
-use raftkv::server::{self, Done, Driven, Input, KvWriter, TIMEOUT, Transport};
-use raftkv::store::{LogWrite, Request, answer};
+use raftkv::pipeline::Action;
+use raftkv::server::{self, Done, Driven, Executor, Input, TIMEOUT, Transport};
+use raftkv::store::Request;
 use raftkv::{Error, Result};
-use standalone::engine::Engine;
-use tokio::sync::{oneshot, watch};
+use standalone::engine::{Durability, Engine};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use super::commits::Commits;
 use super::links::Links;
@@ -54,13 +57,7 @@ pub(super) struct Counts {
 /// The state of the store's loop.
 pub(super) struct Driver {
     pub(super) store: Store,
-    pub(super) kv: Engine,
-    pub(super) log: SyncSender<LogWrite>,
-    pub(super) data: KvWriter,
-    pub(super) region: SyncSender<Box<Job>>,
-    /// The number of jobs that the region worker has not finished.
-    pub(super) jobs: usize,
-    pub(super) transport: Transport<Stores>,
+    pub(super) executor: Executor<Job, Stores>,
     pub(super) reports: Reports,
     pub(super) metrics: Metrics,
     pub(super) commits: Commits,
@@ -70,8 +67,28 @@ pub(super) struct Driver {
 }
 
 impl Driver {
+    /// Starts the workers, with metrics for their work.
+    pub(super) fn executor(
+        kv: Engine,
+        log: Arc<dyn LogStore>,
+        transport: Transport<Stores>,
+        done: mpsc::UnboundedSender<Done<JobDone>>,
+        metrics: &Metrics,
+    ) -> Result<Executor<Job, Stores>> {
+        let (apply, flush, metrics) =
+            (metrics.apply.clone(), metrics.flush.clone(), metrics.clone());
+        let run = move |job: &Job, kv: &Engine| Driver::run(job, kv, &metrics);
+        Executor::start(kv, log, transport, done, run, move |took, durability| {
+            apply.observe(took.as_secs_f64());
+            if durability == Durability::Immediate {
+                flush.observe(took.as_secs_f64());
+                failpoints::reached("raft_between_save");
+            }
+        })
+    }
+
     /// Runs a job, on the thread of the region worker.
-    pub(super) fn run(job: &Job, kv: &Engine, metrics: &Metrics) -> JobDone {
+    fn run(job: &Job, kv: &Engine, metrics: &Metrics) -> JobDone {
         match job {
             Job::Build { .. } => {
                 let timer = metrics.build.start_timer();
@@ -105,45 +122,34 @@ impl Driver {
 
     /// Carries out an effect. Returns true if the effect was a write of the data and is complete.
     fn carry_out(&mut self, effect: Effect, idle: bool) -> Result<bool> {
-        let gone = || Error::System { doing: "pass on work", what: "a worker has ended".into() };
         if let Some(kind) = kind(&effect) {
             self.metrics.ready.with_label_values(&[kind]).inc();
         }
-        match effect {
-            Effect::Send(message) => {
-                let (from, to) = (store_of(message.from_peer), store_of(message.to_peer));
-                if !self.links.are_cut(from, to) {
-                    self.transport.send(*message);
-                }
+        let Some(action) = effect.into_action(|message| self.reports.tell(message)) else {
+            return Ok(false);
+        };
+        let is_cut =
+            |m: &RaftMessage| self.links.are_cut(store_of(m.from_peer), store_of(m.to_peer));
+        match &action {
+            Action::Send(message) if is_cut(message) => return Ok(false),
+            Action::Stream(stream) if is_cut(&stream.message) => {
+                self.store.snapshot_sent(stream.message.region_id, stream.to_store(), false);
+                return Ok(false);
             }
-            Effect::WriteLog(write) => self.log.send(write).map_err(|_| gone())?,
-            Effect::WriteKv(write) => {
+            Action::Stream(_) => self.metrics.snapshot("sending", 1),
+            Action::WriteKv(_) => {
                 failpoints::reached("on_handle_apply");
                 // This is outside the core, so the metrics may read the clock.
                 let began = Instant::now();
-                let done = self.data.write(write, idle && self.jobs == 0)?;
+                let done = self.executor.carry_out(action, idle)?;
                 if done {
                     self.metrics.apply.observe(began.elapsed().as_secs_f64());
                 }
                 return Ok(done);
             }
-            Effect::Answer(given) => answer(given, &self.kv)?,
-            Effect::Job(job) => {
-                self.jobs += 1;
-                self.region.send(job).map_err(|_| gone())?;
-            }
-            Effect::Stream(stream) => {
-                let (region, to) = (stream.message.region_id, stream.to_store());
-                if self.links.are_cut(store_of(stream.message.from_peer), to) {
-                    self.store.snapshot_sent(region, to, false);
-                } else {
-                    self.metrics.snapshot("sending", 1);
-                    self.transport.stream(*stream);
-                }
-            }
-            Effect::Scheduler(message) => self.reports.tell(*message),
+            _ => {}
         }
-        Ok(false)
+        self.executor.carry_out(action, idle)
     }
 }
 
@@ -155,6 +161,7 @@ fn about(request: &Request) -> (&'static str, u64) {
             (kind, command.header.as_ref().map_or(0, |header| header.region_id))
         }
         Request::Read(header, _) => ("read_index", header.region_id),
+        #[allow(deprecated, reason = "older callers still send it")]
         Request::Meet { .. } => ("meet", 0),
     }
 }
@@ -215,13 +222,11 @@ impl Driven for Driver {
     }
 
     fn done(&mut self, done: Done<JobDone>) -> Result<()> {
+        self.executor.done(&done)?;
         match done {
             Done::Log(result) => self.store.log_written(result?),
             Done::Kv(result) => result.and_then(|()| self.store.kv_written()),
-            Done::Job(done) => {
-                self.jobs -= 1;
-                self.store.job_done(done)
-            }
+            Done::Job(done) => self.store.job_done(done),
         }
     }
 
@@ -229,8 +234,8 @@ impl Driven for Driver {
         self.store.set_now(now);
         loop {
             let effects = self.store.poll()?;
-            self.commits.look(&self.store, &self.metrics.commit);
             if effects.is_empty() && !self.store.has_work() {
+                self.commits.look(&self.store, &self.metrics.commit);
                 return Ok(());
             }
             #[expect(clippy::cast_precision_loss)] // a round has less than 2^52 effects
@@ -243,6 +248,10 @@ impl Driven for Driver {
                 self.store.kv_written()?;
             }
         }
+    }
+
+    fn is_behind(&self) -> bool {
+        self.store.is_behind() || self.executor.is_behind()
     }
 
     fn close(&mut self) -> Result<()> {

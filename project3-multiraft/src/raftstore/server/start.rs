@@ -9,10 +9,8 @@ use proto::metapb;
 use raftkv::RaftStorage;
 use raftkv::observer::PeerObserver;
 use raftkv::server::{
-    self, Done, Input, KvWriter, Opened, REGION_QUEUE, STORE, StoreService, TICK, Transport,
-    between_stores, draw, log_writer, worker,
+    self, Input, MemoryBudget, Opened, STORE, StoreService, TICK, Transport, between_stores, draw,
 };
-use standalone::engine::Durability;
 use standalone::pd::TIKV_VERSION;
 pub use standalone::server::GrpcService as Clients;
 use standalone::server::net::Listener;
@@ -29,9 +27,8 @@ use super::neighbours::Stores;
 use super::replace::advise;
 use super::reports::{Pd, Reports, live};
 use super::status;
-use crate::failpoints;
 use crate::membership::Node;
-use crate::raftstore::{Config, Job, Store};
+use crate::raftstore::{Budget, Config, Store};
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -141,24 +138,13 @@ impl StoreServer {
         let remember = neighbours.clone().remember(stop.clone());
         let metrics = status::Metrics::new(id)?;
         let log = Arc::new(status::Timed { log, took: metrics.append.clone() });
-        let (scanned, measured) = (kv.clone(), metrics.clone());
-        let (apply, flush) = (metrics.apply.clone(), metrics.flush.clone());
+        let transport = Transport::new(neighbours.clone(), inputs.clone());
+        let cache_bytes = MemoryBudget::of(settings.cache_bytes).entries;
+        store.set_budget(Budget { cache_bytes, log_bytes: 256 << 20 });
+        store.commit_lazily();
         let driver = Driver {
             store,
-            kv: kv.clone(),
-            jobs: 0,
-            log: log_writer(log, done.clone())?,
-            data: KvWriter::start(kv, done.clone(), move |took, durability| {
-                apply.observe(took.as_secs_f64());
-                if durability == Durability::Immediate {
-                    flush.observe(took.as_secs_f64());
-                    failpoints::reached("raft_between_save");
-                }
-            })?,
-            region: worker("region worker", REGION_QUEUE, done, move |job: Box<Job>| {
-                Done::Job(Driver::run(&job, &scanned, &measured))
-            })?,
-            transport: Transport::new(neighbours.clone(), inputs.clone()),
+            executor: Driver::executor(kv, log, transport, done, &metrics)?,
             reports: Reports::new(pd.clone(), inputs.clone()),
             metrics: metrics.clone(),
             commits: Commits::default(),

@@ -176,6 +176,14 @@ impl LogStore for Timed {
         Ok(())
     }
 
+    fn size(&self, region: u64) -> raftkv::Result<u64> {
+        self.log.size(region)
+    }
+
+    fn reclaim(&self) -> raftkv::Result<Option<standalone::engine::Engine>> {
+        self.log.reclaim()
+    }
+
     fn state(&self, region: u64) -> raftkv::Result<Option<RaftLocalState>> {
         self.log.state(region)
     }

@@ -2,14 +2,16 @@
 //! its clients is a type parameter, so the tests of project 4 can run transactions on the same
 //! store.
 
+#[path = "../../../../project2-raftkv/tests/support/jobs.rs"]
+mod jobs;
 mod look;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use multiraft::membership::Node;
-use multiraft::raftstore::{Config, Effect as Wanted, Job as Work, MultiStore, ToScheduler};
+use multiraft::raftstore::{Config, Effect as Wanted, Job, MultiStore, ToScheduler};
 use multiraft_suite::stage3b::config::StoreConfig;
 use multiraft_suite::stage3b::talk::{FromScheduler, SCHEDULER, ToScheduler as Report};
 use prost::Message as _;
@@ -19,14 +21,16 @@ use proto::raft_serverpb::{RaftMessage, SnapshotChunk};
 use raftkv::log_store::{LogStore, RedbLog};
 use raftkv::observer::PeerObserver;
 use raftkv::peer::GcLimits;
-use raftkv::store::{KvWrite, LogWrite, Request, SnapStream, answer};
+use raftkv::pipeline::Action;
+use raftkv::store::Request;
 use raftkv::{Error, Result};
 use redb::StorageBackend as _;
-use sim::cluster::protocol::{Channel, Cluster, Effect, Event, Input, Lane, Micros, Open};
+use sim::cluster::protocol::{Channel, Cluster, Effect, Event, Input, Micros, Open};
 use sim::cluster::recorder::Recorder;
 use sim::seam::Subject;
 use standalone::engine::{CF_DEFAULT, Engine, Options};
 
+use jobs::{Jobs, Ran};
 pub use look::Shown;
 use look::inspect;
 
@@ -56,14 +60,6 @@ pub trait Service {
     fn take_overdue(&mut self, now: Micros) -> Vec<Effect>;
 }
 
-/// A job that the world has not run yet.
-enum Job {
-    Log(LogWrite),
-    Kv(KvWrite),
-    Region(Box<Work>),
-    Stream(Box<SnapStream>),
-}
-
 /// A store from its `Open` to its end. `N` is the consensus node of its peers.
 pub struct Life<S, N: Shown = Node> {
     running: Option<Running<S, N>>,
@@ -83,10 +79,8 @@ impl<S, N: Shown> Default for Life<S, N> {
 struct Running<S, N: Shown> {
     store: MultiStore<N>,
     kv: Engine,
-    log: Arc<dyn LogStore>,
     calls: S,
-    jobs: BTreeMap<u64, Job>,
-    next_job: u64,
+    jobs: Jobs<Job>,
     recorder: Recorder,
 }
 
@@ -185,11 +179,11 @@ impl<S: Service, N: Shown> Running<S, N> {
         let mut store = MultiStore::open(&kv, log.clone(), config(open), N::make, now)?;
         let failed = |e: std::io::Error| Error::System { doing: "start", what: e.to_string() };
         note_whole(&recorder).map_err(failed)?;
-        let (calls, jobs) = (S::new(open.seed), BTreeMap::new());
+        let (calls, jobs) = (S::new(open.seed), Jobs::new(kv.clone(), log, recorder.clone()));
         if let Some(observer) = calls.observer() {
             store.observe(observer);
         }
-        Ok(Running { store, kv, log, calls, jobs, next_job: 0, recorder })
+        Ok(Running { store, kv, calls, jobs, recorder })
     }
 
     fn handle(&mut self, event: Event, now: Micros) -> Result<()> {
@@ -257,28 +251,11 @@ impl<S: Service, N: Shown> Running<S, N> {
     }
 
     fn job(&mut self, id: u64) -> Result<()> {
-        match self.jobs.remove(&id) {
-            Some(Job::Log(write)) => {
-                self.log.commit(&write.batch)?;
-                self.store.log_written(write.id)
-            }
-            Some(Job::Kv(write)) => {
-                write.run(&self.kv)?;
-                self.store.kv_written()
-            }
-            Some(Job::Region(work)) => self.store.job_done(work.run(&self.kv)),
-            Some(Job::Stream(stream)) => {
-                let to = stream.to_store();
-                let mut parts = stream.source.parts();
-                while let Some(part) = parts.next_part()? {
-                    let message = Some(stream.message.clone());
-                    let chunk = SnapshotChunk { message, data: part.encode().into() };
-                    let bytes = chunk.encode_to_vec().into();
-                    self.recorder.note(Effect::Send { to, channel: Channel::Snapshot, bytes });
-                }
-                Ok(())
-            }
-            None => Ok(()),
+        match self.jobs.run(id)? {
+            Ran::Log(id) => self.store.log_written(id),
+            Ran::Kv => self.store.kv_written(),
+            Ran::Job(job) => self.store.job_done(job.run(&self.kv)),
+            Ran::Nothing => Ok(()),
         }
     }
 
@@ -301,41 +278,17 @@ impl<S: Service, N: Shown> Running<S, N> {
     }
 
     fn carry_out(&mut self, effect: Wanted) -> Result<()> {
-        match effect {
-            Wanted::Send(message) => {
-                let to = message.to_peer.map_or(0, |peer| peer.store_id);
-                let bytes = message.encode_to_vec().into();
-                self.recorder.note(Effect::Send { to, channel: Channel::Raft, bytes });
-            }
-            Wanted::WriteLog(write) => self.ask(Lane::LogWrite, Job::Log(write)),
-            Wanted::WriteKv(write) => self.ask(Lane::Apply, Job::Kv(write)),
-            Wanted::Answer(given) => {
-                answer(given, &self.kv)?;
-                // Reply at once, so that the journal shows the reply at its real position.
-                self.calls.run();
-                self.reply();
-            }
-            Wanted::Job(work) => self.ask(Lane::Region, Job::Region(work)),
-            Wanted::Stream(stream) => self.ask(Lane::Region, Job::Stream(stream)),
-            Wanted::Scheduler(message) => {
-                let said = match *message {
-                    ToScheduler::Region(heartbeat) => Report::Region(heartbeat.encode_to_vec()),
-                    ToScheduler::AskSplit(ask) => Report::AskSplit(ask.encode_to_vec()),
-                    ToScheduler::ReportSplit(report) => Report::ReportSplit(report.encode_to_vec()),
-                };
-                let bytes = said.encode().into();
-                let channel = Channel::Scheduler;
-                self.recorder.note(Effect::Send { to: SCHEDULER, channel, bytes });
-            }
+        let Some(action) = effect.into_action(|message| report(&self.recorder, message)) else {
+            return Ok(());
+        };
+        let answers = matches!(action, Action::Answer(_));
+        self.jobs.carry_out(action)?;
+        if answers {
+            // Reply at once, so that the effects are recorded in the right order.
+            self.calls.run();
+            self.reply();
         }
         Ok(())
-    }
-
-    fn ask(&mut self, lane: Lane, job: Job) {
-        self.next_job += 1;
-        let id = self.next_job;
-        self.jobs.insert(id, job);
-        self.recorder.note(Effect::Job { id, lane });
     }
 
     fn reply(&mut self) {
@@ -343,4 +296,15 @@ impl<S: Service, N: Shown> Running<S, N> {
             self.recorder.note(effect);
         }
     }
+}
+
+/// Sends a message to the scheduler.
+fn report(recorder: &Recorder, message: ToScheduler) {
+    let report = match message {
+        ToScheduler::Region(heartbeat) => Report::Region(heartbeat.encode_to_vec()),
+        ToScheduler::AskSplit(ask) => Report::AskSplit(ask.encode_to_vec()),
+        ToScheduler::ReportSplit(split) => Report::ReportSplit(split.encode_to_vec()),
+    };
+    let bytes = report.encode().into();
+    recorder.note(Effect::Send { to: SCHEDULER, channel: Channel::Scheduler, bytes });
 }

@@ -1,0 +1,120 @@
+//! Back pressure: new entries wait here while the store's disk is behind.
+//!
+//! A writer is answered before its data is committed, so writers can be faster than the disk. The
+//! commits would grow until each takes seconds, and every reader would wait for them. So inputs
+//! that bring data wait in front of the store. Heartbeats, votes, acknowledgements and reads pass
+//! them. To Raft this looks like a slow network.
+
+use std::collections::VecDeque;
+
+use prost::Message as _;
+use proto::eraftpb::MessageType;
+
+use super::inputs::Input;
+use crate::store::Request;
+
+/// The data that the store gets in one round, in bytes. The last input may exceed it.
+const ROUND_BYTES: usize = 256 << 10;
+
+/// The maximum size of the waiting inputs, in bytes. Beyond it, the oldest ones go to the store
+/// although it is behind, and the store's own limits apply.
+const BACKLOG_BYTES: usize = 64 << 20;
+
+/// The approximate memory of an input without its data, in bytes.
+const INPUT_BYTES: usize = 512;
+
+/// The waiting inputs with their sizes, the oldest first.
+pub(super) struct Backlog<W> {
+    waiting: VecDeque<(usize, Input<W>)>,
+    bytes: usize,
+}
+
+/// Returns the size of an input that brings data for the disk, or `None` for other inputs. An
+/// append without entries counts, too: a follower would reject it if it overtook the others.
+fn data_bytes<W>(input: &Input<W>) -> Option<usize> {
+    match input {
+        Input::Request(Request::Write(request, _), _) => Some(request.encoded_len()),
+        Input::Part(_, part, _) => Some(part.len()),
+        Input::Message(envelope) => {
+            let message = envelope.message.as_ref()?;
+            let bytes = message.entries.iter().map(|entry| entry.data.len());
+            (message.msg_type() == MessageType::MsgAppend).then(|| bytes.sum())
+        }
+        _ => None,
+    }
+}
+
+impl<W> Backlog<W> {
+    pub(super) fn new() -> Self {
+        Backlog { waiting: VecDeque::new(), bytes: 0 }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
+    /// Keeps an input that brings data. Returns any other input.
+    pub(super) fn filter(&mut self, input: Input<W>) -> Option<Input<W>> {
+        let Some(bytes) = data_bytes(&input) else { return Some(input) };
+        self.bytes += bytes + INPUT_BYTES;
+        self.waiting.push_back((bytes + INPUT_BYTES, input));
+        None
+    }
+
+    /// Removes and returns the inputs for one round.
+    pub(super) fn release(&mut self, behind: bool) -> impl Iterator<Item = Input<W>> {
+        let wanted = if behind { 0 } else { ROUND_BYTES };
+        let left = self.bytes.saturating_sub(wanted).min(BACKLOG_BYTES);
+        std::iter::from_fn(move || {
+            let (bytes, input) = (self.bytes > left).then(|| self.waiting.pop_front())??;
+            self.bytes -= bytes;
+            Some(input)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proto::eraftpb::{Entry, Message};
+    use proto::raft_serverpb::RaftMessage;
+
+    use super::*;
+
+    fn message(kind: MessageType, region_id: u64, bytes: usize) -> Input<()> {
+        let entries = vec![Entry { data: vec![0; bytes].into(), ..Entry::default() }];
+        let message = Some(Message { msg_type: kind.into(), entries, ..Message::default() });
+        Input::Message(Box::new(RaftMessage { region_id, message, ..RaftMessage::default() }))
+    }
+
+    fn released(backlog: &mut Backlog<()>, behind: bool) -> Vec<u64> {
+        let region = |input| match input {
+            Input::Message(message) => message.region_id,
+            other => panic!("{other:?} was not added"),
+        };
+        backlog.release(behind).map(region).collect()
+    }
+
+    #[test]
+    fn heartbeats_and_votes_pass_the_entries_that_wait() {
+        let mut backlog = Backlog::new();
+        for (region, bytes) in [(1, ROUND_BYTES), (2, 0), (3, 10)] {
+            assert!(backlog.filter(message(MessageType::MsgAppend, region, bytes)).is_none());
+        }
+        for kind in [MessageType::MsgHeartbeat, MessageType::MsgRequestVote] {
+            assert!(backlog.filter(message(kind, 1, 0)).is_some());
+        }
+        assert!(released(&mut backlog, true).is_empty());
+        assert_eq!(released(&mut backlog, false), [1]);
+        assert_eq!(released(&mut backlog, false), [2, 3]);
+        assert!(backlog.is_empty());
+    }
+
+    #[test]
+    fn a_full_backlog_releases_its_oldest_input() {
+        let mut backlog = Backlog::new();
+        backlog.filter(message(MessageType::MsgAppend, 1, BACKLOG_BYTES - INPUT_BYTES));
+        assert!(released(&mut backlog, true).is_empty());
+        backlog.filter(message(MessageType::MsgAppend, 2, 0));
+        assert_eq!(released(&mut backlog, true), [1]);
+    }
+}

@@ -1,0 +1,164 @@
+//! Carries out the actions of a store's pipeline, for both kinds of store.
+//!
+//! The loop must keep sending heartbeats, so it never waits for a worker. If a worker's queue is
+//! full, the work stays here until the worker reports progress.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::mpsc::{Sender, SyncSender, TrySendError};
+use std::time::Duration;
+
+use standalone::engine::{Durability, Engine};
+use tokio::sync::mpsc::UnboundedSender;
+
+use super::transport::{Neighbours, Transport};
+use super::workers::{Done, KvWriter, REGION_QUEUE, log_writer, shrinker, worker};
+use crate::log_store::LogStore;
+use crate::pipeline::{Action, LogWrite, answer};
+use crate::store::limits::BEHIND_BYTES;
+use crate::{Error, Result};
+
+/// A worker's queue, and the work that did not fit into it.
+struct Queue<W> {
+    worker: SyncSender<W>,
+    overflow: VecDeque<W>,
+}
+
+impl<W> Queue<W> {
+    fn new(worker: SyncSender<W>) -> Self {
+        Queue { worker, overflow: VecDeque::new() }
+    }
+
+    fn push(&mut self, work: W) -> Result<()> {
+        self.overflow.push_back(work);
+        self.refill()
+    }
+
+    fn refill(&mut self) -> Result<()> {
+        while let Some(work) = self.overflow.pop_front() {
+            match self.worker.try_send(work) {
+                Ok(()) => {}
+                Err(TrySendError::Full(work)) => {
+                    self.overflow.push_front(work);
+                    break;
+                }
+                Err(TrySendError::Disconnected(_)) => {
+                    let what = "a worker has ended".into();
+                    return Err(Error::System { doing: "pass on work", what });
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The workers and the transport of a store. `J` is a job of its region worker. The workers end
+/// when this is dropped.
+pub struct Executor<J, N: Neighbours> {
+    kv: Engine,
+    transport: Transport<N>,
+    log: Queue<LogWrite>,
+    /// The id and the size in bytes of each unfinished log write.
+    log_writes: VecDeque<(u64, u64)>,
+    data: KvWriter,
+    region: Queue<Box<J>>,
+    /// The number of unfinished jobs.
+    jobs: usize,
+    _shrinker: Sender<()>,
+}
+
+impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
+    /// Starts the workers, which report to `done`. `run` does a job. `took` is called after each
+    /// commit of the kv writer's thread, with its duration.
+    ///
+    /// # Errors
+    /// A thread cannot be started.
+    pub fn start<D: Send + 'static>(
+        kv: Engine,
+        log: Arc<dyn LogStore>,
+        transport: Transport<N>,
+        done: UnboundedSender<Done<D>>,
+        run: impl Fn(&J, &Engine) -> D + Send + 'static,
+        took: impl Fn(Duration, Durability) + Send + 'static,
+    ) -> Result<Self> {
+        let engine = kv.clone();
+        let run = move |job: Box<J>| Done::Job(run(&job, &engine));
+        Ok(Executor {
+            _shrinker: shrinker(kv.clone(), log.clone(), done.clone())?,
+            log: Queue::new(log_writer(log, done.clone())?),
+            log_writes: VecDeque::new(),
+            data: KvWriter::start(kv.clone(), done.clone(), took)?,
+            region: Queue::new(worker("region worker", REGION_QUEUE, done, run)?),
+            jobs: 0,
+            transport,
+            kv,
+        })
+    }
+
+    /// Carries out an action. Returns true if it was a commit of the data and is already complete.
+    /// `idle` is true if no input waits for the loop.
+    ///
+    /// # Errors
+    /// Any error of the disk, or a worker has ended.
+    pub fn carry_out(&mut self, action: Action<J>, idle: bool) -> Result<bool> {
+        match action {
+            Action::Send(message) => self.transport.send(*message),
+            Action::WriteLog(write) => {
+                self.log_writes.push_back((write.id, write.batch.bytes()));
+                self.log.push(write)?;
+            }
+            Action::WriteKv(write) => {
+                let only_writer = self.jobs == 0 && !self.kv.is_shrinking();
+                return self.data.write(write, idle && only_writer);
+            }
+            Action::Answer(given) => answer(given, &self.kv)?,
+            Action::Job(job) => {
+                self.jobs += 1;
+                self.region.push(job)?;
+            }
+            Action::Stream(stream) => self.transport.stream(*stream),
+        }
+        Ok(false)
+    }
+
+    /// Records a worker's report, and gives that worker more work.
+    ///
+    /// # Errors
+    /// The worker has ended.
+    pub fn done<D>(&mut self, done: &Done<D>) -> Result<()> {
+        match done {
+            Done::Log(Ok(last)) => {
+                self.log_writes.retain(|(id, _)| id > last);
+                self.log.refill()
+            }
+            Done::Job(_) => {
+                self.jobs -= 1;
+                self.region.refill()
+            }
+            Done::Log(Err(_)) | Done::Kv(_) => Ok(()),
+        }
+    }
+
+    /// Returns true if the log writer has enough work. A vote would wait behind all of it.
+    pub fn is_behind(&self) -> bool {
+        let bytes: u64 = self.log_writes.iter().map(|(_, bytes)| bytes).sum();
+        bytes >= BEHIND_BYTES || !self.log.overflow.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_queue_keeps_its_work_in_order_without_waiting() {
+        let (worker, incoming) = std::sync::mpsc::sync_channel(2);
+        let mut queue = Queue::new(worker);
+        (1..=4).try_for_each(|work| queue.push(work)).unwrap();
+        assert_eq!(incoming.try_iter().collect::<Vec<_>>(), [1, 2]);
+        queue.refill().unwrap();
+        assert_eq!(incoming.try_iter().collect::<Vec<_>>(), [3, 4]);
+        drop(incoming);
+        assert!(queue.push(5).is_err());
+    }
+}

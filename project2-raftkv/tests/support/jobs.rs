@@ -1,0 +1,87 @@
+//! Carries out the actions of a store's pipeline in a simulated world. The adapters of projects 2
+//! and 3 share this file. Work that a server gives to a thread waits here until the world runs it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use prost::Message as _;
+use proto::raft_serverpb::SnapshotChunk;
+use raftkv::Result;
+use raftkv::log_store::LogStore;
+use raftkv::pipeline::{Action, answer};
+use sim::cluster::protocol::{Channel, Effect, Lane};
+use sim::cluster::recorder::Recorder;
+use standalone::engine::Engine;
+
+/// The next step for the store after the world has run an action.
+pub enum Ran<J> {
+    /// Report this log write.
+    Log(u64),
+    /// Report the commit of the data.
+    Kv,
+    /// Do this job of the region worker, and report its result.
+    Job(Box<J>),
+    /// There is nothing to report.
+    Nothing,
+}
+
+/// The waiting actions of a store. `J` is a job of its region worker.
+pub struct Jobs<J> {
+    kv: Engine,
+    log: Arc<dyn LogStore>,
+    recorder: Recorder,
+    waiting: BTreeMap<u64, Action<J>>,
+    last_id: u64,
+}
+
+impl<J> Jobs<J> {
+    pub fn new(kv: Engine, log: Arc<dyn LogStore>, recorder: Recorder) -> Self {
+        Jobs { kv, log, recorder, waiting: BTreeMap::new(), last_id: 0 }
+    }
+
+    /// Sends a message or an answer now. Asks the world to run any other action later.
+    pub fn carry_out(&mut self, action: Action<J>) -> Result<()> {
+        let lane = match action {
+            Action::Send(_) | Action::Answer(_) => return self.execute(action).map(drop),
+            Action::WriteLog(_) => Lane::LogWrite,
+            Action::WriteKv(_) => Lane::Apply,
+            Action::Job(_) | Action::Stream(_) => Lane::Region,
+        };
+        self.last_id += 1;
+        self.waiting.insert(self.last_id, action);
+        self.recorder.note(Effect::Job { id: self.last_id, lane });
+        Ok(())
+    }
+
+    /// Runs the waiting action with this id.
+    pub fn run(&mut self, id: u64) -> Result<Ran<J>> {
+        self.waiting.remove(&id).map_or(Ok(Ran::Nothing), |action| self.execute(action))
+    }
+
+    fn execute(&self, action: Action<J>) -> Result<Ran<J>> {
+        match action {
+            Action::WriteLog(write) => {
+                return self.log.commit(&write.batch).map(|()| Ran::Log(write.id));
+            }
+            Action::WriteKv(write) => return write.run(&self.kv).map(|()| Ran::Kv),
+            Action::Job(job) => return Ok(Ran::Job(job)),
+            Action::Answer(given) => answer(given, &self.kv)?,
+            Action::Send(message) => {
+                let to = message.to_peer.map_or(0, |peer| peer.store_id);
+                let bytes = message.encode_to_vec().into();
+                self.recorder.note(Effect::Send { to, channel: Channel::Raft, bytes });
+            }
+            Action::Stream(stream) => {
+                let to = stream.to_store();
+                let mut parts = stream.source.parts();
+                while let Some(part) = parts.next_part()? {
+                    let message = Some(stream.message.clone());
+                    let chunk = SnapshotChunk { message, data: part.encode().into() };
+                    let bytes = chunk.encode_to_vec().into();
+                    self.recorder.note(Effect::Send { to, channel: Channel::Snapshot, bytes });
+                }
+            }
+        }
+        Ok(Ran::Nothing)
+    }
+}

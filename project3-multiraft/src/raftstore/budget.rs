@@ -1,0 +1,88 @@
+//! One budget for cached entries and one for logs on disk, shared by all regions.
+//!
+//! With a limit for each region, a thousand regions would take a thousand times as much. So the
+//! store adds up its regions, and the larger ones give something back if the sum is too high.
+//!
+//! | the logs take | a log of at least average size is truncated |
+//! |---|---|
+//! | over half of the budget | up to the slowest member |
+//! | over the budget | completely; a member that lacks entries gets a snapshot |
+//!
+//! A region without new entries needs neither its cache nor its log, and gives up both.
+//!
+//! Only a leader can truncate a log. So a store relies on the other stores to keep the same budget.
+
+use raftkv::peer::GcLimits;
+
+use super::MultiStore;
+use crate::membership::MembershipNode;
+
+/// Ticks between two checks of the logs. All truncations of one check can share a sync.
+const LOG_TICKS: u64 = 20;
+
+/// Ticks without a new entry after which a region is idle. This is less than the time after which
+/// a server's regions sleep.
+const IDLE_TICKS: u64 = 100;
+
+/// The size at which the log of an idle region is truncated, in bytes.
+const IDLE_LOG_BYTES: u64 = 4 << 10;
+
+/// The limits for all regions of a store together.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Budget {
+    /// The memory for cached entries, in bytes. Entries that are not applied yet stay in any case.
+    pub cache_bytes: usize,
+    /// The size of the entries in all logs, in bytes.
+    pub log_bytes: u64,
+}
+
+impl<N: MembershipNode> MultiStore<N> {
+    /// Sets the limits for all regions together. Without this call, only each region is limited.
+    pub fn set_budget(&mut self, budget: Budget) {
+        self.budget = Some(budget);
+    }
+
+    pub(super) fn tick_budget(&mut self) {
+        let Some(budget) = self.budget else { return };
+        self.trim_caches(budget.cache_bytes);
+        if self.ticks.is_multiple_of(LOG_TICKS) {
+            self.trim_logs(budget.log_bytes);
+        }
+    }
+
+    /// Gives each region that has cached entries an equal share.
+    fn trim_caches(&mut self, budget: usize) {
+        let all = self.replicas.values_mut().map(|replica| replica.peer.node_mut().storage_mut());
+        let caching: Vec<_> = all.filter(|storage| storage.cached_bytes() > 0).collect();
+        let share = budget / caching.len().max(1);
+        for storage in caching {
+            storage.trim_cache(share);
+        }
+    }
+
+    fn trim_logs(&mut self, budget: u64) {
+        let total: u64 = self.replicas.values().map(|replica| replica.peer.log_bytes()).sum();
+        let average = total / self.replicas.len().max(1) as u64;
+        let mut long = Vec::new();
+        for (&region, replica) in &mut self.replicas {
+            let (last_index, bytes) = (replica.peer.status().last_index, replica.peer.log_bytes());
+            if replica.last_growth.0 != last_index {
+                replica.last_growth = (last_index, self.ticks);
+            }
+            let idle = self.ticks - replica.last_growth.1 >= IDLE_TICKS;
+            if idle {
+                replica.peer.node_mut().storage_mut().trim_cache(0);
+            }
+            let large = total > budget / 2 && bytes >= average;
+            if replica.leads() && bytes >= IDLE_LOG_BYTES && (large || idle) {
+                // `log_gc` ignores slow members if the log has twice this size.
+                let bytes = if large && total > budget { bytes / 2 } else { bytes };
+                long.push((region, GcLimits { bytes, ..self.config.gc }));
+            }
+        }
+        for (region, limits) in long {
+            self.wake(region);
+            self.truncate_log(region, limits);
+        }
+    }
+}
