@@ -1,4 +1,4 @@
-//! Measures durable puts into three `raftkv` processes, compared with etcd and with the disk:
+//! Measures durable puts and linearizable reads of three `raftkv` processes, compared with etcd:
 //! `cargo bench -p interop --bench cluster`.
 //!
 //! Three `raftkv` and three `etcd` processes (Debian's package `etcd-server`) run on loopback and
@@ -10,32 +10,39 @@
 //! the ratio is the result that counts. Before each turn, a simple loop measures the current cost
 //! of one `fdatasync`.
 //!
-//! Variables: `CLUSTER_ROUNDS` is the number of turns for each (3), `CLUSTER_CLIENTS` the numbers
+//! Variables: `CLUSTER_ROUNDS` is the number of turns for each (5), `CLUSTER_CLIENTS` the numbers
 //! of concurrent clients ("1,16,64,256"), and `CLUSTER_RIVALS` the systems ("ours,etcd").
 
 mod rivals;
 
 use interop::group::Group;
-use proto::kvrpcpb::RawPutRequest;
+use proto::kvrpcpb::{RawGetRequest, RawPutRequest};
 use proto::tikvpb::tikv_client::TikvClient;
 use tempfile::TempDir;
 use tonic::transport::Channel;
 
 use rivals::{
-    Connection, Etcd, EtcdConnection, Point, Puts, TURN, VALUE, connect_to_leader, fdatasync, pair,
-    turn, wanted,
+    Calls, Connection, Etcd, EtcdConnection, Point, READ_KEYS, Reader, TURN, VALUE,
+    connect_to_leader, fdatasync, pair, turn, wanted,
 };
 
 /// A connection to a `raftkv` member.
 #[derive(Clone)]
 struct OurConnection(TikvClient<Channel>);
 
-impl Puts for OurConnection {
+impl Calls for OurConnection {
     async fn nth(&mut self, n: u64) -> bool {
         let (key, value) = pair(n);
         let put = RawPutRequest { key: key.into(), value: value.into(), ..Default::default() };
         let answer = self.0.raw_put(put).await.map(tonic::Response::into_inner);
         answer.is_ok_and(|said| said.region_error.is_none() && said.error.is_empty())
+    }
+}
+
+impl Calls for Reader<OurConnection> {
+    async fn nth(&mut self, n: u64) -> bool {
+        let get = RawGetRequest { key: pair(n % READ_KEYS).0.into(), ..Default::default() };
+        self.0.0.raw_get(get).await.is_ok_and(|found| found.get_ref().value.len() == VALUE)
     }
 }
 
@@ -52,11 +59,6 @@ async fn main() {
         return;
     }
     let rivals = wanted("CLUSTER_RIVALS", "ours,etcd");
-    let rounds: usize = wanted("CLUSTER_ROUNDS", "3")[0].parse().expect("a number");
-    let clients = wanted("CLUSTER_CLIENTS", "1,16,64,256");
-    let clients: Vec<usize> = clients.iter().map(|n| n.parse().expect("a number")).collect();
-
-    let disk = TempDir::new().expect("a temporary directory can be created");
     let has = |name: &str| rivals.iter().any(|rival| rival == name);
     let ours = has("ours").then(|| Group::start(3, &["--log", "warn"]));
     let etcd = has("etcd").then(Etcd::start).flatten();
@@ -72,19 +74,42 @@ async fn main() {
         None => println!("etcd is not installed: `apt-get install etcd-server` to compare"),
     }
 
-    println!("{VALUE}-byte values, {rounds} turns of {TURN:?} each; times in ms");
-    println!("clients  who       puts/s     p50     p99    ratio   one fdatasync: p50   p99");
+    table("puts", &our_connections, &etcds_connections).await;
+    table("reads", &readers(our_connections).await, &readers(etcds_connections).await).await;
+}
+
+/// Writes the keys that will be read, and turns the connections into readers.
+async fn readers<C: Calls>(mut connections: Vec<C>) -> Vec<Reader<C>> {
+    if let Some(first) = connections.first_mut() {
+        for n in 0..READ_KEYS {
+            assert!(first.nth(n).await, "key {n} could not be written");
+        }
+    }
+    connections.into_iter().map(Reader).collect()
+}
+
+/// Measures both systems in turns, and prints the results.
+async fn table(title: &str, our_connections: &[impl Calls], etcds_connections: &[impl Calls]) {
+    let rounds: usize = wanted("CLUSTER_ROUNDS", "5")[0].parse().expect("a number");
+    let clients = wanted("CLUSTER_CLIENTS", "1,16,64,256");
+    let clients: Vec<usize> = clients.iter().map(|n| n.parse().expect("a number")).collect();
+
+    let disk = TempDir::new().expect("a temporary directory can be created");
+    println!(
+        "\n{title} of {VALUE}-byte values, medians of {rounds} turns of {TURN:?} each; times in ms"
+    );
+    println!("clients  who        per s     p50     p99    ratio   one fdatasync: p50   p99");
     for clients in clients {
         let (mut ours, mut etcds, mut syncs) =
             (Point::default(), Point::default(), Point::default());
         for _ in 0..rounds {
             if !our_connections.is_empty() {
                 syncs.micros.extend(fdatasync(&disk));
-                turn(&our_connections, clients, &mut ours).await;
+                turn(our_connections, clients, &mut ours).await;
             }
             if !etcds_connections.is_empty() {
                 syncs.micros.extend(fdatasync(&disk));
-                turn(&etcds_connections, clients, &mut etcds).await;
+                turn(etcds_connections, clients, &mut etcds).await;
             }
         }
         let base = if etcds_connections.is_empty() { ours.rate() } else { etcds.rate() };

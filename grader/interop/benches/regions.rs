@@ -12,14 +12,15 @@
 //! memory and CPU time are read from `/proc`.
 //!
 //! Variables: `REGIONS` has the numbers of regions ("1,4,16,64"; empty: no puts), `REGIONS_ROUNDS`
-//! the number of turns for each (3), and `REGIONS_IDLE` the numbers of idle regions ("1000"; empty:
+//! the number of turns for each (5), and `REGIONS_IDLE` the numbers of idle regions ("1000"; empty:
 //! none; 10000 takes minutes).
 
+#[allow(dead_code)] // the other benches need more of it
 mod rivals;
+#[allow(dead_code)] // the other benches need more of it
 mod tinykv;
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -30,10 +31,10 @@ use tokio::time::sleep;
 use tonic::transport::Channel;
 
 use rivals::{
-    Etcd, EtcdConnection, Point, Puts, TURN, VALUE, connect_to_leader, fdatasync, pair, turn,
+    Calls, Etcd, EtcdConnection, Point, TURN, VALUE, connect_to_leader, fdatasync, pair, turn,
     wanted,
 };
-use tinykv::{Cluster, metric};
+use tinykv::{Cluster, metric, usage};
 
 const CLIENTS: usize = 64;
 
@@ -85,7 +86,7 @@ impl Client {
     }
 }
 
-impl Puts for Client {
+impl Calls for Client {
     async fn nth(&mut self, n: u64) -> bool {
         let (key, value) = pair(n);
         let region = usize::try_from(n).expect("not so many puts") % self.regions;
@@ -122,7 +123,7 @@ fn etcds_syncs(etcd: &Etcd) -> f64 {
 
 /// Runs one turn and returns the number of syncs per put. Syncs and puts of the warm-up do not
 /// count.
-async fn counted<P: Puts>(clients: &[P], point: &mut Point, syncs: impl Fn() -> f64) -> f64 {
+async fn counted<P: Calls>(clients: &[P], point: &mut Point, syncs: impl Fn() -> f64) -> f64 {
     let (before, began, already) = (syncs(), Instant::now(), point.micros.len());
     turn(clients, CLIENTS, point).await;
     #[allow(clippy::cast_precision_loss)]
@@ -186,19 +187,6 @@ async fn puts(regions: &[usize], rounds: usize) {
     }
 }
 
-/// Returns the resident memory of a process in bytes, and its CPU time in seconds.
-fn usage(process: u32) -> Option<(u64, f64)> {
-    let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    let kib = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kib: u64 = kib.trim().strip_suffix("kB")?.trim().parse().ok()?;
-    let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
-    // The name may contain spaces, so start after it. utime and stime are the 12th and 13th fields
-    // from there, in hundredths of a second.
-    let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
-    let ticks = |at: usize| fields.get(at)?.parse::<u32>().ok().map(f64::from);
-    Some((kib << 10, (ticks(11)? + ticks(12)?) / 100.))
-}
-
 async fn idle(regions: usize) {
     let cluster = Cluster::start(1).await;
     sleep(Duration::from_secs(3)).await;
@@ -239,7 +227,7 @@ async fn main() {
     }
     let regions = numbers("REGIONS", "1,4,16,64");
     if !regions.is_empty() {
-        puts(&regions, numbers("REGIONS_ROUNDS", "3")[0]).await;
+        puts(&regions, numbers("REGIONS_ROUNDS", "5")[0]).await;
     }
     for regions in numbers("REGIONS_IDLE", "1000") {
         idle(regions).await;

@@ -27,7 +27,7 @@
 //! # Settings
 //!
 //! The two sides of a table are measured in turns, and the table shows the medians. `TXN_ROUNDS` is
-//! the number of turns for each (3), `TXN_SECONDS` their length (4), `TXN_CLIENTS` the numbers of
+//! the number of turns for each (5), `TXN_SECONDS` their length (4), `TXN_CLIENTS` the numbers of
 //! concurrent clients ("1,16,64"), and `TXN_TABLES` the tables ("bank,raw").
 
 #[allow(dead_code)] // the other benches need more of it
@@ -161,7 +161,7 @@ impl Turn {
 
     /// Calculates the results from latencies in microseconds.
     fn measured(micros: Vec<u64>, took: Duration, conflicts: u64) -> Turn {
-        let point = Point { micros, took };
+        let point = Point::of(micros, took);
         #[allow(clippy::cast_precision_loss)]
         let conflicts = conflicts as f64 / took.as_secs_f64();
         let (p50, p99) = (point.quantile(50), point.quantile(99));
@@ -443,7 +443,7 @@ impl Plan {
 fn print(clients: usize, rows: &[(&str, Vec<Turn>)], base: &str, syncs: Vec<u64>) {
     let rate = |turns: &[Turn]| Turn::median(turns).per_second;
     let base = rows.iter().find(|(who, _)| *who == base).map(|(_, turns)| rate(turns));
-    let disk = Point { micros: syncs, took: Duration::from_secs(1) };
+    let disk = Point::of(syncs, Duration::from_secs(1));
     for (who, turns) in rows {
         let Turn { per_second, p50, p99, conflicts } = Turn::median(turns);
         let ratio = base.map_or_else(|| "-".into(), |base| format!("{:.2}", per_second / base));
@@ -533,7 +533,7 @@ async fn main() {
     };
     let clients = numbers("TXN_CLIENTS", "1,16,64").into_iter();
     let plan = Plan {
-        rounds: numbers("TXN_ROUNDS", "3")[0],
+        rounds: numbers("TXN_ROUNDS", "5")[0],
         seconds: numbers("TXN_SECONDS", "4")[0].max(1),
         clients: clients.map(|n| usize::try_from(n).expect("a few")).collect(),
     };

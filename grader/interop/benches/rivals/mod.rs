@@ -37,6 +37,18 @@ mod wire {
     pub struct Nothing {}
 
     #[derive(Clone, PartialEq, prost::Message)]
+    pub struct RangeRequest {
+        #[prost(bytes = "vec", tag = "1")]
+        pub key: Vec<u8>,
+    }
+
+    #[derive(Clone, PartialEq, prost::Message)]
+    pub struct RangeResponse {
+        #[prost(int64, tag = "4")]
+        pub count: i64,
+    }
+
+    #[derive(Clone, PartialEq, prost::Message)]
     pub struct Header {
         #[prost(uint64, tag = "2")]
         pub member_id: u64,
@@ -51,14 +63,14 @@ mod wire {
     }
 }
 
-/// A client that can write a key.
-pub trait Puts: Clone + Send + 'static {
-    /// Executes the n-th put, and returns whether it succeeded.
+/// A client that makes the measured calls.
+pub trait Calls: Clone + Send + 'static {
+    /// Executes the n-th call, and returns whether it succeeded.
     fn nth(&mut self, n: u64) -> impl Future<Output = bool> + Send;
 }
 
 /// A connection to a member of a group.
-pub trait Connection: Puts {
+pub trait Connection: Calls {
     /// Returns whether this member is the leader.
     fn leads(&mut self) -> impl Future<Output = bool> + Send;
 }
@@ -93,11 +105,26 @@ impl EtcdConnection {
     }
 }
 
-impl Puts for EtcdConnection {
+impl Calls for EtcdConnection {
     async fn nth(&mut self, n: u64) -> bool {
         let (key, value) = pair(n);
         let put = wire::PutRequest { key, value };
         self.call::<_, wire::Nothing>(put, "/etcdserverpb.KV/Put").await.is_some()
+    }
+}
+
+/// The number of keys that [`Reader`]s read. They must have been written.
+pub const READ_KEYS: u64 = 1_000;
+
+/// A connection that makes linearizable reads instead of puts.
+#[derive(Clone)]
+pub struct Reader<C>(pub C);
+
+impl Calls for Reader<EtcdConnection> {
+    async fn nth(&mut self, n: u64) -> bool {
+        let get = wire::RangeRequest { key: pair(n % READ_KEYS).0 };
+        let found = self.0.call(get, "/etcdserverpb.KV/Range").await;
+        found.is_some_and(|found: wire::RangeResponse| found.count == 1)
     }
 }
 
@@ -181,14 +208,23 @@ pub async fn connect_to_leader<D: Connection>(
 #[derive(Default)]
 pub struct Point {
     pub micros: Vec<u64>,
-    pub took: Duration,
+    /// The calls per second of each turn.
+    rates: Vec<f64>,
 }
 
 impl Point {
-    pub fn rate(&self) -> f64 {
+    /// Creates the measurements of a single turn.
+    pub fn of(micros: Vec<u64>, took: Duration) -> Point {
         #[allow(clippy::cast_precision_loss)]
-        let calls = self.micros.len() as f64;
-        calls / self.took.as_secs_f64()
+        let rates = vec![micros.len() as f64 / took.as_secs_f64()];
+        Point { micros, rates }
+    }
+
+    /// Returns the median rate of the turns.
+    pub fn rate(&self) -> f64 {
+        let mut rates = self.rates.clone();
+        rates.sort_by(f64::total_cmp);
+        rates.get(rates.len() / 2).copied().unwrap_or(0.)
     }
 
     pub fn quantile(&self, of_hundred: usize) -> f64 {
@@ -202,7 +238,7 @@ impl Point {
 }
 
 /// Runs one turn and adds its measurements to `point`.
-pub async fn turn<P: Puts>(connections: &[P], clients: usize, point: &mut Point) {
+pub async fn turn<P: Calls>(connections: &[P], clients: usize, point: &mut Point) {
     let (counting, stop) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
     let keys = Arc::new(AtomicU64::new(0));
     let mut tasks = JoinSet::new();
@@ -226,10 +262,12 @@ pub async fn turn<P: Puts>(connections: &[P], clients: usize, point: &mut Point)
     counting.store(true, Ordering::Relaxed);
     let began = Instant::now();
     tokio::time::sleep(TURN).await;
-    point.took += began.elapsed();
+    let took = began.elapsed();
     counting.store(false, Ordering::Relaxed);
     stop.store(true, Ordering::Relaxed);
-    point.micros.extend(tasks.join_all().await.into_iter().flatten());
+    let turn = Point::of(tasks.join_all().await.concat(), took);
+    point.micros.extend(turn.micros);
+    point.rates.extend(turn.rates);
 }
 
 /// Writes 512 bytes and calls fdatasync, 200 times. Returns the time of each in microseconds.

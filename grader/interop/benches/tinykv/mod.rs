@@ -1,11 +1,13 @@
 //! Starts a scheduler and several stores of `tinykv` for the benches, each as a separate process.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::io::{BufRead as _, BufReader};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use interop::binary;
 use interop::cluster::metrics;
@@ -25,17 +27,52 @@ const LOOKS: usize = 600;
 /// The number of connections to a store. All clients share them.
 const CONNECTIONS: usize = 8;
 
+/// A running server. It is killed when this is dropped.
+struct Process {
+    command: Command,
+    child: Child,
+    /// The address of its status pages.
+    pages: String,
+}
+
+impl Process {
+    fn start(mut command: Command) -> Process {
+        let (child, pages) = Self::spawn(&mut command);
+        Process { command, child, pages }
+    }
+
+    /// Starts a server and waits until it is ready.
+    fn spawn(command: &mut Command) -> (Child, String) {
+        let mut child = command.spawn().expect("it starts");
+        let mut banner = String::new();
+        let stdout = child.stdout.take().expect("it is piped");
+        BufReader::new(stdout).read_line(&mut banner).expect("the banner is text");
+        let pages = banner.split_whitespace().find_map(|word| word.strip_prefix("status-addr="));
+        (child, pages.expect("the process is ready").to_owned())
+    }
+
+    fn kill(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
 /// The processes, with the scheduler first and then the stores.
 pub struct Cluster {
-    processes: Vec<(Child, String)>,
-    #[allow(dead_code)] // as `pd_addr`
+    processes: Vec<Mutex<Process>>,
     pd_addr: String,
     pd: PdClient<Channel>,
     header: RequestHeader,
     stores: usize,
     channels: Mutex<BTreeMap<(String, usize), Channel>>,
     asked: AtomicUsize,
-    _dir: TempDir,
+    dir: TempDir,
 }
 
 impl Cluster {
@@ -52,20 +89,13 @@ impl Cluster {
                 0 => command.args(["scheduler", "--max-replicas", &replicas]),
                 _ => command.args(["store", "--scheduler", &addresses[0]]),
             };
-            let mut child = command
+            command
                 .args(["--addr", address, "--status-addr", "127.0.0.1:0", "--log", "error"])
                 .arg("--data")
                 .arg(dir.path().join(n.to_string()))
                 .stdin(Stdio::null())
-                .stdout(Stdio::piped())
-                .spawn()
-                .expect("it starts");
-            let mut banner = String::new();
-            let stdout = child.stdout.take().expect("it is piped");
-            BufReader::new(stdout).read_line(&mut banner).expect("the banner is text");
-            let pages =
-                banner.split_whitespace().find_map(|word| word.strip_prefix("status-addr="));
-            (child, pages.expect("the process is ready").to_owned())
+                .stdout(Stdio::piped());
+            Mutex::new(Process::start(command))
         };
         let processes = addresses.iter().enumerate().map(start).collect();
         let url = format!("http://{}", addresses[0]);
@@ -76,8 +106,7 @@ impl Cluster {
         let header = RequestHeader { cluster_id, ..Default::default() };
         let (channels, asked) = (Mutex::default(), AtomicUsize::new(0));
         let pd_addr = addresses[0].clone();
-        let cluster =
-            Cluster { processes, pd_addr, pd, header, stores, channels, asked, _dir: dir };
+        let cluster = Cluster { processes, pd_addr, pd, header, stores, channels, asked, dir };
         for _ in 0..LOOKS {
             if cluster.place(b"").await.is_some_and(|(_, _, peers)| peers == stores) {
                 return cluster;
@@ -88,7 +117,6 @@ impl Cluster {
     }
 
     /// Returns PD's address.
-    #[allow(dead_code)] // for the bench of transactions
     pub fn pd_addr(&self) -> &str {
         &self.pd_addr
     }
@@ -142,7 +170,11 @@ impl Cluster {
     }
 
     async fn split_once(&self, keys: &[Vec<u8>]) -> bool {
-        let Some((mut store, context)) = self.leader(&keys[0]).await else { return false };
+        let Some((mut store, context)) =
+            self.leader(&multiraft::raftstore::keys::encode(&keys[0])).await
+        else {
+            return false;
+        };
         let request = SplitRegionRequest {
             context: Some(context),
             split_keys: keys.iter().map(|key| key.clone().into()).collect(),
@@ -154,13 +186,37 @@ impl Cluster {
 
     /// Returns the sum of a metric over all stores.
     pub fn metric(&self, name: &str) -> f64 {
-        self.processes.iter().skip(1).map(|(_, pages)| metric(pages, name)).sum()
+        (0..self.stores).map(|store| metric(&self.store(store).pages, name)).sum()
     }
 
     /// Returns the process id of a store.
     pub fn process(&self, store: usize) -> u32 {
-        assert!(store < self.stores);
-        self.processes[1 + store].0.id()
+        self.store(store).child.id()
+    }
+
+    /// Returns the data directory of a store.
+    pub fn directory(&self, store: usize) -> PathBuf {
+        self.dir.path().join((1 + store).to_string())
+    }
+
+    /// Kills a store and starts it again. Returns the time from the start until it is ready.
+    pub fn kill_and_restart(&self, store: usize) -> Duration {
+        let process = &mut *self.store(store);
+        process.kill();
+        let began = Instant::now();
+        (process.child, process.pages) = Process::spawn(&mut process.command);
+        began.elapsed()
+    }
+
+    /// Returns the end of a raw key's region.
+    pub async fn region_end(&self, key: &[u8]) -> Option<Vec<u8>> {
+        let (header, region_key) = (Some(self.header), key.to_vec().into());
+        let ask = GetRegionRequest { header, region_key, ..Default::default() };
+        Some(self.pd.clone().get_region(ask).await.ok()?.into_inner().region?.end_key.to_vec())
+    }
+
+    fn store(&self, store: usize) -> MutexGuard<'_, Process> {
+        self.processes[1 + store].lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -169,11 +225,15 @@ pub fn metric(pages: &str, name: &str) -> f64 {
     metrics(pages).and_then(|all| all.get(name).copied()).unwrap_or(0.)
 }
 
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        for (child, _) in &mut self.processes {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
+/// Returns the resident memory of a process in bytes, and its CPU time in seconds.
+pub fn usage(process: u32) -> Option<(u64, f64)> {
+    let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+    let kib = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    let kib: u64 = kib.trim().strip_suffix("kB")?.trim().parse().ok()?;
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
+    // The name may contain spaces, so start after it. utime and stime are the 12th and 13th fields
+    // from there, in hundredths of a second.
+    let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
+    let ticks = |at: usize| fields.get(at)?.parse::<u32>().ok().map(f64::from);
+    Some((kib << 10, (ticks(11)? + ticks(12)?) / 100.))
 }

@@ -1,0 +1,162 @@
+//! Measures a cluster while it grows and shrinks: `cargo bench -p interop --bench scale`.
+//!
+//! A scheduler and three stores go through these steps:
+//!
+//! 1. `tinykv bench` loads values of 1,000 bytes under random keys, as fast as it can.
+//! 2. The data is split into one region per megabyte, and the cluster rests.
+//! 3. A store is killed and started again.
+//! 4. All data is deleted, and the cluster rests.
+//!
+//! All the time, a probe writes and reads keys among the loaded ones. Its longest operation,
+//! with all retries, is the *longest wait*. Memory and files are those of the largest store.
+//!
+//! `SCALE_MB` has the amounts of data ("100,1000"). This bench needs Linux.
+
+#[allow(dead_code)] // the other benches need more of it
+mod rivals;
+#[allow(dead_code)] // as above
+mod tinykv;
+
+use std::os::unix::fs::MetadataExt as _;
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use proto::kvrpcpb::{RawDeleteRangeRequest, RawGetRequest, RawPutRequest};
+use tokio::task::block_in_place;
+use tokio::time::sleep;
+
+use tinykv::{Cluster, usage};
+
+const STORES: usize = 3;
+
+/// The time for regions to fall asleep, and for files to shrink.
+const REST: Duration = Duration::from_secs(25);
+
+/// The time after which an operation that keeps failing ends the bench.
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// Returns a key at `part / parts` of the range that `tinykv bench` loads.
+fn key_at(part: u64, parts: u64) -> Vec<u8> {
+    format!("user{:04x}", part * 0x1_0000 / parts).into_bytes()
+}
+
+#[derive(Clone, Copy)]
+enum Operation {
+    Put,
+    Get,
+    /// Deletes the key and all later ones in its region.
+    DeleteRest,
+}
+
+/// Makes one attempt. Returns `None` if it failed.
+async fn attempt(cluster: &Cluster, operation: Operation, key: &[u8]) -> Option<()> {
+    let (mut store, context) = cluster.leader(key).await?;
+    let (context, key) = (Some(context), key.to_vec().into());
+    let (region_error, error) = match operation {
+        Operation::Put => {
+            let put = RawPutRequest { context, key, value: "probe".into(), ..Default::default() };
+            let answer = store.raw_put(put).await.ok()?.into_inner();
+            (answer.region_error, answer.error)
+        }
+        Operation::Get => {
+            let get = RawGetRequest { context, key, ..Default::default() };
+            let answer = store.raw_get(get).await.ok()?.into_inner();
+            (answer.region_error, answer.error)
+        }
+        Operation::DeleteRest => {
+            let end_key = cluster.region_end(&key).await?.into();
+            let delete =
+                RawDeleteRangeRequest { context, start_key: key, end_key, ..Default::default() };
+            let answer = store.raw_delete_range(delete).await.ok()?.into_inner();
+            (answer.region_error, answer.error)
+        }
+    };
+    (region_error.is_none() && error.is_empty()).then_some(())
+}
+
+/// Repeats an operation until it succeeds, and returns the time that this took.
+async fn complete(cluster: &Cluster, operation: Operation, key: &[u8]) -> Duration {
+    let began = Instant::now();
+    while attempt(cluster, operation, key).await.is_none() {
+        assert!(began.elapsed() < PATIENCE, "{} is unavailable", key.escape_ascii());
+        sleep(Duration::from_millis(10)).await;
+    }
+    began.elapsed()
+}
+
+/// Writes and reads sixteen keys in turn, and records the longest wait in milliseconds.
+async fn probe(cluster: Arc<Cluster>, longest: Arc<AtomicU64>) {
+    for part in (0..16).cycle() {
+        for operation in [Operation::Put, Operation::Get] {
+            let took = complete(&cluster, operation, &key_at(part, 16)).await;
+            longest.fetch_max(took.as_millis().try_into().unwrap_or(u64::MAX), Ordering::Relaxed);
+        }
+        sleep(Duration::from_millis(5)).await;
+    }
+}
+
+/// Prints one row, and resets the longest wait.
+fn report(cluster: &Cluster, step: &str, took: Duration, longest: &AtomicU64) {
+    let largest = |of: &dyn Fn(usize) -> u64| (0..STORES).map(of).max().unwrap_or(0) / 1_000_000;
+    let memory = largest(&|store| usage(cluster.process(store)).map_or(0, |(bytes, _)| bytes));
+    let [data, log] = ["kv.redb", "raft.redb"].map(|name| {
+        let path = |store| cluster.directory(store).join("store").join(name);
+        largest(&|store| path(store).metadata().map_or(0, |file| file.blocks() * 512))
+    });
+    let peers = |state| format!("tikv_raftstore_hibernated_peer_state{{state=\"{state}\"}}");
+    let regions = (cluster.metric(&peers("awaken")) + cluster.metric(&peers("hibernated"))) / 3.;
+    let (seconds, wait) = (took.as_secs_f64(), longest.swap(0, Ordering::Relaxed));
+    println!("{step:<8} {seconds:>8.1} {wait:>13} {regions:>8.0} {memory:>7} {data:>8} {log:>10}");
+}
+
+async fn measure(megabytes: u64) {
+    let cluster = Arc::new(Cluster::start(STORES).await);
+    let longest = Arc::new(AtomicU64::new(0));
+    let probe = tokio::spawn(probe(cluster.clone(), longest.clone()));
+    println!("\n{megabytes} MB; waits in ms, sizes in MB");
+    println!("step      seconds  longest wait  regions  memory  kv.redb  raft.redb");
+
+    let began = Instant::now();
+    let mut load = Command::new(interop::binary::build_of("txn", "tinykv"));
+    load.args(["bench", "raw-c", "--value-size", "1000", "--seconds", "1"]);
+    load.args(["--pd", cluster.pd_addr(), "--keys", &(megabytes * 1_000).to_string()]);
+    let output = block_in_place(|| load.output()).expect("it runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    report(&cluster, "load", began.elapsed(), &longest);
+
+    let began = Instant::now();
+    for part in 1..megabytes {
+        cluster.split(&[[key_at(part, megabytes), b"0".to_vec()].concat()]).await;
+    }
+    report(&cluster, "split", began.elapsed(), &longest);
+    sleep(REST).await;
+    report(&cluster, "rest", REST, &longest);
+
+    let took = block_in_place(|| cluster.kill_and_restart(0));
+    sleep(REST).await;
+    report(&cluster, "restart", took, &longest);
+
+    let (began, mut from) = (Instant::now(), b"user".to_vec());
+    while from.starts_with(b"user") {
+        complete(&cluster, Operation::DeleteRest, &from).await;
+        from = cluster.region_end(&from).await.expect("the scheduler knows the region");
+    }
+    report(&cluster, "delete", began.elapsed(), &longest);
+    sleep(REST).await;
+    report(&cluster, "rest", REST, &longest);
+    probe.abort();
+    assert!(probe.await.is_err_and(|ended| ended.is_cancelled()), "the probe has failed");
+}
+
+#[tokio::main]
+async fn main() {
+    // `cargo test --benches` also runs this program, but only to check that it starts.
+    if !std::env::args().any(|arg| arg == "--bench") {
+        return;
+    }
+    for megabytes in rivals::wanted("SCALE_MB", "100,1000") {
+        measure(megabytes.parse().expect("a number")).await;
+    }
+}
