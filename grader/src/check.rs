@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use anyhow::Result;
+use sim::harness::former_names;
 
 use crate::anchors::anchors;
 use crate::cargo_build;
@@ -240,7 +241,7 @@ impl Checker<'_> {
             }
         }
         for name in stage.weights.keys() {
-            if !stage.tests.iter().any(|test| test.name == *name) {
+            if !stage.tests.iter().any(|test| test.name == former_names::current(name)) {
                 let known = did_you_mean(name, stage.tests.iter().map(|t| t.name.as_str()));
                 let what = format!(
                     "stage {} has a weight for `{name}`, which is not its test{known}",

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail};
 use serde::Deserialize;
+use sim::harness::former_names;
 
 use crate::cli;
 use crate::holes::Spot;
@@ -81,7 +82,7 @@ pub struct Stage {
     /// The weight of each test that is not in `weights`.
     #[serde(default = "usual", rename = "weight")]
     pub usual_weight: u32,
-    /// The weights of individual tests, by name.
+    /// The weights of individual tests, by current or former name.
     #[serde(default)]
     pub weights: BTreeMap<String, u32>,
     /// The tests, in the order in which they start to pass. The tests of the
@@ -195,16 +196,24 @@ impl Course {
         Ok(found)
     }
 
-    /// Finds a test by its name, or by a part of it that matches no other test.
+    /// Finds a test by its name, or by a part of it that matches no other test. Former names
+    /// work, too.
     ///
     /// # Errors
     /// The name matches no test, or several.
     pub fn test(&self, name: &str) -> Result<(&Stage, &Test)> {
         let all = || self.stages.iter().flat_map(|s| s.tests.iter().map(move |t| (s, t)));
-        if let Some(exact) = all().find(|(_, t)| t.name == name) {
+        let current = former_names::current(name);
+        if let Some(exact) = all().find(|(_, t)| t.name == current) {
             return Ok(exact);
         }
-        let near: Vec<_> = all().filter(|(_, t)| t.name.contains(name)).collect();
+        let near: Vec<_> = all().filter(|(_, t)| former_names::matches(&t.name, name)).collect();
+        // The new name of another test must not make a working command ambiguous.
+        let mut original =
+            near.iter().filter(|(_, t)| former_names::original(&t.name).contains(name));
+        if let (Some(only), None) = (original.next(), original.next()) {
+            return Ok(*only);
+        }
         match near[..] {
             [only] => Ok(only),
             [] => bail!(

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use serde::Deserialize;
+use sim::harness::former_names;
 
 use crate::cargo_build::{self, Built, Wanted};
 use crate::course::{Course, Stage, Test};
@@ -273,8 +274,9 @@ fn select_tests<'a>(stages: &[&'a Stage], options: &Options) -> Result<Selected<
     let of_hole = |t: &&Test| options.hole.as_ref().is_none_or(|hole| t.after == *hole);
     let all = stages.iter().map(|s| (*s, s.tests.iter().filter(of_hole).collect::<Vec<_>>()));
     let Some(part) = options.test.as_deref() else { return Ok(all.collect()) };
+    let matches = |test: &&Test| former_names::matches(&test.name, part);
     let some: Selected<'a> = all
-        .map(|(s, tests)| (s, tests.into_iter().filter(|t| t.name.contains(part)).collect()))
+        .map(|(s, tests)| (s, tests.into_iter().filter(matches).collect()))
         .filter(|(_, tests): &(_, Vec<&Test>)| !tests.is_empty())
         .collect();
     if some.is_empty() {

@@ -10,6 +10,7 @@ use std::fs;
 
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
+use sim::harness::former_names;
 
 use crate::course::{Course, Hole, Stage};
 use crate::report::Report;
@@ -65,7 +66,10 @@ impl Results {
     pub fn load(workspace: &Workspace, course: &Course) -> Result<Self> {
         let text = fs::read(workspace.scratch().join(FILE)).ok();
         let known = text.and_then(|text| serde_json::from_slice::<Results>(&text).ok());
-        Ok(Results { now: checksum(workspace, course)?, ..known.unwrap_or_default() })
+        let Results { tests, broken, .. } = known.unwrap_or_default();
+        let rename = |(name, found): (String, Found)| (former_names::current(&name).into(), found);
+        let tests = tests.into_iter().map(rename).collect();
+        Ok(Results { tests, broken, now: checksum(workspace, course)? })
     }
 
     /// Adds the results of a run and saves them.

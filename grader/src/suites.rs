@@ -25,6 +25,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result};
+use sim::harness::former_names;
 
 use crate::course::{Course, Test};
 use crate::holes::Spot;
@@ -62,7 +63,8 @@ pub fn add(workspace: &Workspace, course: &mut Course) -> Result<Vec<Found>> {
             let stage = course.stages.iter_mut().find(|s| s.id == found.stage && s.suite == suite);
             match stage {
                 Some(stage) => {
-                    let weight = stage.weights.get(&found.test.name).copied();
+                    let names = former_names::all(&found.test.name);
+                    let weight = names.filter_map(|name| stage.weights.get(name)).last().copied();
                     let weight = weight.unwrap_or(stage.usual_weight);
                     stage.tests.push(Test { weight, ..found.test });
                 }

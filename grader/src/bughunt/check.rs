@@ -1,6 +1,7 @@
 //! Checks a bug hunt: whether the bug is fixed, and whether the student knows which rule it broke.
 
 use anyhow::{Result, bail};
+use sim::harness::former_names;
 
 use super::Sealed;
 use crate::course::Course;
@@ -58,7 +59,7 @@ pub fn check(
         let text = "All tests are green, so the bug is fixed. Which rule did it break? Name a test that checks this rule:\n  cargo grade bughunt check --rule TEST\n".to_owned();
         return Ok(Checked { text, done: false });
     };
-    if !answer.red.contains(&test.name) {
+    if !answer.red.iter().any(|red| former_names::current(red) == test.name) {
         let text = format!(
             "The bug is fixed, but it broke another rule: {} was also green with the bug.\n  its rule: {}\n",
             test.name, test.rule

@@ -20,6 +20,7 @@
 
 mod args;
 mod exchange_trace;
+pub mod former_names;
 pub mod panics;
 mod report;
 mod run;
@@ -114,11 +115,30 @@ pub fn run_suites(suites: Vec<Box<dyn Suite>>) -> ExitCode {
         }
         Command::Bad(why) => args::usage(&why),
         Command::Libtest => {
-            let arguments = libtest_mimic::Arguments::from_args();
-            let trials = suites.into_iter().flat_map(Suite::trials).collect();
+            let mut arguments = libtest_mimic::Arguments::from_args();
+            let trials: Vec<_> = suites.into_iter().flat_map(Suite::trials).collect();
+            filter_by_all_names(&mut arguments, &trials);
             libtest_mimic::run(&arguments, trials).exit_code()
         }
     }
+}
+
+// Makes the filters of `cargo test` match former names, too. `libtest-mimic` knows one name per
+// test, so the filters are replaced by the exact list of tests to skip.
+fn filter_by_all_names(arguments: &mut libtest_mimic::Arguments, trials: &[libtest_mimic::Trial]) {
+    let matches = |name: &str, filter: &str| {
+        if arguments.exact {
+            former_names::current(filter) == name
+        } else {
+            former_names::matches(name, filter)
+        }
+    };
+    let skipped = trials.iter().map(libtest_mimic::Trial::name).filter(|name| {
+        arguments.filter.as_ref().is_some_and(|filter| !matches(name, filter))
+            || arguments.skip.iter().any(|filter| matches(name, filter))
+    });
+    arguments.skip = skipped.map(str::to_owned).collect();
+    (arguments.filter, arguments.exact) = (None, true);
 }
 
 /// The main function of the judge: runs a suite with subjects behind a pipe. It links no student
@@ -305,7 +325,8 @@ fn grade<P: Protocol>(
     launch: &dyn Launch<P>,
     show: &Show,
 ) -> Option<ExitCode> {
-    let test = tests.iter().find(|test| test.name == name)?;
+    let current = former_names::current(name);
+    let test = tests.iter().find(|test| test.name == current)?;
     let mut total = report::Total::default();
     let mut ended = Ended::default();
     for &seed in seeds {

@@ -10,6 +10,7 @@ use crate::seam::Protocol;
 use crate::trace::Trace;
 
 use super::exchange_trace::ExchangeTrace;
+use super::former_names;
 
 /// The environment of a test: its seed, a random number generator, and a function that starts
 /// subjects.
@@ -49,7 +50,7 @@ pub struct Findings {
 impl<'a, P: Protocol> Run<'a, P> {
     /// Creates a run outside the test programs: for tests of the simulator, examples and tools.
     pub fn new(seed: u64, name: &str, launch: &'a dyn Launch<P>) -> Self {
-        let rng = Rng::fork(seed, name);
+        let rng = Rng::fork(seed, former_names::original(name));
         Run {
             test: name.to_owned(),
             seed,
