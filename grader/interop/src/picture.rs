@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_seen_is_still_a_picture() {
+    fn a_picture_is_drawn_without_data() {
         assert!(Life::default().svg().ends_with("</svg>\n"));
     }
 }

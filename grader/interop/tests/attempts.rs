@@ -60,7 +60,7 @@ pub fn unanswered() -> usize {
 }
 
 #[tokio::test]
-async fn what_a_dead_store_does_not_answer_is_counted() {
+async fn unanswered_calls_to_a_dead_store_are_counted() {
     let patience = std::time::Duration::from_secs(20);
     let mut group = interop::group::Group::start(1, &[]);
     let client = crate::tasks::connect(group.addresses(), patience).await;

@@ -175,7 +175,7 @@ async fn a_command_that_waits_is_overtaken() {
 /// unknown column family. The fourth has an answer that is too large. A normal call would end with
 /// a gRPC status there.
 #[tokio::test]
-async fn a_bad_command_is_its_own_affair() {
+async fn a_bad_command_does_not_affect_others() {
     let server = Server::playground(None);
     let mut stream = Stream::open(&server).await;
     let ranges = vec![proto::kvrpcpb::KeyRange::default(); 30];

@@ -134,7 +134,7 @@ async fn a_second_start_leaves_the_running_servers_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_of_a_fixed_group_refuses_the_same() {
+async fn a_member_of_a_fixed_group_refuses_bad_directories_too() {
     let mut group = Group::start(1, &[]);
     let client = connect(group.addresses(), TIMEOUT).await;
     let start = |data: &Path, address: &str| {
@@ -152,7 +152,7 @@ async fn a_member_of_a_fixed_group_refuses_the_same() {
 }
 
 #[test]
-fn a_server_without_a_cluster_refuses_the_same() {
+fn a_standalone_server_refuses_bad_directories_too() {
     let data = TempDir::new().expect("a temporary directory can be created");
     let start = |program, package, args: &[&str]| {
         let mut command = Command::new(binary::build_of(package, program));

@@ -130,7 +130,7 @@ async fn etcd_has_the_members_of_every_pd() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_port_answers_for_its_health() {
+async fn every_port_answers_health_checks() {
     let servers = Servers::start();
     for address in servers.ports().await {
         let mut health = HealthClient::new(connect(&address).await);
@@ -198,7 +198,7 @@ async fn a_call_that_is_not_served_is_named() {
 /// The most frequent mistake with addresses is a client that gets a store's address instead of
 /// PD's.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_that_takes_a_store_for_pd_is_told() {
+async fn a_client_that_mistakes_a_store_for_pd_is_told() {
     let server = Server::in_memory();
     let refused = call(&connect(&server.addr).await, "/pdpb.PD/GetMembers").await.unwrap_err();
     assert_eq!(

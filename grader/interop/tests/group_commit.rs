@@ -95,7 +95,7 @@ async fn get(storage: &GroupCommit<Gated>, key: &str) -> Option<Vec<u8>> {
 }
 
 #[tokio::test]
-async fn what_waits_is_committed_together_in_the_order_of_coming() {
+async fn waiting_writes_are_committed_together_in_arrival_order() {
     let (gated, storage) = busy(|_| Ok(())).await;
     let context = Context::default();
     let mut writes = Vec::new();
@@ -109,7 +109,7 @@ async fn what_waits_is_committed_together_in_the_order_of_coming() {
 }
 
 #[tokio::test]
-async fn nobody_is_answered_before_the_commit() {
+async fn no_write_is_answered_before_the_commit() {
     let (gated, storage) = busy(|_| Ok(())).await;
     let context = Context::default();
     let mut write = queued(&storage, &context, put("k", "v")).await;
@@ -121,7 +121,7 @@ async fn nobody_is_answered_before_the_commit() {
 }
 
 #[tokio::test]
-async fn one_definite_refusal_is_not_everybodys() {
+async fn a_definite_refusal_affects_only_one_write() {
     let refuse_locks = |batch: &[Modify]| {
         let bad = |modify: &Modify| matches!(modify, Modify::Delete { cf: CF_LOCK, .. });
         if batch.iter().any(bad) { Err(Error::Refused("no".into())) } else { Ok(()) }
@@ -141,7 +141,7 @@ async fn one_definite_refusal_is_not_everybodys() {
 }
 
 #[tokio::test]
-async fn an_unknown_fate_is_everybodys() {
+async fn an_unknown_outcome_affects_the_whole_group() {
     let break_down = |batch: &[Modify]| match batch.len() {
         1 => Ok(()),
         _ => Err(Error::Io { doing: "commit a batch", what: "the disk is gone".into() }),
@@ -198,7 +198,7 @@ async fn a_full_queue_makes_the_caller_wait() {
 }
 
 #[tokio::test]
-async fn a_write_that_nobody_waits_for_is_done_all_the_same() {
+async fn an_abandoned_write_is_still_committed() {
     let (gated, storage) = busy(|_| Ok(())).await;
     let context = Context::default();
     drop(queued(&storage, &context, put("k", "v")).await);
@@ -208,7 +208,7 @@ async fn a_write_that_nobody_waits_for_is_done_all_the_same() {
 }
 
 #[tokio::test]
-async fn closing_commits_what_is_in_the_queue_and_takes_no_more() {
+async fn closing_commits_queued_writes_and_refuses_new_ones() {
     let (gated, storage) = busy(|_| Ok(())).await;
     let context = Context::default();
     let write = queued(&storage, &context, put("k", "v")).await;

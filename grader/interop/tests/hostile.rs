@@ -314,7 +314,7 @@ fn refuses(args: &[&str], parts: &[&str]) {
 }
 
 #[test]
-fn a_data_directory_that_is_none() {
+fn an_unusable_data_directory_is_refused() {
     let dir = TempDir::new().unwrap();
     let file = dir.path().join("file");
     fs::write(&file, "not a directory").unwrap();
@@ -334,7 +334,7 @@ fn a_data_directory_that_is_none() {
 /// A power failure during the first start leaves an incomplete `kv.new`. It never held acknowledged
 /// data, so the next start creates a new database.
 #[tokio::test]
-async fn what_is_left_of_a_first_start_that_was_cut() {
+async fn leftovers_of_an_interrupted_first_start() {
     let data = TempDir::new().unwrap();
     fs::write(data.path().join("kv.new"), "half a header").unwrap();
     let server = Server::on(&data);
@@ -352,7 +352,7 @@ async fn a_second_server_on_one_directory() {
 }
 
 #[tokio::test]
-async fn addresses_that_cannot_be_had() {
+async fn unavailable_addresses_are_reported() {
     let server = Server::in_memory();
     for (flag, addr) in [("--addr", &server.addr), ("--pd-addr", &server.pd_addr)] {
         refuses(&[flag, addr], &["cannot listen on", addr, flag, "port 0"]);
@@ -451,7 +451,7 @@ fn damage(healthy: &[u8], mut check: impl FnMut(&str, &[u8])) {
 /// A damaged database that was shut down cleanly opens with all its data, or is refused as
 /// corrupt.
 #[test]
-fn a_damaged_file_is_right_or_refused() {
+fn a_damaged_file_is_read_correctly_or_refused() {
     let healthy = database(true);
     assert_eq!(commits(&healthy).unwrap(), ROUNDS);
     let (mut right, mut refused) = (0, 0);
@@ -472,7 +472,7 @@ fn a_damaged_file_is_right_or_refused() {
 /// After a kill -9, damage in the last commit looks like an incomplete commit. Then the database
 /// opens at the commit before it, with all of that commit's data.
 #[test]
-fn a_damaged_file_after_a_crash_is_some_commit_or_refused() {
+fn a_damaged_file_after_a_crash_recovers_a_commit_or_is_refused() {
     let healthy = database(false);
     assert_eq!(commits(&healthy).unwrap(), ROUNDS);
     damage(&healthy, |what, bytes| match commits(bytes) {

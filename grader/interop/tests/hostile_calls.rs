@@ -349,7 +349,7 @@ fn report(what: &str, thrown: &AtomicU64, server: &Server) {
 /// Hostile clients, and strangers that claim to be stores, do not change or delete the data of
 /// other clients.
 #[tokio::test(flavor = "multi_thread")]
-async fn hostile_clients_harm_nobody() {
+async fn hostile_clients_do_not_harm_others() {
     let server = Server::cluster();
     let pd = || vec![server.pd_addr.clone()];
     let raw = RawClient::new(pd()).await.unwrap();
@@ -406,7 +406,7 @@ async fn try_write(
 /// If the store accepted it, the store's next commit timestamps would be in the future, too. Until
 /// that time, readers would not see these commits, and writers would get a conflict.
 #[tokio::test(flavor = "multi_thread")]
-async fn who_reads_ahead_of_time_delays_nobody() {
+async fn a_read_at_a_future_timestamp_delays_no_other_client() {
     let server = Server::cluster();
     let txn = TransactionClient::new(vec![server.pd_addr.clone()]).await.unwrap();
     write(&txn, "before").await;

@@ -264,7 +264,7 @@ pub fn wanted_cases() -> u64 {
 }
 
 #[test]
-fn whatever_a_member_says_no_store_panics() {
+fn no_message_from_a_member_makes_a_store_panic() {
     let wanted = wanted_cases();
     let (mut noise, mut cases, mut life) = (Noise(42), 0, 0);
     while cases < wanted {

@@ -239,7 +239,7 @@ fn aside(noise: &mut Noise, message: &mut RaftMessage) {
 }
 
 #[test]
-fn whatever_a_store_says_no_store_panics() {
+fn no_message_from_another_store_makes_a_store_panic() {
     let wanted = wanted_cases();
     let (mut noise, mut cases, mut life) = (Noise(43), 0, 0);
     while cases < wanted {
@@ -312,7 +312,7 @@ fn first_word(from: u64, region: u64) -> RaftMessage {
 /// regions must not fill the memory with such peers. It must also leave room for the peers that
 /// messages from other stores create.
 #[test]
-fn who_invents_regions_gets_a_quarter_of_the_room() {
+fn invented_regions_get_at_most_a_quarter_of_the_capacity() {
     let mut cluster = TestCluster::new(1);
     cluster.go_on(0);
     let limit = Config::new(1, 1).max_blanks;

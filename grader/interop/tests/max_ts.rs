@@ -49,7 +49,7 @@ fn left_in_memory(concurrency: &Concurrency) {
 /// log, or it never will be. So the store must drop these locks. Otherwise they would block the
 /// key's readers forever, and no client could resolve them, because they are not in the storage.
 #[test]
-fn a_new_leadership_forgets_what_an_old_one_had_promised() {
+fn a_new_leadership_forgets_earlier_promises() {
     let concurrency = Concurrency::new();
     left_in_memory(&concurrency);
     concurrency.forget(&[], &[]);
@@ -108,7 +108,7 @@ fn a_leadership_waits_for_its_own_timestamp() {
 /// `max_ts`. Otherwise one client could push the commit timestamps of this store into the future,
 /// where no reader sees them.
 #[test]
-fn a_time_that_has_not_come_moves_nothing() {
+fn a_future_timestamp_does_not_move_max_ts() {
     let concurrency = Concurrency::new();
     concurrency.raise_horizon(ts(1_000));
     for at in [1_001, u64::MAX - 1] {

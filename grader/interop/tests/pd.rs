@@ -139,7 +139,7 @@ fn timestamps_go_on_while_the_clock_is_behind() {
 
 /// A restored oracle continues above the timestamps that another oracle has issued.
 #[test]
-fn timestamps_go_on_above_what_was_skipped() {
+fn timestamps_continue_above_a_skipped_range() {
     let mut oracle = Oracle { tso: Tso::new(10_000), disk: 10_000 };
     let seen = (50_000 << 18) + (1 << 18) - 1;
     oracle.tso.skip(seen);
@@ -288,7 +288,7 @@ async fn a_stream_has_an_answer_for_each_request_in_order_and_ends_on_a_bad_one(
 /// Timestamps, the safe point and the cluster id survive a kill -9. The official client reads the
 /// timestamps.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_pd_must_remember_outlives_a_kill() {
+async fn the_persistent_state_of_pd_survives_a_kill() {
     let data = TempDir::new().unwrap();
     let (mut last, mut id) = (0, None);
     for round in 1..4 {

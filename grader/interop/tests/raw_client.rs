@@ -172,7 +172,7 @@ async fn compare_and_swap_makes_a_counter() {
 }
 
 #[tokio::test]
-async fn column_families_are_spaces_of_their_own() {
+async fn column_families_are_separate_key_spaces() {
     let (_server, client) = served().await;
     let families = [ColumnFamily::Default, ColumnFamily::Lock, ColumnFamily::Write];
     let clients = families.map(|cf| client.with_cf(cf));

@@ -58,7 +58,7 @@ fn everything() -> BoundRange {
 }
 
 #[tokio::test]
-async fn what_a_transaction_writes_is_there_when_it_has_committed() {
+async fn writes_are_visible_after_the_commit() {
     let (_server, client) = served().await;
     for (n, kind) in kinds().iter().enumerate() {
         let key = |name: &str| format!("{n}/{name}");
@@ -116,7 +116,7 @@ async fn scans() {
 }
 
 #[tokio::test]
-async fn of_two_optimistic_transactions_that_overlap_one_fails() {
+async fn one_of_two_overlapping_optimistic_transactions_fails() {
     let (_server, client) = served().await;
     let kind = TransactionOptions::new_optimistic();
     let (mut one, mut two) = (begin(&client, &kind).await, begin(&client, &kind).await);
@@ -178,7 +178,7 @@ async fn add_one(
 
 /// A client locks a key and dies. After the lock's time to live, another client gets the lock.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_lock_of_a_dead_client_goes_with_its_time() {
+async fn the_lock_of_a_dead_client_expires() {
     let (server, client) = served().await;
     let mut dead = begin(&client, &TransactionOptions::new_pessimistic()).await;
     dead.lock_keys(["k".to_owned()]).await.unwrap();

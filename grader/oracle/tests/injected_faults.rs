@@ -33,7 +33,7 @@ fn grade(fault: Option<InjectedFault>, test: &str, seeds: u64) -> Verdict {
     }
 }
 
-const STORM: &str = "stage2ab::storm::reads_in_a_storm_never_see_the_past";
+const STORM: &str = "stage2ab::storm::reads_in_a_storm_are_never_stale";
 
 // The fault, the test, the largest number of seeds to try, and a part of the expected text.
 const TABLE: &[(InjectedFault, &str, u64, &str)] = &[
@@ -103,7 +103,7 @@ const TABLE: &[(InjectedFault, &str, u64, &str)] = &[
     ),
     (
         InjectedFault::AcknowledgesMore,
-        "stage2ab::append::an_acknowledgement_names_what_is_known_to_agree",
+        "stage2ab::append::an_acknowledgement_names_the_last_entry_of_the_append",
         1,
         "should name index",
     ),
@@ -167,7 +167,7 @@ const TABLE: &[(InjectedFault, &str, u64, &str)] = &[
 ];
 
 #[test]
-fn each_lie_is_named() {
+fn each_injected_fault_is_named() {
     let mut wrong = Vec::new();
     for (fault, test, seeds, text) in TABLE {
         let seen = grade(Some(*fault), test, *seeds);
@@ -183,7 +183,7 @@ fn each_lie_is_named() {
 }
 
 #[test]
-fn every_lie_is_in_the_table() {
+fn every_injected_fault_is_in_the_table() {
     for fault in InjectedFault::ALL {
         assert!(
             TABLE.iter().any(|(told, ..)| told == fault),
@@ -194,7 +194,7 @@ fn every_lie_is_in_the_table() {
 }
 
 #[test]
-fn without_a_lie_the_same_tests_pass() {
+fn the_same_tests_pass_without_an_injected_fault() {
     for (_, test, ..) in TABLE {
         let seen = grade(None, test, 5);
         assert_eq!(seen.verdict, "pass", "{test}: {}", seen.text);
@@ -219,7 +219,7 @@ fn follower(term: u64) -> Status {
 // violated Leader Completeness. The monitors report the first violation, so this test calls the
 // monitor directly.
 #[test]
-fn state_machines_that_part_are_named() {
+fn diverging_state_machines_are_named() {
     let mut monitors = Monitors::default();
     let mut apply = |id, term, data: &[u8]| {
         let taken = Taken { number: 1, committed: vec![entry(1, term, data)], ..Taken::default() };

@@ -61,7 +61,7 @@ impl Group {
 }
 
 #[test]
-fn a_commit_is_told_at_once_or_with_what_comes_next() {
+fn a_commit_is_sent_at_once_or_with_the_next_message() {
     let mut loud = Group::new(false);
     assert_eq!(loud.entry(false), (4, vec![2, 2, 2]), "the entry, and then its commit index");
 
@@ -75,7 +75,7 @@ fn a_commit_is_told_at_once_or_with_what_comes_next() {
 }
 
 #[test]
-fn what_is_announced_is_told_at_once() {
+fn an_announced_commit_is_sent_at_once() {
     let mut group = Group::new(true);
     assert_eq!(
         group.entry(true),

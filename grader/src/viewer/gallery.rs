@@ -51,7 +51,7 @@ pub const PICTURES: [Picture; 9] = [
     Picture {
         name: "short-append",
         bug: Some("2AB-03"),
-        test: "stage2ab::append::a_late_short_append_takes_nothing_back",
+        test: "stage2ab::append::a_late_short_append_removes_nothing",
         seed: 1,
         about: "A late append that is shorter than the log removes entries that were acknowledged since.",
         position: "",
@@ -67,7 +67,7 @@ pub const PICTURES: [Picture; 9] = [
     Picture {
         name: "unsynced-append",
         bug: Some("2B-58"),
-        test: "stage2b::cluster::what_was_acknowledged_survives_the_end_of_all_stores",
+        test: "stage2b::cluster::acknowledged_writes_survive_a_power_cut_on_all_stores",
         seed: 1,
         about: "A follower acknowledges entries that its disk has not synced. Then its power fails.",
         position: "find=n1@6%20-%3E%20n3%20AppendResponse&z=84,181",
@@ -75,7 +75,7 @@ pub const PICTURES: [Picture; 9] = [
     Picture {
         name: "snapshot-over-a-sibling",
         bug: Some("3B-12"),
-        test: "stage3b::behind::a_snapshot_waits_until_there_is_room",
+        test: "stage3b::behind::a_snapshot_waits_until_its_range_is_free",
         seed: 2,
         about: "A store that missed a split gets a snapshot that also covers the other half.",
         position: "",
@@ -83,7 +83,7 @@ pub const PICTURES: [Picture; 9] = [
     Picture {
         name: "two-node-removal",
         bug: Some("3A-59"),
-        test: "stage3a::leave::one_of_two_hands_over_before_it_goes",
+        test: "stage3a::leave::a_leader_of_two_hands_over_before_it_leaves",
         seed: 1,
         about: "One of two members is removed, and the other one cannot know it.",
         position: "",
@@ -91,7 +91,7 @@ pub const PICTURES: [Picture; 9] = [
     Picture {
         name: "split-under-partition",
         bug: None,
-        test: "stage3b::split::a_split_while_the_network_is_in_two",
+        test: "stage3b::split::only_one_split_commits_during_a_partition",
         seed: 1,
         about: "The leader of a region with five members splits the region while it is cut off with one follower. The others elect a leader, which splits the region at another key. Only one of the two splits may take effect.",
         position: "to=birth",

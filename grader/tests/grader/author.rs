@@ -17,7 +17,7 @@ fn the_toy_course_is_consistent() {
 }
 
 #[test]
-fn every_slip_of_an_author_is_a_line() {
+fn each_authoring_mistake_is_reported_in_one_line() {
     let slips: &[(&str, &str, &str, &str)] = &[
         (
             COURSE,
@@ -219,7 +219,7 @@ fn the_ladder_holds_on_the_toy_course() {
 }
 
 #[test]
-fn a_broken_rung_is_told_in_plain_words() {
+fn a_broken_ladder_step_is_explained() {
     let course = Course::toy("ladder-broken");
     course.replace(
         COURSE,
@@ -232,7 +232,7 @@ fn a_broken_rung_is_told_in_plain_words() {
 }
 
 #[test]
-fn a_hole_that_nobody_would_miss_and_a_test_that_is_a_gift_are_found() {
+fn untested_holes_and_tests_that_need_no_hole_are_found() {
     let course = Course::toy("ladder-gift");
     course.replace("kv/tests/main.rs", "same(&None, &Store::default().get(\"k\"))", "Ok(())");
     course.replace(
@@ -247,7 +247,7 @@ fn a_hole_that_nobody_would_miss_and_a_test_that_is_a_gift_are_found() {
 }
 
 #[test]
-fn trees_come_sorted_and_without_what_is_not_ours() {
+fn trees_are_sorted_and_omit_foreign_files() {
     let course = Course::toy("trees");
     course.write(".idea/workspace.xml", "x");
     course.write("notes.txt", "x");
@@ -265,7 +265,7 @@ fn trees_come_sorted_and_without_what_is_not_ours() {
 
 #[cfg(unix)]
 #[test]
-fn what_a_link_leads_to_is_not_written_over() {
+fn the_target_of_a_link_is_not_overwritten() {
     use std::fs;
     use std::os::unix::fs::symlink;
 

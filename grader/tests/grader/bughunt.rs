@@ -73,7 +73,7 @@ fn a_hunt_shows_a_failing_run_and_nothing_else() {
 }
 
 #[test]
-fn another_number_is_another_hunt() {
+fn another_seed_gives_another_hunt() {
     let course = with_bugs("hunt-seeds");
     let planted = |seed: u64| {
         let hunt = hunt(&course, &format!("hunt-seed-{seed}"), &["--seed", &seed.to_string()]);

@@ -3,7 +3,7 @@
 use crate::support::{Course, patch};
 
 #[test]
-fn a_users_settings_of_cargo_hold_for_the_grader_and_its_copies() {
+fn cargo_settings_apply_to_the_grader_and_its_copies() {
     let course = Course::toy("build-folders");
     course.write(
         ".cargo/config.toml",

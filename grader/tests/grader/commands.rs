@@ -15,7 +15,7 @@ fn the_list_shows_holes_and_the_tests_that_wait_for_them() {
 }
 
 #[test]
-fn explain_tells_the_rule_and_the_long_form() {
+fn explain_shows_the_rule_and_the_long_form() {
     let course = Course::toy("explain");
     insta::assert_snapshot!(course.grade(&["explain", "last_put"]).ends(0).out);
 }
@@ -37,7 +37,7 @@ fn hints_come_one_by_one() {
 }
 
 #[test]
-fn slips_get_the_nearest_name_and_the_next_step() {
+fn typos_get_the_nearest_name_and_the_next_step() {
     let course = Course::toy("slips");
     course.grade(&["lsit"]).ends(2).complains("there is no stage `lsit`; did you mean `list`?");
     course.grade(&["3"]).ends(2).complains("Stages are: 1, 2.");
@@ -69,7 +69,7 @@ fn a_broken_course_is_an_error_with_a_line() {
 }
 
 #[test]
-fn a_broken_manifest_is_cargos_text() {
+fn a_broken_manifest_shows_the_error_from_cargo() {
     let course = Course::toy("broken-manifest");
     course.append(
         "kv/Cargo.toml",

@@ -88,7 +88,7 @@ fn a_broken_file_is_an_error_with_its_line() {
 }
 
 #[test]
-fn only_what_is_near_is_suggested() {
+fn only_similar_names_are_suggested() {
     assert_eq!(nearest("1.raw_gte", ["1.write", "1.raw_get"]), Some("1.raw_get"));
     assert_eq!(nearest("zzz", ["1.write", "1.raw_get"]), None);
     assert_eq!(nearest("", ["1.write"]), None);

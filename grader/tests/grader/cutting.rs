@@ -121,7 +121,7 @@ fn half_a_body_is_refused() {
 }
 
 #[test]
-fn torn_items_are_refused() {
+fn partly_marked_items_are_refused() {
     refused_with("// BEGIN SOLUTION a\nfn f() {\n// END SOLUTION\n}\n", 1, "neither");
     refused_with(
         "// BEGIN SOLUTION a\n}\nfn g() {\n// END SOLUTION\n",
@@ -132,7 +132,7 @@ fn torn_items_are_refused() {
 }
 
 #[test]
-fn what_cannot_hold_a_hole_is_refused() {
+fn code_that_cannot_hold_a_hole_is_refused() {
     let marked = |head: &str| format!("{head} {{\n// BEGIN SOLUTION a\n1\n// END SOLUTION\n}}\n");
     refused_with(&marked("fn f() -> impl Iterator<Item = u8>"), 2, "returns `impl ..`");
     refused_with(&marked("const fn f() -> u8"), 2, "is const");

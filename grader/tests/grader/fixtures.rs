@@ -197,7 +197,7 @@ fn grade(ours: &Course, files: &Files, more: &[&str]) -> Ran {
 }
 
 #[test]
-fn a_folder_that_is_no_submission_is_refused() {
+fn a_folder_that_is_not_a_submission_is_refused() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let ours = Course { root: root.to_owned() };
     let folder = scratch().join("no-submission");

@@ -73,7 +73,7 @@ fn a_checkpoint_that_quotes_a_later_solution_is_not_written() {
 }
 
 #[test]
-fn a_starter_says_what_is_asked_of_assistants() {
+fn a_starter_states_the_rules_for_assistants() {
     let course = Course::toy("assistants");
     let (tutor, _) = handed_out(&course, "assistants-1", &[]);
     assert!(tutor.read("AGENTS.md").contains("be a tutor"));
@@ -100,7 +100,7 @@ fn a_starter_has_only_the_pages_for_students() {
 }
 
 #[test]
-fn a_starter_knows_what_was_handed_out() {
+fn a_starter_records_its_original_files() {
     let starter = Course::toy_starter("base");
     let base: serde_json::Value = serde_json::from_str(&starter.read("grader/base.json")).unwrap();
     assert_eq!(base["course"], "0.0.1");

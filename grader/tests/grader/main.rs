@@ -16,6 +16,7 @@ mod commands;
 mod course;
 mod cutting;
 mod fixtures;
+mod former_names;
 mod handouts;
 mod manifests;
 mod paper;

@@ -3,7 +3,7 @@
 use grader::manifest::{members, package_name, with_mark, without_members, without_profiles};
 
 #[test]
-fn members_go_from_both_lists_and_comments_stay() {
+fn members_are_removed_from_both_lists_and_comments_stay() {
     let manifest = "# top\n[workspace]\nmembers = [\n    \"a\", # why\n    \"b/c\",\n]\ndefault-members = [\"a\", \"b/c\"]\n";
     let without = without_members(manifest, |m| m == "b/c").unwrap();
     assert_eq!(members(&without).unwrap(), ["a"]);

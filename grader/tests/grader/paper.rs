@@ -207,7 +207,7 @@ fn page() -> String {
 }
 
 #[test]
-fn the_index_of_papers_is_what_the_sources_say() {
+fn the_index_of_papers_matches_the_sources() {
     let (made, file) = (page(), root().join(PAGE));
     if std::env::var_os("UPDATE_BOOK").is_some() {
         std::fs::write(&file, &made).unwrap();

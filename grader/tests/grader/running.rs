@@ -42,12 +42,12 @@ fn verdicts(name: &str, times: usize) -> Vec<Status> {
 }
 
 #[test]
-fn what_was_left_out_runs_when_the_machine_was_only_slow() {
+fn skipped_tests_run_if_the_machine_was_only_slow() {
     assert_eq!(verdicts("slow-for-a-while", 4), [Status::Pass; 8]);
 }
 
 #[test]
-fn what_hangs_every_time_is_not_waited_for_eight_times() {
+fn repeated_hangs_end_the_run_early() {
     let found = verdicts("slow-for-ever", 100);
     let undecided = found.iter().filter(|s| **s == Status::Undecided).count();
     let left_out = found.iter().filter(|s| **s == Status::NotRun).count();

@@ -22,7 +22,7 @@ fn submit(course: &Course, name: &str, own: &str) {
 }
 
 #[test]
-fn a_copy_is_found_under_other_names_and_what_all_have_is_not() {
+fn a_renamed_copy_is_found_and_common_code_is_ignored() {
     let course = Course::toy("similar");
     submit(&course, "ada", &audit(["total", "key", "value"], ""));
     submit(&course, "bob", &audit(["x", "left", "right"], "// mine, all mine\n"));
@@ -64,7 +64,7 @@ fn the_reference_other_years_and_the_zoo_are_compared_too() {
 }
 
 #[test]
-fn what_cannot_be_read_is_said() {
+fn unreadable_files_are_reported() {
     let course = Course::toy("similar-unread");
     submit(&course, "ada", "\nfn f() { (((\n");
     course.grade(&["similar", "class"]).ends(0).says("skipped in the work of ada: kv/src/lib.rs");
@@ -109,7 +109,7 @@ fn winnowing_keeps_its_promise() {
 }
 
 #[test]
-fn a_viva_asks_about_their_own_code_and_answers_by_trying() {
+fn a_viva_asks_about_submitted_code_and_runs_it_for_the_answers() {
     let course = Course::toy("viva");
     course.write(
         "grader/zoo/1-01-x.patch",

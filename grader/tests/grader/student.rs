@@ -5,7 +5,7 @@ use crate::support::Course;
 const LIB: &str = "kv/src/lib.rs";
 
 /// Writes both holes of stage 1, in a form that differs from the reference.
-fn write_stage_1(course: &Course) {
+pub fn write_stage_1(course: &Course) {
     course.replace(
         LIB,
         "pub struct Store {",
@@ -21,7 +21,7 @@ fn write_stage_1(course: &Course) {
 }
 
 #[test]
-fn the_list_tells_how_far_each_hole_is() {
+fn the_list_shows_the_progress_of_each_hole() {
     let course = Course::toy_starter("progress");
     course.grade(&["list", "1"]).ends(0).says("hole 1.put  not written yet");
     write_stage_1(&course);
@@ -55,7 +55,7 @@ fn the_list_tells_how_far_each_hole_is() {
 }
 
 #[test]
-fn a_hole_can_be_begun_again() {
+fn a_hole_can_be_reset() {
     let course = Course::toy_starter("reset");
     let handed_out = course.read(LIB);
     course.grade(&["reset", "1.get"]).ends(0).says("hole 1.get was not reset");
@@ -86,7 +86,7 @@ fn a_hole_can_be_begun_again() {
 }
 
 #[test]
-fn a_function_is_found_where_the_student_moved_it_and_missed_where_it_is_gone() {
+fn a_moved_function_is_found_and_a_deleted_one_is_reported() {
     let course = Course::toy_starter("reset-moved");
     write_stage_1(&course);
     let text = course.read(LIB);
@@ -111,7 +111,7 @@ fn a_function_is_found_where_the_student_moved_it_and_missed_where_it_is_gone() 
 }
 
 #[test]
-fn a_solution_is_shown_to_who_is_done_or_gives_up() {
+fn a_solution_is_shown_after_passing_or_giving_up() {
     let course = Course::toy_starter("solution");
     let reference = course.root.with_file_name("solution-reference");
     let reference = reference.to_str().unwrap();
@@ -165,7 +165,7 @@ fn lints_come_back_with_the_last_hole_of_a_crate() {
 }
 
 #[test]
-fn a_warm_up_is_offered_and_holds_nobody_up() {
+fn a_warm_up_is_offered_and_blocks_no_stage() {
     let course = Course::toy_starter("warm-up");
     course.replace("grader/course.toml", "points = 6", "points = 0\nextra = true");
     course
@@ -193,7 +193,7 @@ fn a_warm_up_is_offered_and_holds_nobody_up() {
 }
 
 #[test]
-fn a_debugger_gets_the_one_process() {
+fn a_debugger_gets_a_single_process() {
     let course = Course::toy_starter("debugger");
     write_stage_1(&course);
     let ran = course.grade(&["replay", "last_put", "--seed", "3", "--debugger"]);

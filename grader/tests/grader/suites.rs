@@ -66,7 +66,7 @@ fn a_course_has_the_tests_of_its_suites() {
 }
 
 #[test]
-fn a_line_that_is_not_in_form_is_named() {
+fn a_malformed_line_is_reported() {
     for (line, wrong) in [
         ("// graded: 1.get", "the hole is missing"),
         ("// graded: 1 after 1.get, seeds many", "`many` is not a number"),

@@ -15,7 +15,7 @@ fn the_solution_gets_everything() {
 }
 
 #[test]
-fn a_starter_gets_nothing_and_a_calm_word() {
+fn a_starter_gets_no_points_and_a_friendly_message() {
     let course = Course::toy_starter("starter");
     let ran = course.grade(&[]);
     ran.ends(1);
@@ -66,7 +66,7 @@ fn a_broken_rule_is_explained_in_order() {
 }
 
 #[test]
-fn what_does_not_compile_fails_with_the_compilers_text() {
+fn a_build_failure_shows_the_compiler_output() {
     let course = Course::toy("no-compile");
     course.inject(LIB, "Store::get", "let wrong: u8 = \"text\";");
     let ran = course.grade(&[]);
@@ -147,7 +147,7 @@ fn an_endless_loop_is_undecided_and_not_wrong() {
 }
 
 #[test]
-fn a_child_that_keeps_the_pipe_open_does_not_keep_the_grader() {
+fn a_child_that_keeps_the_pipe_open_does_not_block_the_grader() {
     let course = Course::toy("child");
     course.inject(
         LIB,
@@ -207,7 +207,7 @@ fn seeds_can_be_replaced_and_tests_chosen() {
 }
 
 #[test]
-fn the_report_for_machines_has_it_all() {
+fn the_json_report_is_complete() {
     let course = Course::toy("json");
     course.inject(LIB, "Store::scan", "panic!(\"no scans today\");");
     course.grade(&["--json", "report.json"]).ends(1);

@@ -152,7 +152,7 @@ fn conflicts_are_named_and_change_nothing() {
 }
 
 #[test]
-fn what_the_course_drops_goes_unless_it_was_changed() {
+fn dropped_files_are_removed_unless_they_were_changed() {
     let (old, new) = releases("drops");
     // Add sources that only the old release has, as if they had been handed out.
     let mut base: serde_json::Value = serde_json::from_str(&old.read("grader/base.json")).unwrap();
@@ -173,7 +173,7 @@ fn what_the_course_drops_goes_unless_it_was_changed() {
 }
 
 #[test]
-fn an_upgrade_that_was_interrupted_goes_on() {
+fn an_interrupted_upgrade_resumes() {
     let (old, new) = releases("interrupted");
     let newer = handed_out(&new, "interrupted-newer-starter");
     let workspace = Workspace::find(&old.root).unwrap();
@@ -190,7 +190,7 @@ fn an_upgrade_that_was_interrupted_goes_on() {
 
 #[cfg(unix)]
 #[test]
-fn an_upgrade_that_fails_half_way_is_taken_back() {
+fn an_upgrade_that_fails_halfway_is_rolled_back() {
     let (old, new) = releases("failing");
     let newer = handed_out(&new, "failing-newer-starter");
     let before = everything(&old);

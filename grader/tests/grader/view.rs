@@ -107,7 +107,7 @@ fn an_attempt_is_found_by_its_number_and_a_tick_by_its_name() {
 
 /// `commit=2` is not a time. A fact without a time is about the last change of its node.
 #[test]
-fn a_fact_without_a_time_is_where_its_node_became_so() {
+fn a_fact_without_a_time_is_placed_at_the_state_change_of_its_node() {
     let mut lines = two_stories();
     let mut commits = state(1, Role::Leader, 2, 2, vec![]);
     if let Event::State { commit, .. } = &mut commits {
@@ -128,7 +128,7 @@ fn a_fact_without_a_time_is_where_its_node_became_so() {
 }
 
 #[test]
-fn a_page_is_one_file_and_asks_nobody_for_anything() {
+fn a_page_is_one_file_and_makes_no_requests() {
     let mut shown = Shown { title: "a <b> & c".into(), lines: two_stories(), ..Shown::default() };
     shown.about = "</script><script>alert(1)</script>".into();
     let page = page(&shown);
@@ -174,7 +174,7 @@ fn the_text_tells_the_story_the_logs_and_the_events() {
 }
 
 #[test]
-fn a_trace_becomes_a_page_and_slips_get_a_sentence() {
+fn a_trace_becomes_a_page_and_mistakes_are_explained() {
     let course = Course::toy("view");
     let json: Vec<String> =
         two_stories().iter().map(|line| serde_json::to_string(line).unwrap()).collect();

@@ -19,7 +19,7 @@ fn wait_for(lines: &Receiver<String>, part: &str) {
 }
 
 #[test]
-fn a_change_grades_again_and_keys_answer() {
+fn a_change_triggers_grading_and_keys_work() {
     let course = Course::toy_starter("watch");
     let mut child = course
         .command(&["--watch"])

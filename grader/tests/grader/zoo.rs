@@ -9,7 +9,7 @@ const NO_GET: &str = "        stored_under_this_key.and(None)";
 const EMPTY: &str = "        self.len() == 0";
 
 #[test]
-fn a_caught_bug_is_told_with_its_test_and_remembered() {
+fn a_caught_bug_is_reported_with_its_test_and_remembered() {
     let course = Course::toy("zoo");
     patch(&course, "1-01", "1", GET, NO_GET);
     course
@@ -35,7 +35,7 @@ fn a_caught_bug_is_told_with_its_test_and_remembered() {
 }
 
 #[test]
-fn every_way_to_get_through_is_an_error() {
+fn every_uncaught_bug_is_an_error() {
     let course = Course::toy("zoo-through");
     patch(&course, "1-01", "1", EMPTY, "        self.len() == 1");
     patch(&course, "1-02", "1", "        nobody wrote this", "");
@@ -68,7 +68,7 @@ fn a_test_that_is_red_without_the_bug_proves_nothing() {
 }
 
 #[test]
-fn slips_in_a_patch_are_lines() {
+fn mistakes_in_a_patch_are_reported() {
     let course = Course::toy("zoo-slips");
     patch(&course, "1-01", "1", EMPTY, "        true");
     let good = course.read("grader/zoo/1-01-x.patch");

@@ -119,7 +119,7 @@ fn a_bug_whose_code_is_gone_is_reported_with_its_line() {
 }
 
 #[test]
-fn slips_in_a_stage_file_are_lines() {
+fn mistakes_in_a_stage_file_are_reported() {
     let course = Course::toy("zoo-edits-slips");
     bug(&course, "1-01", &edit("find = 'self.len() == 0'\nreplace = 'true'"));
     let good = course.read("grader/zoo/1.toml");

@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_first_start_that_was_cut_off_goes_on() {
+    fn an_interrupted_first_start_resumes() {
         let dir = tempfile::tempdir().expect("a directory can be created");
         drop(DataDir::open(dir.path(), &TOYS).expect("the directory is new"));
         fs::write(dir.path().join("bear"), "").expect("the file can be written");

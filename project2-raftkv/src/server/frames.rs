@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_message_that_no_store_takes_holds_up_no_other() {
+    async fn an_oversized_message_does_not_block_others() {
         let messages = vec![append(1, 10), append(2, MAX_REQUEST_LEN), append(3, 10)];
         assert_eq!(packed(messages).await.0, [vec![1, 3]]);
     }

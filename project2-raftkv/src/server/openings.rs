@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_between_the_two_files_is_no_damage() {
+    fn a_crash_between_the_two_files_is_not_damage() {
         let pairs: [(&[u64], &[u64]); 5] =
             [(&[], &[]), (&[1, 0], &[]), (&[7], &[7]), (&[8, 7], &[7]), (&[8, 7], &[8])];
         for (data, log) in pairs {

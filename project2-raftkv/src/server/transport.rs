@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_way_to_a_store_that_does_not_exist_is_given_up() {
+    async fn the_connection_to_a_nonexistent_store_is_dropped() {
         let (inputs, _loop) = Inputs::new();
         let mut transport = Transport::new(Nobody, inputs);
         for store in 1..=100 {

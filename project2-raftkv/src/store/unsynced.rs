@@ -62,7 +62,7 @@ mod tests {
     const SECOND: Micros = 1_000_000;
 
     #[test]
-    fn a_sync_is_due_within_the_interval_and_not_for_nothing() {
+    fn a_sync_is_due_within_the_interval_and_only_if_needed() {
         let mut unsynced = Unsynced::new(1, SECOND, 100);
         assert!(!unsynced.is_due(9 * SECOND), "nothing is unsynced");
         let now = 9 * SECOND;

@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_shown_can_be_typed() {
+    fn printed_bytes_can_be_typed_back() {
         for key in [&b"plain"[..], "ä".as_bytes(), b"\xff\x00\n", b"back\\slash", b""] {
             assert_eq!(bytes(&show(key)).as_deref(), Ok(key));
         }

@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_that_somebody_may_have_bent_is_not_ours() {
+    fn a_host_name_that_could_be_rebound_is_refused() {
         for host in ["127.0.0.1:2381", "127.0.0.1", "localhost:1", "LOCALHOST", "[::1]:2381"] {
             assert!(is_ours(host), "{host}");
         }
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_wants_the_token_and_no_foreign_page() {
+    fn a_change_needs_the_token_and_the_same_origin() {
         let asked = |host: &'static str, origin: Option<&'static str>, token: &'static str| {
             let mut headers = HeaderMap::new();
             headers.insert(HOST, HeaderValue::from_static(host));

@@ -75,7 +75,7 @@ fn a_lock_lasts_from_the_answer_to_its_commit() {
 }
 
 #[test]
-fn what_others_roll_back_is_told_and_one_phase_has_no_lock() {
+fn a_rollback_by_others_is_shown_and_one_phase_has_no_lock() {
     let mut oracle = Oracle::new(Pd::new());
     says(&mut oracle, 1, "KvPrewrite", &prewrite(&["a"]), &pb::PrewriteResponse::default());
     let check = pb::CheckTxnStatusRequest {

@@ -61,7 +61,7 @@ pub fn two_projects() -> Class {
 }
 
 #[test]
-fn a_mistake_below_costs_its_own_stage_and_a_tenth_above() {
+fn a_mistake_costs_its_own_stage_and_a_tenth_of_later_ones() {
     let Some(_alone) = can_make_rooms() else { return };
     let class = two_projects();
     class.hand_in("right", &class.reference);
@@ -124,7 +124,7 @@ fn a_mistake_below_costs_its_own_stage_and_a_tenth_above() {
 /// is newer than its output. Then all crates that depend on it are compiled again, for each
 /// student.
 #[test]
-fn what_nobody_changed_is_as_old_as_ever() {
+fn unchanged_files_keep_their_modification_time() {
     let home = tempfile::tempdir().unwrap();
     let file = |path: &str, text: &str| (path.to_owned(), text.as_bytes().to_vec());
     let base = Files::from([

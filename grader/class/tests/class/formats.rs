@@ -130,7 +130,7 @@ fn tables_are_read_back_cell_by_cell_and_hold_no_formula() {
 }
 
 #[test]
-fn pages_show_strangers_words_as_words() {
+fn pages_escape_untrusted_text() {
     let class = class();
     let pages = class.iter().map(page::submission).chain([page::class(&class)]);
     for page in pages {
@@ -153,7 +153,7 @@ fn pages_show_strangers_words_as_words() {
 }
 
 #[test]
-fn the_class_in_numbers() {
+fn the_overview_has_the_statistics_of_the_class() {
     let mut class = class();
     class.push(student("zoe"));
     class[3].stages[0].tests[1] = crate::sums::test("b", 2, grader::verdict::Status::Pass);

@@ -17,7 +17,7 @@ use crate::support::{Class, LIB, can_make_rooms};
 const WRONG: &str = "return Some(\"wrong\".into());";
 
 #[test]
-fn none_escapes_none_scores_and_the_class_goes_on() {
+fn hostile_submissions_neither_escape_nor_score_nor_stop_the_run() {
     let Some(_alone) = can_make_rooms() else { return };
     let class = Class::new();
     let course = class.path("course");
@@ -176,7 +176,7 @@ fn eventually_gone(argument: &str) -> bool {
 }
 
 #[test]
-fn whoever_replaces_the_judge_steps_on_a_wire() {
+fn replacing_the_judge_is_detected() {
     // Without a sandbox, a submission can replace the judges. Its own judge passes every test.
     let class = Class::new();
     let judges = class.path("course/target/grade/class/judges");

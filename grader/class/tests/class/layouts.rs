@@ -58,7 +58,7 @@ fn new_toolchain(class: &Class) -> PathBuf {
     own.join("bin")
 }
 
-fn no_room_holds_the_solution_of_what_it_grades(new_layout: bool) {
+fn no_sandbox_holds_the_graded_solution(new_layout: bool) {
     let mut class = two_projects();
     mark(&mut class, LIB, "stored_under_this_key.cloned()", "the solution below");
     mark(&mut class, "top/src/lib.rs", "all_that_there_are * 2", "the solution above");
@@ -87,17 +87,17 @@ fn no_room_holds_the_solution_of_what_it_grades(new_layout: bool) {
 }
 
 #[test]
-fn no_room_holds_the_solution_of_what_it_grades_in_the_old_layout() {
-    no_room_holds_the_solution_of_what_it_grades(false);
+fn no_sandbox_holds_the_graded_solution_in_the_old_layout() {
+    no_sandbox_holds_the_graded_solution(false);
 }
 
 #[test]
-fn no_room_holds_the_solution_of_what_it_grades_in_the_new_layout() {
-    no_room_holds_the_solution_of_what_it_grades(true);
+fn no_sandbox_holds_the_graded_solution_in_the_new_layout() {
+    no_sandbox_holds_the_graded_solution(true);
 }
 
 #[test]
-fn a_folder_that_the_user_shares_between_builds_gets_nothing_of_a_student() {
+fn a_shared_build_folder_gets_no_student_files() {
     let class = Class::new();
     let theirs = "written by a student";
     class.hand_in("all", &class.with_get(&format!("std::hint::black_box({theirs:?});")));

@@ -43,7 +43,7 @@ fn run(script: &str, env: &[(&str, &str)], code: i32) -> (Output, String, TempDi
 const CLASS: [(&str, &str); 3] = [("SHARDS", "8"), ("SUBMISSIONS", "/in"), ("REPORT", "/out")];
 
 #[test]
-fn a_shard_takes_its_number_from_whoever_gives_one() {
+fn a_shard_takes_its_number_from_any_job_runner() {
     for (name, value, shard) in
         [("JOB_COMPLETION_INDEX", "0", 1), ("SLURM_ARRAY_TASK_ID", "8", 8), ("SHARD", "3", 3)]
     {
@@ -90,7 +90,7 @@ fn a_slurm_array_has_as_many_tasks_as_shards() {
 }
 
 #[test]
-fn the_kubernetes_job_is_indexed_and_alone() {
+fn the_kubernetes_job_is_indexed_and_isolated() {
     let documents = yaml("kubernetes.yaml");
     let spec = &documents[0]["spec"];
     assert_eq!(

@@ -143,7 +143,7 @@ fn a_submission_is_found_wherever_it_lies_in_its_archive() {
 }
 
 #[test]
-fn what_leads_out_is_refused() {
+fn paths_that_leave_the_archive_are_refused() {
     let inbox = Inbox::new();
     for name in ["../kv/src/lib.rs", "a/../../kv/src/lib.rs", "/kv/src/lib.rs"] {
         refused(
@@ -189,7 +189,7 @@ fn links_and_pipes_are_refused_and_not_opened() {
 }
 
 #[test]
-fn what_is_too_large_is_dropped_before_it_is_unpacked() {
+fn oversized_content_is_dropped_before_it_is_unpacked() {
     let inbox = Inbox::new();
     // The first entry states its size, the second one is not a source file, and the third one
     // states a wrong size.
@@ -221,7 +221,7 @@ fn what_is_too_large_is_dropped_before_it_is_unpacked() {
 }
 
 #[test]
-fn what_is_none_is_said_to_be_none() {
+fn input_that_is_not_a_submission_is_reported() {
     let inbox = Inbox::new();
     refused(&inbox.file("a.zip", b"not a zip"), "it cannot be read as a zip file");
     refused(&inbox.file("a.tar.gz", b"not a tar"), "it cannot be read as a tar file");

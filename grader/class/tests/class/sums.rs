@@ -113,7 +113,7 @@ fn hidden_seeds_take_a_tenth_of_a_test_and_never_give_one() {
 }
 
 #[test]
-fn seeds_out_of_a_secret_are_the_same_for_everybody_and_public_for_nobody() {
+fn seeds_from_a_secret_are_repeatable_and_never_public() {
     let drawn = seeds::draw(b"a secret", 4);
     assert_eq!(drawn, seeds::draw(b"a secret", 4));
     assert_eq!(drawn[..2], seeds::draw(b"a secret", 2));

@@ -23,7 +23,7 @@ fn six() -> Class {
 }
 
 #[test]
-fn everybody_gets_what_is_due() {
+fn each_submission_gets_the_expected_score() {
     let Some(_alone) = can_make_rooms() else { return };
     let class = six();
     let ran = class.grade(&["--backstop", "3", "--jobs", "2"]);
@@ -91,7 +91,7 @@ fn everybody_gets_what_is_due() {
 }
 
 #[test]
-fn killed_and_resumed_divided_and_merged_it_is_the_same_report() {
+fn resumed_and_sharded_runs_give_the_same_report() {
     let Some(_alone) = can_make_rooms() else { return };
     let class = Class::new();
     for n in 0..5 {
@@ -171,7 +171,7 @@ fn hidden_seeds_weigh_a_tenth() {
 }
 
 #[test]
-fn a_stage_that_does_not_compile_gives_way_to_the_starter() {
+fn a_stage_that_does_not_compile_is_replaced_by_the_starter() {
     let Some(_alone) = can_make_rooms() else { return };
     // Put the second stage of the toy course into its own file.
     let class = Class::new();

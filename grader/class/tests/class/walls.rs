@@ -64,7 +64,7 @@ fn the_probe_stays_inside() {
 }
 
 #[test]
-fn a_hole_in_a_wall_is_found() {
+fn a_gap_in_the_sandbox_is_found() {
     let Some(_alone) = can_make_rooms() else { return };
     let (home, sandbox, secret) = sandbox(Kind::Bwrap, NOBODY);
     let write = |room: &Room| {
@@ -95,7 +95,7 @@ fn a_hole_in_a_wall_is_found() {
 /// hardest if the grader is not root, because the program then owns the parent folders. As root,
 /// the test only checks that the folders are visible as expected.
 #[test]
-fn a_workshop_below_tmp_is_as_closed_as_any() {
+fn a_workshop_below_tmp_is_isolated_too() {
     let Some(_alone) = can_make_rooms() else { return };
     let (home, sandbox, secret) = sandbox_in("/tmp", Kind::Bwrap, NOBODY);
     let (shown, open) = (home.path().join("work/shown"), home.path().join("work/open"));
@@ -129,7 +129,7 @@ fn another_user_is_a_sandbox_only_without_a_network() {
 }
 
 #[test]
-fn without_walls_nobody_is_graded_unless_somebody_says_so() {
+fn grading_without_a_sandbox_needs_explicit_consent() {
     let class = Class::new();
     class.hand_in("all", &class.reference);
     let path = std::env::var("PATH").unwrap_or_default();

@@ -7,7 +7,7 @@ fn done(outcome: &serde_json::Value, operation: &str) -> u64 {
 }
 
 #[test]
-fn each_workload_does_what_its_letter_says() {
+fn each_workload_matches_its_letter() {
     let playground = Playground::start();
     let expected: [(&str, &[&str]); 6] = [
         ("a", &["read", "update"]),

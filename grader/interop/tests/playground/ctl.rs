@@ -82,7 +82,7 @@ fn a_script_runs_a_transaction_and_ends_at_the_first_error() {
 }
 
 #[test]
-fn a_complaint_names_the_thing_and_the_next_step() {
+fn an_error_names_the_problem_and_the_next_step() {
     let playground = Playground::start();
     let cases: [(&[&str], &[&str]); 8] = [
         (&["region", "999"], &["999", "`region` alone"]),
@@ -107,7 +107,7 @@ fn a_complaint_names_the_thing_and_the_next_step() {
 }
 
 #[test]
-fn a_playground_ends_in_order_and_has_its_data_and_its_stores_again() {
+fn a_playground_stops_cleanly_and_restarts_with_its_data_and_stores() {
     let data = TempDir::new().expect("there is room");
     let playground = Playground::start_in(data.path());
     playground.says(&["put", "greeting", "hello"]);

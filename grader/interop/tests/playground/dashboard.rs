@@ -105,7 +105,7 @@ fn only_the_page_itself_may_change_something() {
 }
 
 #[test]
-fn a_store_shows_what_it_has_and_has_no_buttons() {
+fn a_store_shows_its_state_and_has_no_buttons() {
     let playground = Playground::start();
     playground.wait_for_copies();
     let (_, status) =

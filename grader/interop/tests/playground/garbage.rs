@@ -41,7 +41,7 @@ fn has(command: &str, said: &str, parts: &[&str]) {
 }
 
 #[test]
-fn a_wrong_port_is_named_and_so_is_who_is_there() {
+fn a_wrong_port_is_reported_with_the_service_behind_it() {
     let playground = Playground::start();
     let silent = TcpListener::bind("127.0.0.1:0").expect("there is a free port");
     let silent = silent.local_addr().expect("it is bound").to_string();
@@ -78,7 +78,7 @@ fn a_wrong_port_is_named_and_so_is_who_is_there() {
 }
 
 #[test]
-fn a_cluster_without_a_majority_is_given_up_in_time() {
+fn a_call_to_a_cluster_without_a_majority_times_out() {
     let playground = Playground::start();
     playground.wait_for_copies();
     playground.says(&["txn", "put", "alice", "1"]);
@@ -116,7 +116,7 @@ fn a_cluster_without_a_majority_is_given_up_in_time() {
 }
 
 #[test]
-fn nonsense_is_answered_in_words() {
+fn invalid_input_gets_a_readable_error() {
     let playground = Playground::start();
     for (words, part) in [
         (&["bench", "raw-z"][..], "raw-a to raw-f"),

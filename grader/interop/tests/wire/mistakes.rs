@@ -12,7 +12,7 @@ use prost_reflect::prost_types::{
 
 /// Mistakes in our own descriptors are found.
 #[test]
-fn in_a_description() {
+fn a_mistake_in_a_description_is_found() {
     // The expected text of the finding, and a function that makes the mistake.
     type Mistake = (&'static str, fn(&mut FileDescriptorSet));
     let mistakes: [Mistake; 11] = [
@@ -67,7 +67,7 @@ fn in_a_description() {
 /// If one of our types is paired with another message of TiKV, the comparison notices it. Either
 /// the bytes differ, or the names of the fields do.
 #[test]
-fn in_a_type() {
+fn a_mistake_in_a_type_is_found() {
     use official::{kvrpcpb as k, metapb as m, pdpb as p, raft_serverpb as r};
     use proto::{kvrpcpb, metapb, pdpb, raft_serverpb};
 

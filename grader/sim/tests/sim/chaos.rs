@@ -43,7 +43,7 @@ fn rough(setup: Setup) -> Scenario {
     Scenario::new(setup, dialect).clients(5, 40).mix(mix).chaos(Chaos::ALL).length(20 * SECOND)
 }
 
-pub fn chaos_passes_and_bites() {
+pub fn chaos_passes_and_injects_faults() {
     let mut coverage = Coverage::default();
     for seed in seeds(20) {
         coverage.merge(&passes(&rough(setup(5, Bug::None)), seed));

@@ -66,7 +66,7 @@ pub fn write_skew_passes() {
     check(&history(&all), BUDGET).unwrap();
 }
 
-pub fn numbers_are_no_lists() {
+pub fn numbers_are_not_lists() {
     let mut history = history(&[T(1, (20, 30), &[("n", "", "7"), ("x", "", "")])]);
     let op = Op::Txn(vec![Micro::Add(b"n".to_vec(), 7)]);
     let id = history.begin(2, 1, op, 0);
@@ -128,7 +128,7 @@ pub fn a_stale_read() {
     check(&history(&all), BUDGET).unwrap();
 }
 
-pub fn writes_and_information_in_a_circle() {
+pub fn write_cycles_and_circular_information_flow() {
     let all = [
         T(1, (0, 90), &[("x", "1", "1"), ("y", "1", "2,1")]),
         T(2, (0, 90), &[("x", "2", "1,2"), ("y", "2", "2")]),
@@ -153,7 +153,7 @@ pub fn an_aborted_read() {
     check(&history, BUDGET).unwrap();
 }
 
-pub fn the_middle_of_a_transaction() {
+pub fn an_intermediate_read() {
     let writer = T(1, (0, 10), &[("x", "1", "1"), ("x", "2", "1,2")]);
     broken(
         &history(&[writer, T(2, (0, 30), &[("x", "", "1")])]),
@@ -172,7 +172,7 @@ pub fn a_transaction_that_contradicts_itself() {
     broken(&history(&two), "(internal)", &["T1"]);
 }
 
-pub fn values_from_nowhere_and_twice() {
+pub fn unwritten_and_duplicate_values() {
     broken(
         &history(&[T(1, (0, 10), &[("x", "", "7")])]),
         "that no transaction has written",

@@ -79,7 +79,7 @@ pub fn the_newer_value_is_named() {
     assert!(text.contains("x not found") && text.contains("x=1 was acked"), "{text}");
 }
 
-pub fn a_value_that_nobody_wrote() {
+pub fn a_value_that_was_never_written() {
     let text = TestHistory::default().op(3, get(), 800, 812, value("7")).broken();
     assert!(text.contains("no client ever wrote x=7"), "{text}");
 }

@@ -30,7 +30,7 @@ fn main() -> ExitCode {
     }
     let mut trials = trials!(chaos:
         a_calm_cluster_passes,
-        chaos_passes_and_bites,
+        chaos_passes_and_injects_faults,
         crash_sweep_passes,
         stores_without_a_log_writer_pass,
         a_virtual_minute_is_cheap,
@@ -43,23 +43,23 @@ fn main() -> ExitCode {
     trials.extend(trials!(isolation:
         serial_transactions_pass,
         write_skew_passes,
-        numbers_are_no_lists,
+        numbers_are_not_lists,
         a_lost_update,
         a_torn_snapshot,
         a_long_fork,
         a_stale_read,
-        writes_and_information_in_a_circle,
+        write_cycles_and_circular_information_flow,
         an_aborted_read,
-        the_middle_of_a_transaction,
+        an_intermediate_read,
         a_transaction_that_contradicts_itself,
-        values_from_nowhere_and_twice,
+        unwritten_and_duplicate_values,
         an_open_transaction_may_have_happened_or_not,
         a_small_budget_says_unknown,
         agrees_with_brute_force,
     ));
     trials.extend(trials!(linear:
         the_newer_value_is_named,
-        a_value_that_nobody_wrote,
+        a_value_that_was_never_written,
         a_refused_write_that_happened,
         an_open_write_may_come_late_or_never,
         compare_and_swap,
@@ -77,23 +77,23 @@ fn main() -> ExitCode {
         commit_needs_a_majority_on_disk,
         indexes_never_fall,
         one_peer_is_sane,
-        a_vote_is_given_once_even_over_a_crash,
+        a_vote_is_given_once_even_across_a_crash,
         acknowledged_and_durable_entries_survive,
-        the_dead_stay_dead,
-        snapshots_and_compactions_are_no_violations,
+        destroyed_peers_stay_destroyed,
+        snapshots_and_compactions_are_not_violations,
         regions_do_not_overlap_and_leave_no_gap,
     ));
     trials.extend(trials!(replay:
         the_same_seed_is_the_same_run,
         a_pipe_changes_nothing,
-        a_nondeterministic_store_is_told,
+        a_nondeterministic_store_is_reported,
         a_failing_plan_is_made_shorter,
         the_trace_reads_back,
     ));
     trials.extend(trials!(program:
         a_failing_seed_is_shown_with_its_plan_and_its_trace,
         a_second_run_that_differs_is_a_warning,
-        brief_is_brief,
+        brief_omits_the_plan_and_the_trace,
     ));
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }

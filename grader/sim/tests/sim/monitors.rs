@@ -187,7 +187,7 @@ pub fn one_peer_is_sane() {
     Watch::default().breaks(follower(1, 3, &[1, 4], 0), "of a term above its own");
 }
 
-pub fn a_vote_is_given_once_even_over_a_crash() {
+pub fn a_vote_is_given_once_even_across_a_crash() {
     let vote = |candidate| MessageInfo {
         region: 1,
         vote: Some(Vote { term: 3, candidate }),
@@ -221,7 +221,7 @@ pub fn acknowledged_and_durable_entries_survive() {
     Watch::default().sees(follower(1, 3, &[1, 3, 3], 0)).crash(1).sees(follower(1, 4, &[1, 4], 0));
 }
 
-pub fn the_dead_stay_dead() {
+pub fn destroyed_peers_stay_destroyed() {
     let had = || follower(1, 3, &[1, 3], 1);
     Watch::default().sees(had()).dies(1).breaks(had(), "exists again");
     // The crash came before the destruction was durable, so the peer has all of its earlier data.
@@ -233,7 +233,7 @@ pub fn the_dead_stay_dead() {
     watch.sees(had()).dies(1).crash(1).sees(other).breaks(had(), "exists again");
 }
 
-pub fn snapshots_and_compactions_are_no_violations() {
+pub fn snapshots_and_compactions_are_not_violations() {
     let compacted = |node, truncated: (u64, u64), log: &[u64], commit: u64| {
         let mut view = follower(node, 3, log, commit);
         view.entries.iter_mut().for_each(|e| e.index += truncated.0);

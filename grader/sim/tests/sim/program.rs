@@ -66,7 +66,7 @@ pub fn a_second_run_that_differs_is_a_warning() {
     assert_eq!(line["broke"], "it fails", "{line}");
 }
 
-pub fn brief_is_brief() {
+pub fn brief_omits_the_plan_and_the_trace() {
     let line = verdict("store_two_skips_commands", &["--brief"]);
     assert_eq!((&line["schedule"], &line["trace"]), (&Value::Null, &Value::Null), "{line}");
     assert_eq!(line["verdict"], "fail");

@@ -40,7 +40,7 @@ pub fn a_pipe_changes_nothing() {
     assert_eq!(hash(&InProcess(Toy::default), 3), hash(&process, 3));
 }
 
-pub fn a_nondeterministic_store_is_told() {
+pub fn a_nondeterministic_store_is_reported() {
     let launch = InProcess(Toy::default);
     let mut run = Run::new(1, "twice", &launch);
     let failure = scenario(Bug::HashOrder).expect_deterministic(&mut run).unwrap_err();

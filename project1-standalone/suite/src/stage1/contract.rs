@@ -17,10 +17,10 @@ pub(super) fn tests() -> Vec<Test<Standalone>> {
         raw_get_refuses_in_its_error_field,
         raw_put_refuses_in_its_error_field,
         raw_delete_refuses_in_its_error_field,
-        raw_scan_refuses_in_a_first_pair,
+        raw_scan_refuses_in_its_first_pair,
         the_other_calls_refuse_in_the_response,
         a_region_error_goes_into_its_field,
-        the_storage_is_told_which_region_is_meant,
+        the_storage_gets_the_request_context,
         a_failing_disk_is_never_a_success,
         an_answer_that_is_too_large_is_refused,
     )
@@ -202,7 +202,7 @@ fn raw_delete_refuses_in_its_error_field(run: &mut World) -> Outcome {
 ///
 /// As in TiKV, the response of RawScan has no `error` field. The answer to a valid scan has no such
 /// pair.
-fn raw_scan_refuses_in_a_first_pair(run: &mut World) -> Outcome {
+fn raw_scan_refuses_in_its_first_pair(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     kv.write(vec![raw_pair(Cf::Default, b"k", b"v")])?;
     let request = RawScanRequest { limit: 3, ..Default::default() };
@@ -285,7 +285,7 @@ fn a_region_error_goes_into_its_field(run: &mut World) -> Outcome {
 /// of project 2 uses it, and refuses requests for other regions.
 ///
 /// Hint: pass `context(request.context.as_ref())` when you open a reader and when you write.
-fn the_storage_is_told_which_region_is_meant(run: &mut World) -> Outcome {
+fn the_storage_gets_the_request_context(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     kv.serve(7)?;
     let here = || Some(proto::kvrpcpb::Context { region_id: 7, ..Default::default() });

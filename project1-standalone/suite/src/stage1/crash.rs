@@ -12,7 +12,7 @@ use crate::world::{Kv, World, show_value};
 
 pub(super) fn tests() -> Vec<Test<Standalone>> {
     sim::tests!("crash.rs":
-        what_was_acknowledged_survives_a_power_cut,
+        an_acknowledged_write_survives_a_power_cut,
         a_batch_survives_a_crash_as_a_whole_or_not_at_all,
         a_restart_finds_everything,
     )
@@ -29,7 +29,7 @@ fn put(cf: Cf, key: &str, value: &str) -> Change {
 /// disk before that, in one commit with an fsync (`Durability::Immediate`).
 ///
 /// Hint: readers see a commit without durability at once, but a power failure loses it.
-fn what_was_acknowledged_survives_a_power_cut(run: &mut World) -> Outcome {
+fn an_acknowledged_write_survives_a_power_cut(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     for round in 0..4 {
         let (key, value) = (format!("key{round}"), format!("value{round}"));

@@ -12,7 +12,7 @@ pub(super) fn tests() -> Vec<Test<Standalone>> {
     sim::tests!("cursor.rs":
         a_cursor_walks_its_range_both_ways,
         a_cursor_stays_in_its_column_family,
-        a_cursor_keeps_its_moment,
+        a_cursor_does_not_see_later_writes,
         seek_goes_to_the_key_or_beyond_it,
     )
 }
@@ -138,7 +138,7 @@ fn a_cursor_stays_in_its_column_family(run: &mut World) -> Outcome {
 /// A cursor shows the data at the moment when its reader was opened.
 ///
 /// Later writes do not change what it returns.
-fn a_cursor_keeps_its_moment(run: &mut World) -> Outcome {
+fn a_cursor_does_not_see_later_writes(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let map = fill(&mut kv, Cf::Write, &[b"a", b"b", b"c"])?;
     let early = kv.open_reader(1)?;

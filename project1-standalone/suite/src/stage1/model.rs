@@ -12,7 +12,7 @@ use crate::protocol::{CFS, Cf, Standalone};
 use crate::world::{Kv, World, cf_name, show_pairs, show_value};
 
 pub(super) fn tests() -> Vec<Test<Standalone>> {
-    sim::tests!("model.rs": a_store_behaves_like_a_map_over_crashes)
+    sim::tests!("model.rs": a_store_behaves_like_a_map_across_crashes)
 }
 
 type Maps = BTreeMap<Cf, BTreeMap<Vec<u8>, Vec<u8>>>;
@@ -31,7 +31,7 @@ fn draw_key(kv: &mut Kv) -> Vec<u8> {
 ///
 /// Hint: if only this test fails, look at the failing call and find the smaller test of its
 /// handler. Then think about what this test adds: other column families, other calls, crashes.
-fn a_store_behaves_like_a_map_over_crashes(run: &mut World) -> Outcome {
+fn a_store_behaves_like_a_map_across_crashes(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let mut maps: Maps = CFS.into_iter().map(|cf| (cf, BTreeMap::new())).collect();
     for step in 0..150 {

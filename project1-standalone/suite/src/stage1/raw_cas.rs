@@ -12,9 +12,9 @@ pub(super) fn tests() -> Vec<Test<Standalone>> {
     sim::tests!("raw_cas.rs":
         a_swap_happens_only_if_the_value_is_the_expected_one,
         a_swap_can_delete_the_key,
-        of_concurrent_swaps_one_wins,
-        an_atomic_put_does_not_fall_into_a_swap,
-        an_atomic_delete_does_not_fall_into_a_swap,
+        only_one_concurrent_swap_wins,
+        an_atomic_put_does_not_interleave_with_a_swap,
+        an_atomic_delete_does_not_interleave_with_a_swap,
         a_swap_computed_in_an_older_term_is_refused,
     )
 }
@@ -91,7 +91,7 @@ fn a_swap_happens_only_if_the_value_is_the_expected_one(run: &mut World) -> Outc
 ///
 /// This holds for every order in which they run. The handler reads and then writes, and its latch
 /// excludes the other calls in between.
-fn of_concurrent_swaps_one_wins(run: &mut World) -> Outcome {
+fn only_one_concurrent_swap_wins(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let mut present: Option<Vec<u8>> = None;
     for round in 0..8 {
@@ -166,7 +166,7 @@ fn race<C: Call>(run: &mut World, name: &str, other: &C) -> Outcome {
 /// Hint: keep the guard of `latch_for_cas` in a variable until the write is done. `let _latch =
 /// ...` keeps it, but `let _ = ...` drops it at once. The latch belongs to the user's key, without
 /// a prefix.
-fn an_atomic_put_does_not_fall_into_a_swap(run: &mut World) -> Outcome {
+fn an_atomic_put_does_not_interleave_with_a_swap(run: &mut World) -> Outcome {
     let put = RawPutRequest {
         key: b"k".to_vec().into(),
         value: b"put".to_vec().into(),
@@ -182,7 +182,7 @@ fn an_atomic_put_does_not_fall_into_a_swap(run: &mut World) -> Outcome {
 /// It happens before the swap's read or after the swap's write.
 ///
 /// Hint: use the same guard as in `raw_put`.
-fn an_atomic_delete_does_not_fall_into_a_swap(run: &mut World) -> Outcome {
+fn an_atomic_delete_does_not_interleave_with_a_swap(run: &mut World) -> Outcome {
     let delete =
         RawDeleteRequest { key: b"k".to_vec().into(), for_cas: true, ..Default::default() };
     race(run, "RawDelete", &delete)

@@ -12,7 +12,7 @@ use crate::world::{Kv, World, cf_name, raw_key, raw_pair, raw_value, show_pairs}
 pub(super) fn tests() -> Vec<Test<Standalone>> {
     sim::tests!("raw_scan.rs":
         a_scan_returns_the_range_in_order,
-        the_limit_is_kept_exactly,
+        a_scan_respects_its_limit,
         the_start_is_in_and_the_end_is_out,
         a_reverse_scan_goes_down_from_its_upper_bound,
         a_scan_ends_with_its_column_family,
@@ -117,7 +117,7 @@ fn a_scan_returns_the_range_in_order(run: &mut World) -> Outcome {
 /// the limit in an unsigned integer.
 ///
 /// Hint: check the limit before you take a pair, not after.
-fn the_limit_is_kept_exactly(run: &mut World) -> Outcome {
+fn a_scan_respects_its_limit(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     let map = fill(&mut kv, &KEYS)?;
     for limit in [0, 1, 5, 6, 7, u32::MAX] {

@@ -12,10 +12,10 @@ pub(super) fn tests() -> Vec<Test<Standalone>> {
         a_write_is_seen_by_the_next_reader,
         an_empty_value_is_not_an_absent_one,
         a_batch_is_applied_in_its_order,
-        deleting_an_absent_key_is_no_error,
-        delete_range_takes_its_start_and_leaves_its_end,
+        deleting_an_absent_key_is_not_an_error,
+        delete_range_includes_its_start_and_excludes_its_end,
         column_families_are_separate,
-        a_reader_keeps_its_moment,
+        a_reader_does_not_see_later_writes,
         an_unknown_column_family_is_refused_as_a_whole,
         an_empty_batch_is_fine,
     )
@@ -131,7 +131,7 @@ fn a_batch_is_applied_in_its_order(run: &mut World) -> Outcome {
 /// Deleting an absent key succeeds.
 ///
 /// The key is absent afterwards, as requested. Clients repeat deletes whose answer was lost.
-fn deleting_an_absent_key_is_no_error(run: &mut World) -> Outcome {
+fn deleting_an_absent_key_is_not_an_error(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     kv.write(vec![delete(Cf::Default, b"never"), put(Cf::Default, b"k", b"v")])?;
     kv.write(vec![delete(Cf::Write, b"k")])?;
@@ -144,7 +144,7 @@ fn deleting_an_absent_key_is_no_error(run: &mut World) -> Outcome {
 /// An inverted or empty range deletes nothing.
 ///
 /// Hint: pass the range on unchanged. The engine follows the same rule.
-fn delete_range_takes_its_start_and_leaves_its_end(run: &mut World) -> Outcome {
+fn delete_range_includes_its_start_and_excludes_its_end(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let keys: [&[u8]; 5] = [b"a", b"b", b"bb", b"c", b"d"];
     kv.write(keys.iter().flat_map(|key| CFS.map(|cf| put(cf, key, b"v"))).collect())?;
@@ -191,7 +191,7 @@ fn column_families_are_separate(run: &mut World) -> Outcome {
 /// Writes that come later do not change its answers. Otherwise a scan could see half of a batch.
 ///
 /// Hint: take one snapshot when the reader is opened, not one for each read.
-fn a_reader_keeps_its_moment(run: &mut World) -> Outcome {
+fn a_reader_does_not_see_later_writes(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     kv.write(vec![put(Cf::Default, b"a", b"old"), put(Cf::Default, b"b", b"old")])?;
     let early = kv.open_reader(1)?;

@@ -9,12 +9,12 @@ use crate::parts::protocol::{ApplyState, Entry, Input, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("apply.rs":
-        entries_become_data_in_their_order,
-        the_mark_of_a_leader_is_no_command,
-        the_apply_state_says_how_far_the_data_is,
+        entries_are_applied_in_log_order,
+        an_empty_entry_changes_no_data,
+        the_apply_state_names_the_last_applied_entry,
         data_and_apply_state_are_one_commit,
         a_bad_entry_is_refused_as_a_whole,
-        bytes_that_are_no_command_do_no_harm,
+        an_undecodable_entry_does_no_harm,
         a_gap_stops_the_store,
     )
 }
@@ -25,7 +25,7 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
 /// A later entry overwrites the effect of an earlier one, even if they come in different tasks.
 ///
 /// Hint: call `apply_entry` for each entry.
-fn entries_become_data_in_their_order(run: &mut Tester<'_>) -> Outcome {
+fn entries_are_applied_in_log_order(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
     let outcome = bench.apply(vec![
@@ -60,7 +60,7 @@ fn entries_become_data_in_their_order(run: &mut Tester<'_>) -> Outcome {
 /// entries before and after it keep their indexes.
 ///
 /// Hint: `apply_entry` handles it; count it like any other entry.
-fn the_mark_of_a_leader_is_no_command(run: &mut Tester<'_>) -> Outcome {
+fn an_empty_entry_changes_no_data(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
     let outcome = bench.apply(vec![
@@ -86,7 +86,7 @@ fn the_mark_of_a_leader_is_no_command(run: &mut Tester<'_>) -> Outcome {
 /// that term.
 ///
 /// Hint: call `Apply::save` at the end of the task.
-fn the_apply_state_says_how_far_the_data_is(run: &mut Tester<'_>) -> Outcome {
+fn the_apply_state_names_the_last_applied_entry(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
     bench.apply(vec![mark(6, 6), put(7, 8, &[("a", "1")])])?;
@@ -161,7 +161,7 @@ fn a_bad_entry_is_refused_as_a_whole(run: &mut Tester<'_>) -> Outcome {
 /// same way and continue.
 ///
 /// Hint: the result of `apply_entry` is all that you need.
-fn bytes_that_are_no_command_do_no_harm(run: &mut Tester<'_>) -> Outcome {
+fn an_undecodable_entry_does_no_harm(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
     let rubbish = Entry { index: 6, term: 6, data: vec![0xff; 20] };

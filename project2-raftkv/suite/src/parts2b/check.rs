@@ -9,13 +9,13 @@ use crate::parts::protocol::{Header, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("check.rs":
-        who_does_not_lead_says_so,
-        a_hint_is_given_only_by_who_is_sure,
+        a_non_leader_answers_not_leader,
+        a_leader_hint_needs_recent_contact_with_the_leader,
         a_region_that_is_not_here_is_not_found,
-        another_peer_is_not_this_one,
-        a_term_that_is_over_is_refused,
+        a_request_for_another_peer_is_refused,
+        a_request_for_another_term_is_refused,
         an_old_epoch_is_answered_with_the_region,
-        mistakes_are_told_in_order,
+        the_first_failed_check_decides_the_error,
     )
 }
 
@@ -42,7 +42,7 @@ fn table(bench: &mut Bench<'_, '_>, cases: &[(Header, &'static str)]) -> Outcome
 /// The error is definite, so the client tries another store.
 ///
 /// Hint: `status().is_leader()`.
-fn who_does_not_lead_says_so(run: &mut Tester<'_>) -> Outcome {
+fn a_non_leader_answers_not_leader(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     same("a follower served", "it must answer", &"NotLeader", &verdict(&mut bench, header())?)?;
     bench.done(crate::parts::protocol::Input::Campaign)?;
@@ -58,7 +58,7 @@ fn who_does_not_lead_says_so(run: &mut Tester<'_>) -> Outcome {
 /// names no leader.
 ///
 /// Hint: `certain_leader`.
-fn a_hint_is_given_only_by_who_is_sure(run: &mut Tester<'_>) -> Outcome {
+fn a_leader_hint_needs_recent_contact_with_the_leader(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     let hint = |bench: &mut Bench<'_, '_>| -> Outcome<Option<u64>> {
         let refused = bench.taken(read(1, header()))?.err();
@@ -96,7 +96,7 @@ fn a_region_that_is_not_here_is_not_found(run: &mut Tester<'_>) -> Outcome {
 /// Its client has an old region map.
 ///
 /// Hint: refuse only if the named peer is on this store and has another id.
-fn another_peer_is_not_this_one(run: &mut Tester<'_>) -> Outcome {
+fn a_request_for_another_peer_is_refused(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::elected(run, 1)?;
     let to = |peer| Header { peer, ..header() };
     table(
@@ -112,7 +112,7 @@ fn another_peer_is_not_this_one(run: &mut Tester<'_>) -> Outcome {
 /// since, another client may have written. `StaleCommand` is definite.
 ///
 /// Hint: 0 means any term.
-fn a_term_that_is_over_is_refused(run: &mut Tester<'_>) -> Outcome {
+fn a_request_for_another_term_is_refused(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::elected(run, 1)?;
     let of = |term| Header { term, ..header() };
     table(
@@ -152,7 +152,7 @@ fn an_old_epoch_is_answered_with_the_region(run: &mut Tester<'_>) -> Outcome {
 /// the region is, then which peer leads it, and then its current range.
 ///
 /// Hint: the doc comment of the function has the order.
-fn mistakes_are_told_in_order(run: &mut Tester<'_>) -> Outcome {
+fn the_first_failed_check_decides_the_error(run: &mut Tester<'_>) -> Outcome {
     let all_wrong = Header { region: 9, peer: Some((7, 1)), epoch: Some((0, 0)), term: 3 };
     let wrong_peer = Header { region: 1, ..all_wrong.clone() };
     let wrong_term = Header { peer: Some((1, 1)), ..wrong_peer.clone() };

@@ -10,7 +10,7 @@ use crate::parts::protocol::{Effect, Entry, Input, Op, Parts, State};
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("log.rs":
         appended_entries_are_read_back,
-        no_append_is_no_change,
+        an_empty_append_changes_nothing,
         a_new_tail_replaces_the_old_one,
         the_old_tail_never_comes_back,
         a_log_touches_no_other_regions,
@@ -59,7 +59,7 @@ fn appended_entries_are_read_back(run: &mut Tester<'_>) -> Outcome {
 
 // graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
 /// An append without entries changes nothing.
-fn no_append_is_no_change(run: &mut Tester<'_>) -> Outcome {
+fn an_empty_append_changes_nothing(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::new(run)?;
     bench.commit(vec![append(Vec::new())])?;
     bench.commit(vec![append(entries(6..=8, 6))])?;

@@ -2,8 +2,8 @@
 
 mod apply;
 mod check;
-mod fate;
 mod log;
+mod outcome;
 mod persist;
 mod propose;
 mod read;
@@ -24,7 +24,7 @@ pub fn tests() -> Vec<Test<Parts>> {
         propose::tests(),
         ready::tests(),
         apply::tests(),
-        fate::tests(),
+        outcome::tests(),
         read::tests(),
     ]
     .into_iter()

@@ -9,10 +9,10 @@ use crate::parts::protocol::{Input, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("persist.rs":
-        what_was_handed_out_is_readable_at_once,
+        appended_entries_are_readable_at_once,
         entries_survive_a_power_cut,
         a_term_and_a_vote_survive_a_power_cut,
-        a_log_that_became_shorter_ends_there,
+        a_shortened_log_ends_at_its_last_new_entry,
         every_entry_that_the_state_names_is_there,
         a_commit_index_goes_with_the_next_write,
     )
@@ -32,7 +32,7 @@ fn hard(term: u64, vote: u64, commit: u64, now: bool) -> Input {
 /// Consensus needs them at once: a leader sends entries that its own disk does not have yet.
 ///
 /// Hint: the cache has the entries that the disk does not have.
-fn what_was_handed_out_is_readable_at_once(run: &mut Tester<'_>) -> Outcome {
+fn appended_entries_are_readable_at_once(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
     bench.done(append(6..=8, 6, false))?;
@@ -107,7 +107,7 @@ fn a_term_and_a_vote_survive_a_power_cut(run: &mut Tester<'_>) -> Outcome {
 /// lacks entries which it has acknowledged.
 ///
 /// Hint: use the index of the last new entry, even if the old last index was larger.
-fn a_log_that_became_shorter_ends_there(run: &mut Tester<'_>) -> Outcome {
+fn a_shortened_log_ends_at_its_last_new_entry(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
     bench.done(append(6..=12, 6, true))?;

@@ -10,11 +10,11 @@ use crate::parts::protocol::{Header, Input, Parts};
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("propose.rs":
         a_write_is_appended_to_the_leaders_log,
-        nobody_is_answered_when_the_leader_has_appended,
+        a_write_is_not_answered_when_it_is_only_appended,
         a_refused_write_appends_nothing,
         a_key_of_another_region_is_refused,
         a_write_that_is_too_large_is_refused,
-        too_much_that_waits_is_held_back,
+        a_write_is_refused_while_too_much_is_uncommitted,
     )
 }
 
@@ -55,7 +55,7 @@ fn a_write_is_appended_to_the_leaders_log(run: &mut Tester<'_>) -> Outcome {
 /// Another leader may still replace the entry. The client must wait until it is applied.
 ///
 /// Hint: keep the callback under (index, term); `on_applied` completes it.
-fn nobody_is_answered_when_the_leader_has_appended(run: &mut Tester<'_>) -> Outcome {
+fn a_write_is_not_answered_when_it_is_only_appended(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::elected(run, 3)?;
     bench.taken(propose(1, header(), "k", "v"))?.ok();
     let told = bench.round(Input::Tick(1, 0))?.told;
@@ -150,7 +150,7 @@ fn a_write_that_is_too_large_is_refused(run: &mut Tester<'_>) -> Outcome {
 /// beyond the limit is held and tried again a moment later. Its client gets no error.
 ///
 /// Hint: return `Later` if the node refuses a proposal.
-fn too_much_that_waits_is_held_back(run: &mut Tester<'_>) -> Outcome {
+fn a_write_is_refused_while_too_much_is_uncommitted(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
     bench.done(Input::StartPeer { me: 1, max_uncommitted: 1_000 })?;

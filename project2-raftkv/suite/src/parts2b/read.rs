@@ -14,14 +14,14 @@ use crate::parts::protocol::{ClientAnswer, Header, Input, Parts};
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("read.rs":
         a_read_is_granted_by_a_majority,
-        reads_of_one_round_are_asked_for_together,
+        reads_of_one_round_share_one_confirmation,
         a_read_waits_until_its_index_is_applied,
         a_deposed_leader_grants_nothing,
-        a_leader_that_reaches_nobody_names_nobody,
-        a_read_that_came_too_early_is_asked_for_again,
-        a_later_answer_covers_earlier_questions,
-        an_answer_does_not_cover_later_questions,
-        a_read_of_the_tail_gets_the_tail,
+        an_unconfirmed_read_times_out_without_a_leader_hint,
+        a_read_before_the_first_commit_is_retried,
+        a_confirmation_covers_earlier_reads,
+        a_confirmation_does_not_cover_later_reads,
+        a_read_is_granted_for_the_region_in_its_header,
     )
 }
 
@@ -66,7 +66,7 @@ fn a_read_is_granted_by_a_majority(run: &mut Tester<'_>) -> Outcome {
 /// Otherwise a thousand reads would cost a thousand rounds of heartbeats.
 ///
 /// Hint: ask once for all fresh reads.
-fn reads_of_one_round_are_asked_for_together(run: &mut Tester<'_>) -> Outcome {
+fn reads_of_one_round_share_one_confirmation(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     for number in 1..=20 {
         bench.taken(read(number, header()))?.ok();
@@ -164,7 +164,7 @@ fn a_deposed_leader_grants_nothing(run: &mut Tester<'_>) -> Outcome {
 /// With a name, they would come back at once, again and again.
 ///
 /// Hint: `Peer::tick` does this for all reads in `reads`.
-fn a_leader_that_reaches_nobody_names_nobody(run: &mut Tester<'_>) -> Outcome {
+fn an_unconfirmed_read_times_out_without_a_leader_hint(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     let deadline = 5_000_000;
     bench.taken(Input::Read { number: 1, header: header(), deadline })?.ok();
@@ -198,7 +198,7 @@ fn a_leader_that_reaches_nobody_names_nobody(run: &mut Tester<'_>) -> Outcome {
 /// the peer must ask again.
 ///
 /// Hint: if consensus refuses, leave the reads fresh.
-fn a_read_that_came_too_early_is_asked_for_again(run: &mut Tester<'_>) -> Outcome {
+fn a_read_before_the_first_commit_is_retried(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::elected(run, 3)?;
     bench.taken(read(1, header()))?.ok();
     let early = bench.settle()?;
@@ -236,7 +236,7 @@ fn a_read_that_came_too_early_is_asked_for_again(run: &mut Tester<'_>) -> Outcom
 /// after both groups had arrived.
 ///
 /// Hint: grant every group up to the confirmed number.
-fn a_later_answer_covers_earlier_questions(run: &mut Tester<'_>) -> Outcome {
+fn a_confirmation_covers_earlier_reads(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     bench.taken(read(1, header()))?.ok();
     bench.settle()?;
@@ -266,7 +266,7 @@ fn a_later_answer_covers_earlier_questions(run: &mut Tester<'_>) -> Outcome {
 /// another leader since. The second group must see the writes of that leader.
 ///
 /// Hint: give each group its own number.
-fn an_answer_does_not_cover_later_questions(run: &mut Tester<'_>) -> Outcome {
+fn a_confirmation_does_not_cover_later_reads(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     bench.taken(read(1, header()))?.ok();
     let first = Bench::contexts(&bench.settle()?.sent);
@@ -290,7 +290,7 @@ fn an_answer_does_not_cover_later_questions(run: &mut Tester<'_>) -> Outcome {
 /// keys of the region.
 ///
 /// Hint: separate the granted reads by the region in their headers.
-fn a_read_of_the_tail_gets_the_tail(run: &mut Tester<'_>) -> Outcome {
+fn a_read_is_granted_for_the_region_in_its_header(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 1)?;
     let tail = Header { region: 2, peer: None, epoch: None, term: 0 };
     bench.taken(read(1, tail))?.ok();

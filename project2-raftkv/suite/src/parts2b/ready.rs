@@ -13,7 +13,7 @@ use crate::parts::protocol::{Input, Op, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("ready.rs":
-        what_a_ready_brings_goes_to_the_log,
+        entries_and_hard_state_of_a_ready_go_to_the_log,
         a_vote_waits_for_the_disk,
         one_ready_that_needs_a_sync_is_enough,
         an_acknowledgement_waits_for_the_disk,
@@ -21,9 +21,9 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
         promises_leave_in_their_order,
         a_ready_without_a_write_waits_for_those_before_it,
         a_leader_sends_before_its_own_disk_has_it,
-        what_is_replaced_is_not_durable,
+        a_replaced_entry_is_not_durable,
         nothing_is_applied_before_it_is_durable,
-        what_is_committed_is_handed_out_once,
+        committed_entries_are_handed_out_once,
     )
 }
 
@@ -32,7 +32,7 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
 ///
 /// Hint: call `storage_mut().append` with `round.log`. If the Ready has `must_sync`, also set
 /// `round.log.sync` and `round.ready`.
-fn what_a_ready_brings_goes_to_the_log(run: &mut Tester<'_>) -> Outcome {
+fn entries_and_hard_state_of_a_ready_go_to_the_log(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     bench.done(append(2, 6, INIT, entries(6..=7, 6), 5))?;
     let round = bench.round(Input::Ready)?;
@@ -301,7 +301,7 @@ fn a_leader_sends_before_its_own_disk_has_it(run: &mut Tester<'_>) -> Outcome {
 /// old entry will be overwritten in a moment.
 ///
 /// Hint: the durable index is lower than the first entry of every Ready that is not durable yet.
-fn what_is_replaced_is_not_durable(run: &mut Tester<'_>) -> Outcome {
+fn a_replaced_entry_is_not_durable(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     bench.done(append(2, 6, INIT, entries(6..=8, 6), 5))?;
     let first = bench.round(Input::Ready)?.ready.unwrap_or_default();
@@ -364,7 +364,7 @@ fn nothing_is_applied_before_it_is_durable(run: &mut Tester<'_>) -> Outcome {
 /// Committed entries are passed on to be applied in order, without a gap, and each only once.
 ///
 /// Hint: put all `committed_entries` into one `ApplyTask`.
-fn what_is_committed_is_handed_out_once(run: &mut Tester<'_>) -> Outcome {
+fn committed_entries_are_handed_out_once(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     let mut seen = Vec::new();
     for (index, commit) in [(6u64, 5u64), (7, 6), (8, 6), (9, 9)] {

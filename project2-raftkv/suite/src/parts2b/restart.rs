@@ -9,10 +9,10 @@ use crate::parts::protocol::{ApplyState, Input, Op, Parts, State};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("restart.rs":
-        a_first_start_is_behind_the_initial_entry,
+        a_new_region_starts_after_the_initial_entry,
         a_restart_finds_the_log,
         the_larger_commit_index_counts,
-        a_snapshot_that_the_log_has_missed_takes_its_place,
+        a_newer_copy_of_the_raft_state_replaces_the_log,
         an_old_copy_changes_nothing,
         data_ahead_of_its_log_is_refused,
     )
@@ -22,7 +22,7 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
 /// A new region starts with an empty log after the initial entry, which counts as applied.
 ///
 /// Hint: if the log has no entry, the term of the last entry is that of the truncated one.
-fn a_first_start_is_behind_the_initial_entry(run: &mut Tester<'_>) -> Outcome {
+fn a_new_region_starts_after_the_initial_entry(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     let opened = bench.open()?;
     let state = State { term: INIT.1, vote: 0, commit: INIT.0, last: INIT.0 };
@@ -98,7 +98,7 @@ fn the_larger_commit_index_counts(run: &mut Tester<'_>) -> Outcome {
 /// is next to the data, and matches it.
 ///
 /// Hint: check the copy before you use anything from the log.
-fn a_snapshot_that_the_log_has_missed_takes_its_place(run: &mut Tester<'_>) -> Outcome {
+fn a_newer_copy_of_the_raft_state_replaces_the_log(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     let old = State { term: 6, vote: 2, commit: 8, last: 9 };
     bench.commit(vec![Op::Append(REGION, entries(6..=9, 6)), Op::State(REGION, old)])?;

@@ -13,12 +13,12 @@ use crate::parts::protocol::{Input, Pair, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("build.rs":
-        the_label_is_that_of_its_data,
+        the_label_names_the_last_applied_entry,
         the_label_names_the_members,
         parts_and_label_agree,
-        a_snapshot_keeps_its_moment,
+        a_snapshot_does_not_see_later_writes,
         an_empty_region_has_a_snapshot,
-        half_of_a_region_is_no_snapshot,
+        no_snapshot_is_built_during_an_installation,
     )
 }
 
@@ -74,7 +74,7 @@ fn some_data(bench: &mut Bench<'_, '_>) -> Outcome {
 /// twice.
 ///
 /// Hint: read the apply state through the same view as the data.
-fn the_label_is_that_of_its_data(run: &mut Tester<'_>) -> Outcome {
+fn the_label_names_the_last_applied_entry(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     some_data(&mut bench)?;
     let built = bench.build(1 << 20)?;
@@ -160,7 +160,7 @@ fn parts_and_label_agree(run: &mut Tester<'_>) -> Outcome {
 /// Entries are applied while the snapshot is being sent.
 ///
 /// Hint: keep the view, and read it again for the parts.
-fn a_snapshot_keeps_its_moment(run: &mut Tester<'_>) -> Outcome {
+fn a_snapshot_does_not_see_later_writes(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     some_data(&mut bench)?;
     let wanted = bench.dump()?.pairs.len();
@@ -211,7 +211,7 @@ fn an_empty_region_has_a_snapshot(run: &mut Tester<'_>) -> Outcome {
 /// The data is then incomplete, and must not be passed on.
 ///
 /// Hint: read the state of the peer through the same view.
-fn half_of_a_region_is_no_snapshot(run: &mut Tester<'_>) -> Outcome {
+fn no_snapshot_is_built_during_an_installation(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     some_data(&mut bench)?;
     bench.done(Input::PutApplying)?;

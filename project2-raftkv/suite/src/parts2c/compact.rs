@@ -11,10 +11,10 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("compact.rs":
         a_command_moves_the_beginning_of_the_log,
         the_beginning_never_moves_back,
-        what_is_not_applied_cannot_be_cut,
+        unapplied_entries_cannot_be_truncated,
         exactly_the_needed_entries_stay,
         other_regions_keep_their_logs,
-        a_cut_beyond_the_end_is_harmless,
+        a_truncation_beyond_the_end_is_harmless,
     )
 }
 
@@ -84,7 +84,7 @@ fn the_beginning_never_moves_back(run: &mut Tester<'_>) -> Outcome {
 /// Those entries are still needed. All replicas refuse the command in the same way.
 ///
 /// Hint: which index is applied before this entry?
-fn what_is_not_applied_cannot_be_cut(run: &mut Tester<'_>) -> Outcome {
+fn unapplied_entries_cannot_be_truncated(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
     let before = bench.dump()?.apply.map(|state| state.truncated);
@@ -176,7 +176,7 @@ fn other_regions_keep_their_logs(run: &mut Tester<'_>) -> Outcome {
 /// executed.
 ///
 /// Hint: what if no round has the entry?
-fn a_cut_beyond_the_end_is_harmless(run: &mut Tester<'_>) -> Outcome {
+fn a_truncation_beyond_the_end_is_harmless(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::new(run)?;
     bench.commit(vec![Op::Compact(REGION, 20)])?;
     bench.commit(vec![Op::Append(REGION, entries(21..=22, 6))])?;

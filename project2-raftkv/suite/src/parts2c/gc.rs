@@ -11,10 +11,10 @@ use crate::parts::protocol::{Input, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("gc.rs":
-        a_follower_that_is_a_little_behind_is_spared,
-        a_dead_follower_is_given_up,
-        nothing_is_cut_that_is_not_durable,
-        a_log_that_is_cut_is_left_alone,
+        truncation_waits_for_a_slightly_slow_follower,
+        truncation_does_not_wait_for_a_dead_follower,
+        truncation_stops_at_the_durable_index,
+        a_truncated_log_is_left_alone,
         the_command_names_its_region_and_term,
     )
 }
@@ -54,7 +54,7 @@ fn place(bench: &mut Bench<'_, '_>, limit: u64, durable: u64) -> Outcome<Option<
 /// A follower that lacks truncated entries needs a snapshot, which is expensive.
 ///
 /// Hint: `status().slowest_match`.
-fn a_follower_that_is_a_little_behind_is_spared(run: &mut Tester<'_>) -> Outcome {
+fn truncation_waits_for_a_slightly_slow_follower(run: &mut Tester<'_>) -> Outcome {
     let mut bench = long(run, 15)?;
     same(
         "the log is truncated up to the wrong index",
@@ -71,7 +71,7 @@ fn a_follower_that_is_a_little_behind_is_spared(run: &mut Tester<'_>) -> Outcome
 /// returns.
 ///
 /// Hint: check the number of entries and of bytes.
-fn a_dead_follower_is_given_up(run: &mut Tester<'_>) -> Outcome {
+fn truncation_does_not_wait_for_a_dead_follower(run: &mut Tester<'_>) -> Outcome {
     let mut bench = long(run, 7)?;
     same(
         "a failed follower keeps the log from being truncated",
@@ -113,7 +113,7 @@ fn index_of(admin: &[u8]) -> u64 {
 /// precedence over the limits.
 ///
 /// Hint: use the smaller one of the two indexes.
-fn nothing_is_cut_that_is_not_durable(run: &mut Tester<'_>) -> Outcome {
+fn truncation_stops_at_the_durable_index(run: &mut Tester<'_>) -> Outcome {
     let mut bench = long(run, 26)?;
     for (limit, durable) in [(10, 18), (2, 12)] {
         same(
@@ -132,7 +132,7 @@ fn nothing_is_cut_that_is_not_durable(run: &mut Tester<'_>) -> Outcome {
 /// The slowest follower may need the whole log, or the log may already begin at the right place.
 ///
 /// Hint: return an index after the truncated one, or `None`.
-fn a_log_that_is_cut_is_left_alone(run: &mut Tester<'_>) -> Outcome {
+fn a_truncated_log_is_left_alone(run: &mut Tester<'_>) -> Outcome {
     let mut bench = long(run, 10)?;
     bench.done(Input::Compacted(10, 6))?;
     same(

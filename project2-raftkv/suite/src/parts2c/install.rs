@@ -15,7 +15,7 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
         the_new_data_takes_the_place_of_the_old,
         a_small_snapshot_is_one_commit,
         a_large_snapshot_is_never_half_visible,
-        a_restart_finishes_what_was_begun,
+        a_restart_finishes_an_interrupted_installation,
     )
 }
 
@@ -179,7 +179,7 @@ fn new_if_applying(found: &Dump, sent: &Sent) -> Outcome<Dump> {
 /// The disk must have all state for this, whenever the power failed.
 ///
 /// Hint: write the label and the raft state with the first commit.
-fn a_restart_finishes_what_was_begun(run: &mut Tester<'_>) -> Outcome {
+fn a_restart_finishes_an_interrupted_installation(run: &mut Tester<'_>) -> Outcome {
     let sent = built(run)?;
     let new = installed(&sent)?;
     let mut bench = receiver(run, &sent)?;

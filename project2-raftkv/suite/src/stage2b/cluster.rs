@@ -18,12 +18,12 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("cluster.rs":
         a_group_of_one_serves,
         three_stores_serve,
-        what_was_acknowledged_survives_the_end_of_all_stores,
+        acknowledged_writes_survive_a_power_cut_on_all_stores,
         a_power_cut_at_any_point_loses_nothing,
         a_power_cut_at_any_point_of_a_lone_store_loses_nothing,
-        a_long_tail_that_lost_is_gone_after_a_crash,
+        a_replaced_long_tail_is_gone_after_a_crash,
         crashes_lose_nothing,
-        the_network_may_do_what_it_likes,
+        stores_stay_correct_over_an_unreliable_network,
         everything_at_once,
         the_same_seed_gives_the_same_run,
     )
@@ -56,7 +56,7 @@ fn three_stores_serve(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// Hint: applied data may be lost. The store restores it from the log and the commit index (R1,
 /// R2).
-fn what_was_acknowledged_survives_the_end_of_all_stores(run: &mut Run<'_, Cluster>) -> Outcome {
+fn acknowledged_writes_survive_a_power_cut_on_all_stores(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     for round in 0..3u8 {
         let leader = world.await_leader(10 * SECOND)?;
@@ -104,7 +104,7 @@ fn a_power_cut_at_any_point_of_a_lone_store_loses_nothing(run: &mut Run<'_, Clus
 /// it has acknowledged.
 ///
 /// Hint: which last index is in the state on the disk, and what happens to the entries after it?
-fn a_long_tail_that_lost_is_gone_after_a_crash(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_replaced_long_tail_is_gone_after_a_crash(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     let old = world.await_leader(5 * SECOND)?;
     expect(&mut world, old, Op::Put(b"a".to_vec(), b"1".to_vec()), &OpResult::Written)?;
@@ -144,7 +144,7 @@ fn crashes_lose_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
 // graded: 2B after 2B.round, seeds 4, chapter-2b.md#leaders-come-and-go
 /// Stores stay correct when messages are lost, duplicated or late, or when links are cut in one or
 /// both directions.
-fn the_network_may_do_what_it_likes(run: &mut Run<'_, Cluster>) -> Outcome {
+fn stores_stay_correct_over_an_unreliable_network(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(3).setup(), dialect)
         .clients(3, 25)
         .chaos(Chaos::NETWORK)

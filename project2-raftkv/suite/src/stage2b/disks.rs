@@ -16,8 +16,8 @@ use crate::dialect::dialect;
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("disks.rs":
-        a_slow_disk_holds_nobody_up,
-        what_a_leader_alone_has_is_not_done,
+        one_slow_disk_does_not_delay_writes,
+        a_write_on_the_leader_alone_is_not_acknowledged,
         a_store_whose_disk_fails_stops_and_says_so,
         failing_disks_lose_nothing,
     )
@@ -33,7 +33,7 @@ fn key(text: &str) -> Vec<u8> {
 /// Its disk is 200 times slower than the others, which are a majority.
 ///
 /// Hint: a leader never waits for one particular follower.
-fn a_slow_disk_holds_nobody_up(run: &mut Run<'_, Cluster>) -> Outcome {
+fn one_slow_disk_does_not_delay_writes(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     let leader = world.await_leader(5 * SECOND)?;
     expect(&mut world, leader, Op::Put(key("k"), key("0")), &OpResult::Written)?;
@@ -64,7 +64,7 @@ fn a_slow_disk_holds_nobody_up(run: &mut Run<'_, Cluster>) -> Outcome {
 /// majority.
 ///
 /// Hint: a leader counts its own copy like any other, once it is durable.
-fn what_a_leader_alone_has_is_not_done(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_write_on_the_leader_alone_is_not_acknowledged(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     let leader = world.await_leader(5 * SECOND)?;
     expect(&mut world, leader, Op::Put(key("k"), key("0")), &OpResult::Written)?;

@@ -18,11 +18,11 @@ use crate::dialect::dialect;
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("leaders.rs":
         many_clients_are_served_at_once,
-        a_minority_serves_nobody,
+        a_minority_serves_no_requests,
         a_deposed_leader_serves_no_read,
         every_write_is_answered_when_leaders_change,
-        a_leader_that_is_not_heard_is_replaced,
-        a_leader_that_does_not_hear_serves_nobody,
+        a_leader_that_cannot_send_is_replaced,
+        a_leader_that_cannot_receive_serves_no_requests,
         partitions_come_and_go,
         links_fail_in_one_direction,
         partitions_and_crashes_together,
@@ -64,7 +64,7 @@ fn many_clients_are_served_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// Hint: a write is answered when its entry is applied, and an entry is applied only after a
 /// majority has it.
-fn a_minority_serves_nobody(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_minority_serves_no_requests(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 5)?;
     let old = world.await_leader(5 * SECOND)?;
     expect(&mut world, old, Op::Put(key("k"), key("1")), &OpResult::Written)?;
@@ -164,7 +164,7 @@ fn every_write_is_answered_when_leaders_change(run: &mut Run<'_, Cluster>) -> Ou
 /// A leader whose messages do not arrive is replaced.
 ///
 /// It becomes a follower when it learns of the new term.
-fn a_leader_that_is_not_heard_is_replaced(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_leader_that_cannot_send_is_replaced(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     let old = world.await_leader(5 * SECOND)?;
     expect(&mut world, old, Op::Put(key("k"), key("1")), &OpResult::Written)?;
@@ -182,7 +182,7 @@ fn a_leader_that_is_not_heard_is_replaced(run: &mut Run<'_, Cluster>) -> Outcome
 /// which entries they have. When it receives messages again, it continues.
 ///
 /// Hint: no entry is committed without acknowledgements, and no read is granted without responses.
-fn a_leader_that_does_not_hear_serves_nobody(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_leader_that_cannot_receive_serves_no_requests(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = world(run, 3)?;
     let leader = world.await_leader(5 * SECOND)?;
     expect(&mut world, leader, Op::Put(key("k"), key("1")), &OpResult::Written)?;

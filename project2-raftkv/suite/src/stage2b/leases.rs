@@ -20,8 +20,8 @@ use crate::dialect::dialect;
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("leases.rs":
-        leases_stand_on_clocks_that_drift_and_stores_that_sleep,
-        a_leader_that_slept_does_not_believe_in_its_lease,
+        leases_hold_with_clock_drift_and_paused_stores,
+        a_paused_leader_does_not_trust_its_lease,
         a_lease_costs_no_message,
     )
 }
@@ -35,7 +35,7 @@ fn leased() -> Setup {
 /// Reads by lease return the current value, even if clocks drift by 10 %.
 ///
 /// Stores also pause and crash, and links are cut.
-fn leases_stand_on_clocks_that_drift_and_stores_that_sleep(run: &mut Run<'_, Cluster>) -> Outcome {
+fn leases_hold_with_clock_drift_and_paused_stores(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(leased(), dialect)
         .clients(4, 40)
         .mix(Mix { gets: 20, keys: 3, ..Mix::KV })
@@ -51,7 +51,7 @@ fn leases_stand_on_clocks_that_drift_and_stores_that_sleep(run: &mut Run<'_, Clu
 /// the clock, not its ticks.
 ///
 /// Hint: call `set_now` before each request.
-fn a_leader_that_slept_does_not_believe_in_its_lease(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_paused_leader_does_not_trust_its_lease(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, leased(), dialect())?;
     let old = world.await_leader(5 * SECOND)?;
     expect(&mut world, old, Op::Put(b"a".to_vec(), b"1".to_vec()), &OpResult::Written)?;

@@ -16,14 +16,14 @@ use crate::dialect::dialect;
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("gc.rs":
-        a_dead_follower_fills_no_disk,
-        a_cut_of_the_log_takes_nobodys_place,
-        a_cut_log_survives_the_end_of_all_stores,
+        the_log_is_truncated_despite_a_dead_follower,
+        truncation_does_not_change_the_answers_to_writes,
+        a_truncated_log_survives_a_power_cut_on_all_stores,
         a_snapshot_brings_all_data,
         a_slow_follower_is_not_flooded_with_snapshots,
-        a_late_write_of_the_log_takes_nothing_back,
+        a_late_log_write_does_not_undo_a_snapshot,
         snapshots_come_twice_and_late,
-        a_new_leader_sends_what_the_old_one_began,
+        a_new_leader_resends_an_interrupted_snapshot,
         a_receiver_crashes_again_and_again,
         crashes_with_snapshots,
         storms_with_snapshots,
@@ -37,7 +37,7 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
 /// At twice the limit, the others no longer wait for it. It will get a snapshot when it returns.
 ///
 /// Hint: what does `slowest_match` say about a failed follower, and how long does that matter?
-fn a_dead_follower_fills_no_disk(run: &mut Run<'_, Cluster>) -> Outcome {
+fn the_log_is_truncated_despite_a_dead_follower(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, true).setup(), dialect())?;
     let leader = world.await_leader(5 * SECOND)?;
     put(&mut world, leader, 0)?;
@@ -72,7 +72,7 @@ fn a_dead_follower_fills_no_disk(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// Hint: `Peer::answer` treats each write before an answered entry as replaced. Which writes may be
 /// answered while the proposer of a truncation still waits?
-fn a_cut_of_the_log_takes_nobodys_place(run: &mut Run<'_, Cluster>) -> Outcome {
+fn truncation_does_not_change_the_answers_to_writes(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = config(3, true).setup();
     setup.times.apply = (20 * MS, 40 * MS);
     let mut world = World::new(run, setup, dialect())?;
@@ -110,7 +110,7 @@ fn a_cut_of_the_log_takes_nobodys_place(run: &mut Run<'_, Cluster>) -> Outcome {
 /// Truncated entries are durable in the data, so a power cut on all stores loses nothing (R4).
 ///
 /// Hint: truncate the log only up to the index of the last *synced* commit of the data.
-fn a_cut_log_survives_the_end_of_all_stores(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_truncated_log_survives_a_power_cut_on_all_stores(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, true).setup(), dialect())?;
     for round in 0..3u32 {
         let leader = world.await_leader(10 * SECOND)?;
@@ -196,7 +196,7 @@ fn a_slow_follower_is_not_flooded_with_snapshots(run: &mut Run<'_, Cluster>) -> 
 ///
 /// Hint: if the log begins with a snapshot, up to which index is it durable, regardless of older
 /// writes?
-fn a_late_write_of_the_log_takes_nothing_back(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_late_log_write_does_not_undo_a_snapshot(run: &mut Run<'_, Cluster>) -> Outcome {
     // No store campaigns while the follower is away.
     let mut setup = StoreConfig { election_tick: 200, ..config(3, true) }.setup();
     setup.times.log_write = (MS, 2 * MS);
@@ -258,7 +258,7 @@ fn snapshots_come_twice_and_late(run: &mut Run<'_, Cluster>) -> Outcome {
 /// If a leader fails while it sends a snapshot, its successor sends a new one.
 ///
 /// The parts of the first snapshot do no harm.
-fn a_new_leader_sends_what_the_old_one_began(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_new_leader_resends_an_interrupted_snapshot(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, false).setup(), dialect())?;
     let (follower, away, leader) = leave_behind(&mut world)?;
     world.fault(Fault::SlowLink(leader, follower, 300 * MS), None)?;

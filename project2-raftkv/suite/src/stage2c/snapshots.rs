@@ -16,8 +16,8 @@ use crate::dialect::dialect;
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("snapshots.rs":
-        logs_are_cut,
-        who_was_away_for_too_long_gets_a_snapshot,
+        logs_are_truncated,
+        a_follower_that_was_away_too_long_gets_a_snapshot,
         a_lost_snapshot_is_sent_again,
         a_snapshot_in_pieces_survives_crashes,
         a_power_cut_at_any_point_of_a_snapshot_loses_nothing,
@@ -103,7 +103,7 @@ pub(super) fn expect_caught_up(world: &mut World<'_, '_>, follower: u64, leader:
 ///
 /// Hint: the leader proposes `CompactLog`. Each replica that applies it moves the truncated state,
 /// and removes the entries when that is durable (R4).
-fn logs_are_cut(run: &mut Run<'_, Cluster>) -> Outcome {
+fn logs_are_truncated(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, true).setup(), dialect())?;
     let leader = world.await_leader(5 * SECOND)?;
     for number in 0..100 {
@@ -126,7 +126,7 @@ fn logs_are_cut(run: &mut Run<'_, Cluster>) -> Outcome {
 
 // graded: 2CB after 2CB.snap_install, chapter-2c.md#on-the-way
 /// A follower that lacks truncated entries gets a snapshot (paper, section 7).
-fn who_was_away_for_too_long_gets_a_snapshot(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_follower_that_was_away_too_long_gets_a_snapshot(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, true).setup(), dialect())?;
     let (follower, away, leader) = leave_behind(&mut world)?;
     world.heal(away)?;

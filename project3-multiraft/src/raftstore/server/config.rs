@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_complaint_names_its_field() {
+    fn every_error_names_its_field() {
         let flags = || Flags { data: Some("d".into()), ..Flags::default() };
         let cases = [
             (Flags::default(), "`data` is missing"),

@@ -230,7 +230,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_complaint_names_its_field() {
+    fn every_error_names_its_field() {
         let cases = [
             ("max-replicas = 2", "`max-replicas` is 2"),
             ("max-store-down-time = \"soon\"", "`max-store-down-time` is \"soon\""),

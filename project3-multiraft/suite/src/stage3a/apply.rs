@@ -13,16 +13,16 @@ use super::scene::{lead, leader};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("apply.rs":
-        a_change_makes_the_group_that_it_says,
+        a_change_gives_the_specified_voters_and_learners,
         a_change_of_the_last_voter_changes_nothing,
         a_change_counts_on_a_follower_too,
-        a_new_member_has_nothing_yet,
-        a_member_that_stays_is_known_as_before,
-        a_promoted_learner_keeps_what_it_has,
-        what_waited_for_the_removed_is_committed,
-        a_leader_that_is_removed_counts_no_more,
-        an_acknowledgement_of_the_removed_does_not_count,
-        a_vote_of_the_removed_does_not_count,
+        a_new_member_starts_without_progress,
+        a_remaining_member_keeps_its_progress,
+        a_promoted_learner_keeps_its_progress,
+        removing_a_slow_member_commits_waiting_entries,
+        a_removed_leader_no_longer_counts,
+        an_acknowledgement_of_a_removed_member_does_not_count,
+        a_vote_of_a_removed_member_does_not_count,
         a_new_voter_is_asked_and_counted,
     )
 }
@@ -34,7 +34,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 /// nothing.
 ///
 /// Hint: follow the table at `conf::changed`, row by row.
-fn a_change_makes_the_group_that_it_says(run: &mut World) -> Outcome {
+fn a_change_gives_the_specified_voters_and_learners(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [ConfChange; 10] = [
         add(5),
@@ -128,7 +128,7 @@ fn matched(node: &mut Node, member: u64) -> Outcome<Option<u64>> {
 /// majority.
 ///
 /// Hint: the `match` of a new member is 0. And the leader must send it the missing entries.
-fn a_new_member_has_nothing_yet(run: &mut World) -> Outcome {
+fn a_new_member_starts_without_progress(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = lead(&lab, Setup::of(1, &[1]).log(&[1, 1, 1]), &[])?;
     node.impose(&add(2))?;
@@ -162,7 +162,7 @@ fn a_new_member_has_nothing_yet(run: &mut World) -> Outcome {
 /// This also holds for a member that is added a second time.
 ///
 /// Hint: keep an existing `Progress` as it is.
-fn a_member_that_stays_is_known_as_before(run: &mut World) -> Outcome {
+fn a_remaining_member_keeps_its_progress(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [add(2), add(1), add(4), add_learner(4), remove(3)] {
         let (mut node, _) = leader(&lab, &[2, 3])?;
@@ -192,7 +192,7 @@ fn a_member_that_stays_is_known_as_before(run: &mut World) -> Outcome {
 /// It already has the log, so it counts for a majority at once.
 ///
 /// Hint: a promotion moves the id from one list to the other, and changes no `Progress`.
-fn a_promoted_learner_keeps_what_it_has(run: &mut World) -> Outcome {
+fn a_promoted_learner_keeps_its_progress(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = lead(&lab, Setup::of(1, &[1, 2]).learners(&[3]), &[2, 3])?;
     node.impose(&add(3))?;
@@ -212,7 +212,7 @@ fn a_promoted_learner_keeps_what_it_has(run: &mut World) -> Outcome {
 /// trigger the commit.
 ///
 /// Hint: check the commit index again after every change.
-fn what_waited_for_the_removed_is_committed(run: &mut World) -> Outcome {
+fn removing_a_slow_member_commits_waiting_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [(&[u64], &[u64], u64); 2] = [(&[2], &[], 2), (&[2, 3, 4], &[3], 4)];
     for (others, quick, slow) in rows {
@@ -239,7 +239,7 @@ fn what_waited_for_the_removed_is_committed(run: &mut World) -> Outcome {
 ///
 /// Hint: the core counts the voters of its configuration. Is it updated when the leader itself is
 /// removed?
-fn a_leader_that_is_removed_counts_no_more(run: &mut World) -> Outcome {
+fn a_removed_leader_no_longer_counts(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let before = node.status()?.last_index;
@@ -257,7 +257,7 @@ fn a_leader_that_is_removed_counts_no_more(run: &mut World) -> Outcome {
 /// Such an answer can arrive long after the removal.
 ///
 /// Hint: keep progress for members only. An answer must not create a new `Progress`.
-fn an_acknowledgement_of_the_removed_does_not_count(run: &mut World) -> Outcome {
+fn an_acknowledgement_of_a_removed_member_does_not_count(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let before = node.status()?.last_index;
@@ -276,7 +276,7 @@ fn an_acknowledgement_of_the_removed_does_not_count(run: &mut World) -> Outcome 
 /// A vote of a removed member does not count.
 ///
 /// Hint: count only the votes of voters in the candidate's configuration.
-fn a_vote_of_the_removed_does_not_count(run: &mut World) -> Outcome {
+fn a_vote_of_a_removed_member_does_not_count(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 4))?;
     node.settle()?;

@@ -16,8 +16,8 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
         a_peer_without_a_group_never_campaigns,
         a_learner_never_campaigns,
         a_node_outside_its_group_never_campaigns,
-        who_has_a_change_to_apply_does_not_campaign,
-        who_has_applied_the_change_campaigns_again,
+        a_node_with_an_unapplied_change_does_not_campaign,
+        a_node_campaigns_again_after_applying_the_change,
     )
 }
 
@@ -132,7 +132,7 @@ fn take_all(node: &mut Node) -> Outcome<Vec<Packet>> {
 ///
 /// Hint: `conf::harmless` is the gate. The core asks it about each entry that is committed and not
 /// applied.
-fn who_has_a_change_to_apply_does_not_campaign(run: &mut World) -> Outcome {
+fn a_node_with_an_unapplied_change_does_not_campaign(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = with_change(&lab)?;
     let why = "entry 2 adds n4 and is committed; n1 has applied only entry 1";
@@ -155,7 +155,7 @@ fn who_has_a_change_to_apply_does_not_campaign(run: &mut World) -> Outcome {
 /// its vote.
 ///
 /// Hint: after `apply_conf_change`, the core has the new members.
-fn who_has_applied_the_change_campaigns_again(run: &mut World) -> Outcome {
+fn a_node_campaigns_again_after_applying_the_change(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = with_change(&lab)?;
     node.applied(3)?;

@@ -15,17 +15,17 @@ use super::scene::{
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("catch_up.rs":
-        a_voter_that_has_everything_is_told_at_once,
-        a_voter_that_is_behind_gets_everything_first,
-        the_told_campaigns_at_once_and_wins,
+        an_up_to_date_transferee_is_told_to_campaign_at_once,
+        a_lagging_transferee_catches_up_first,
+        the_transferee_campaigns_at_once_and_wins,
         no_proposals_while_the_leader_hands_over,
-        a_later_wish_takes_the_place_of_the_first,
-        a_wish_for_the_leader_itself_ends_the_transfer,
+        a_later_transfer_request_replaces_the_first,
+        a_request_for_the_leader_itself_ends_the_transfer,
         a_voter_that_needs_a_snapshot_gets_one,
         another_leader_ends_the_transfer,
         a_deposed_leader_forgets_the_transfer,
         a_transferee_that_is_removed_ends_the_transfer,
-        leadership_goes_round,
+        leadership_can_be_transferred_repeatedly,
     )
 }
 
@@ -33,7 +33,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 /// If the transferee has the leader's whole log, it gets a MsgTimeoutNow at once.
 ///
 /// Hint: the transferee will send no further answer that you could wait for.
-fn a_voter_that_has_everything_is_told_at_once(run: &mut World) -> Outcome {
+fn an_up_to_date_transferee_is_told_to_campaign_at_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let sent = node.transfer(3)?;
@@ -54,7 +54,7 @@ fn a_voter_that_has_everything_is_told_at_once(run: &mut World) -> Outcome {
 /// still wait for.
 ///
 /// Hint: after each answer to an append, compare the transferee's `match` with the *last* index.
-fn a_voter_that_is_behind_gets_everything_first(run: &mut World) -> Outcome {
+fn a_lagging_transferee_catches_up_first(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab, &[2, 3])?;
     peers.only(&[2]);
@@ -95,7 +95,7 @@ fn a_voter_that_is_behind_gets_everything_first(run: &mut World) -> Outcome {
 /// protect their leader.
 ///
 /// Hint: `CampaignKind::Transfer`. (The core itself handles MsgTimeoutNow.)
-fn the_told_campaigns_at_once_and_wins(run: &mut World) -> Outcome {
+fn the_transferee_campaigns_at_once_and_wins(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(3, 3).log(&[1]).applied(1))?;
     node.settle()?;
@@ -148,7 +148,7 @@ fn no_proposals_while_the_leader_hands_over(run: &mut World) -> Outcome {
 /// A request for another transferee replaces the transfer in progress.
 ///
 /// Hint: end the first transfer, then start the second.
-fn a_later_wish_takes_the_place_of_the_first(run: &mut World) -> Outcome {
+fn a_later_transfer_request_replaces_the_first(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     net.isolate(3);
@@ -164,7 +164,7 @@ fn a_later_wish_takes_the_place_of_the_first(run: &mut World) -> Outcome {
 /// A request to hand over to the leader itself ends the transfer in progress.
 ///
 /// Hint: abort the transfer, and do nothing else.
-fn a_wish_for_the_leader_itself_ends_the_transfer(run: &mut World) -> Outcome {
+fn a_request_for_the_leader_itself_ends_the_transfer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     net.isolate(3);
@@ -270,7 +270,7 @@ fn a_transferee_that_is_removed_ends_the_transfer(run: &mut World) -> Outcome {
 /// Leadership can move around a group repeatedly without losing a write.
 ///
 /// Hint: which state is left over from the last transfer?
-fn leadership_goes_round(run: &mut World) -> Outcome {
+fn leadership_can_be_transferred_repeatedly(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     for (from, to) in [(1, 2), (2, 3), (3, 1), (1, 3), (3, 2)] {

@@ -13,11 +13,11 @@ use super::scene::{change_entry, expect_changes, forward, leader};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("forwarded.rs":
-        a_forwarded_change_is_taken,
+        a_forwarded_change_is_accepted,
         a_forwarded_change_that_may_not_be_made_becomes_an_empty_entry,
-        of_two_forwarded_changes_one_is_made,
+        only_one_of_two_forwarded_changes_is_made,
         a_forwarded_change_blocks_the_next,
-        a_change_that_cannot_be_read_does_not_get_in,
+        an_undecodable_change_never_enters_the_log,
     )
 }
 
@@ -41,7 +41,7 @@ fn tail(node: &mut Node, from: u64) -> Outcome<Vec<Entry>> {
 /// Followers forward proposals to their leader.
 ///
 /// Hint: in `step`, valid proposals stay as they are.
-fn a_forwarded_change_is_taken(run: &mut World) -> Outcome {
+fn a_forwarded_change_is_accepted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     node.deliver(&forward(2, 1, vec![change(&add(4))]).into())?;
@@ -82,7 +82,7 @@ fn a_forwarded_change_that_may_not_be_made_becomes_an_empty_entry(run: &mut Worl
 ///
 /// Hint: when you check the second change, the first is not in the log yet. You have to remember
 /// it.
-fn of_two_forwarded_changes_one_is_made(run: &mut World) -> Outcome {
+fn only_one_of_two_forwarded_changes_is_made(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let brought = vec![change(&add(4)), change(&remove(3)), write(b"y")];
@@ -120,7 +120,7 @@ fn a_forwarded_change_blocks_the_next(run: &mut World) -> Outcome {
 /// applies it.
 ///
 /// Hint: decode the change before you accept it.
-fn a_change_that_cannot_be_read_does_not_get_in(run: &mut World) -> Outcome {
+fn an_undecodable_change_never_enters_the_log(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab, &[2, 3])?;
     let nonsense = Entry { data: vec![0xff; 5].into(), ..change(&add(4)) };

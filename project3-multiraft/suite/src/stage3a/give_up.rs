@@ -12,9 +12,9 @@ use super::scene::{expect_closed, expect_open, expect_works, leader, led_group};
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("give_up.rs":
         a_transfer_is_given_up_after_an_election_timeout,
-        the_same_wish_twice_does_not_begin_anew,
+        a_repeated_request_does_not_extend_the_transfer,
         a_transfer_that_was_given_up_is_over,
-        a_lost_word_does_no_harm,
+        a_lost_timeout_now_message_does_no_harm,
     )
 }
 
@@ -53,7 +53,7 @@ fn a_transfer_is_given_up_after_an_election_timeout(run: &mut World) -> Outcome 
 /// group's writes forever.
 ///
 /// Hint: if the transferee is the same, do nothing.
-fn the_same_wish_twice_does_not_begin_anew(run: &mut World) -> Outcome {
+fn a_repeated_request_does_not_extend_the_transfer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = to_the_silent(&lab)?;
     for _ in 0..11 {
@@ -94,7 +94,7 @@ fn a_transfer_that_was_given_up_is_over(run: &mut World) -> Outcome {
 /// No write is lost, and a later transfer works.
 ///
 /// Hint: a leader that has sent the message still leads.
-fn a_lost_word_does_no_harm(run: &mut World) -> Outcome {
+fn a_lost_timeout_now_message_does_no_harm(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     net.ignore(MessageType::MsgTimeoutNow);

@@ -11,11 +11,11 @@ use super::scene::{expect_changes, expect_works, led_group};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("leave.rs":
-        a_leader_of_three_may_go,
+        a_leader_of_three_can_remove_itself,
         a_removed_leader_takes_no_proposals,
-        one_of_two_hands_over_before_it_goes,
-        one_of_two_stays_if_the_other_is_silent,
-        the_other_of_two_may_be_removed,
+        a_leader_of_two_hands_over_before_it_leaves,
+        a_leader_of_two_stays_if_the_other_voter_is_silent,
+        a_leader_of_two_can_remove_the_other_voter,
     )
 }
 
@@ -26,7 +26,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 /// not heard yet that the removal is committed.
 ///
 /// Hint: nothing special is needed. A leader counts itself until it has applied the removal.
-fn a_leader_of_three_may_go(run: &mut World) -> Outcome {
+fn a_leader_of_three_can_remove_itself(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for heard in [true, false] {
         let mut net = led_group(&lab, 3)?;
@@ -78,7 +78,7 @@ fn a_removed_leader_takes_no_proposals(run: &mut World) -> Outcome {
 /// node. So the leader hands over first, and the new leader removes the old one.
 ///
 /// Hint: `propose_conf_change` calls `must_go_to`.
-fn one_of_two_hands_over_before_it_goes(run: &mut World) -> Outcome {
+fn a_leader_of_two_hands_over_before_it_leaves(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [remove(1), add_learner(1)] {
         let mut net = led_group(&lab, 2)?;
@@ -102,7 +102,7 @@ fn one_of_two_hands_over_before_it_goes(run: &mut World) -> Outcome {
 /// The removal was not proposed, so both are still members.
 ///
 /// Hint: this is a transfer that times out after an election timeout.
-fn one_of_two_stays_if_the_other_is_silent(run: &mut World) -> Outcome {
+fn a_leader_of_two_stays_if_the_other_voter_is_silent(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 2)?;
     net.isolate(2);
@@ -125,7 +125,7 @@ fn one_of_two_stays_if_the_other_is_silent(run: &mut World) -> Outcome {
 /// voter needs no transfer either.
 ///
 /// Hint: only a leader that gives up its own vote has to hand over first.
-fn the_other_of_two_may_be_removed(run: &mut World) -> Outcome {
+fn a_leader_of_two_can_remove_the_other_voter(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 2)?;
     net.change(1, &add(1))?;

@@ -12,9 +12,9 @@ use super::scene::{expect_open, expect_works, leader, led_group, wish};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("pass_on.rs":
-        a_follower_passes_the_wish_on,
-        a_wish_over_the_network_is_granted,
-        a_wish_of_another_term_is_void,
+        a_follower_forwards_a_transfer_request,
+        a_forwarded_transfer_request_is_granted,
+        a_transfer_request_of_another_term_is_ignored,
         a_follower_that_wants_to_lead_asks_its_leader,
     )
 }
@@ -26,7 +26,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 /// and raft-rs.
 ///
 /// Hint: `send` fills in only empty fields.
-fn a_follower_passes_the_wish_on(run: &mut World) -> Outcome {
+fn a_follower_forwards_a_transfer_request(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(2, 3).term(1))?;
     node.tell(heartbeat(1, 2, 1, 0))?;
@@ -48,7 +48,7 @@ fn a_follower_passes_the_wish_on(run: &mut World) -> Outcome {
 /// A node that cannot fulfil the request drops it without an error.
 ///
 /// Hint: `m.from` is the transferee.
-fn a_wish_over_the_network_is_granted(run: &mut World) -> Outcome {
+fn a_forwarded_transfer_request_is_granted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for to in [1, 0] {
         let (mut node, _) = leader(&lab, &[2, 3])?;
@@ -75,7 +75,7 @@ fn a_wish_over_the_network_is_granted(run: &mut World) -> Outcome {
 /// The request was about another leadership.
 ///
 /// Hint: apply the term rule yourself: the core does not see this message.
-fn a_wish_of_another_term_is_void(run: &mut World) -> Outcome {
+fn a_transfer_request_of_another_term_is_ignored(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).log(&[1, 1, 4]).applied(3);
     let (mut node, _) = super::scene::lead(&lab, setup, &[2, 3])?;

@@ -12,16 +12,16 @@ use super::scene::{change_entry, expect_changes, expect_works, lead, led_group, 
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("propose.rs":
-        a_proposed_change_stands_in_the_log,
+        a_proposed_change_is_a_log_entry,
         a_group_grows_and_shrinks,
         one_change_at_a_time,
         a_new_leader_waits_for_its_own_first_entry,
         a_new_leader_waits_for_the_tail_of_its_log,
-        a_second_leadership_begins_anew,
+        a_lost_change_does_not_block_a_reelected_leader,
         a_change_that_changes_nothing_is_harmless,
         the_last_voter_stays,
         a_learner_has_the_log_and_no_vote,
-        a_late_member_comes_by_snapshot,
+        a_late_member_joins_by_snapshot,
         members_survive_a_crash,
     )
 }
@@ -31,7 +31,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 /// other.
 ///
 /// Hint: `raw.propose_entry` with `EntryType::EntryConfChange`.
-fn a_proposed_change_stands_in_the_log(run: &mut World) -> Outcome {
+fn a_proposed_change_is_a_log_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = lead(&lab, Setup::of(1, &[1]), &[])?;
     let taken = node.propose_change(&add(2))?;
@@ -165,7 +165,7 @@ fn a_new_leader_waits_for_the_tail_of_its_log(run: &mut World) -> Outcome {
 /// A leader's state about changes is valid for one term only.
 ///
 /// Hint: `look` resets this state whenever this node leads a different term than before, or none.
-fn a_second_leadership_begins_anew(run: &mut World) -> Outcome {
+fn a_lost_change_does_not_block_a_reelected_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     net.isolate(1);
@@ -262,7 +262,7 @@ fn a_learner_has_the_log_and_no_vote(run: &mut World) -> Outcome {
 /// The new node has no configuration. It learns the members from the snapshot.
 ///
 /// Hint: nothing here is new. Restoring a snapshot already goes through the core's `set_conf`.
-fn a_late_member_comes_by_snapshot(run: &mut World) -> Outcome {
+fn a_late_member_joins_by_snapshot(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     for _ in 0..5 {

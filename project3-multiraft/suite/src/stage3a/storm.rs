@@ -13,11 +13,11 @@ use sim::harness::Test;
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("storm.rs":
-        members_change_over_a_network_that_loses_and_doubles,
+        members_change_over_an_unreliable_network,
         members_change_in_a_storm,
         leaders_hand_over_in_a_storm,
         members_change_while_leaders_hand_over,
-        members_come_by_snapshot_in_a_storm,
+        members_join_by_snapshot_in_a_storm,
     )
 }
 
@@ -28,7 +28,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 ///
 /// Hint: look at the smaller tests first. Then ask: which answers does a node count, and from which
 /// moment on?
-fn members_change_over_a_network_that_loses_and_doubles(run: &mut World) -> Outcome {
+fn members_change_over_an_unreliable_network(run: &mut World) -> Outcome {
     chaos::run(run, Plan { changes: 12, ..Plan::lossy(3, 300) }).map(drop)
 }
 
@@ -73,7 +73,7 @@ fn members_change_while_leaders_hand_over(run: &mut World) -> Outcome {
 ///
 /// Hint: a snapshot contains the members at its index. It already includes all changes up to that
 /// index.
-fn members_come_by_snapshot_in_a_storm(run: &mut World) -> Outcome {
+fn members_join_by_snapshot_in_a_storm(run: &mut World) -> Outcome {
     let plan = Plan {
         changes: 12,
         transfers: 20,

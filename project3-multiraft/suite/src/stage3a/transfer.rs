@@ -12,12 +12,12 @@ use super::scene::{expect_open, lead, leader, told};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("transfer.rs":
-        a_wish_for_a_stranger_leaves_no_trace,
-        a_wish_for_the_leader_itself_leaves_no_trace,
+        a_transfer_to_a_non_member_changes_nothing,
+        a_transfer_to_the_leader_itself_changes_nothing,
         a_learner_cannot_take_over,
         a_removed_member_cannot_take_over,
-        who_waits_for_a_snapshot_cannot_take_over,
-        who_lacks_the_last_change_cannot_take_over,
+        a_member_that_waits_for_a_snapshot_cannot_take_over,
+        a_member_that_lacks_the_last_change_cannot_take_over,
     )
 }
 
@@ -25,7 +25,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 /// A leader refuses to hand over to a node that is not a member, and continues to accept proposals.
 ///
 /// Hint: set the transferee after all checks, not before.
-fn a_wish_for_a_stranger_leaves_no_trace(run: &mut World) -> Outcome {
+fn a_transfer_to_a_non_member_changes_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let sent = node.transfer(4)?;
@@ -38,7 +38,7 @@ fn a_wish_for_a_stranger_leaves_no_trace(run: &mut World) -> Outcome {
 /// A leader that is asked to hand over to itself continues to lead and to accept proposals.
 ///
 /// Hint: it already leads, so there is nothing to wait for.
-fn a_wish_for_the_leader_itself_leaves_no_trace(run: &mut World) -> Outcome {
+fn a_transfer_to_the_leader_itself_changes_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let sent = node.transfer(1)?;
@@ -83,7 +83,7 @@ fn a_removed_member_cannot_take_over(run: &mut World) -> Outcome {
 /// would refuse proposals for nothing.
 ///
 /// Hint: look at the state in the member's `Progress`.
-fn who_waits_for_a_snapshot_cannot_take_over(run: &mut World) -> Outcome {
+fn a_member_that_waits_for_a_snapshot_cannot_take_over(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).snapshot(8, 1, b"state at 8").log(&[1, 1]).applied(10);
     let (mut node, mut peers) = lead(&lab, setup, &[2])?;
@@ -133,7 +133,7 @@ fn who_waits_for_a_snapshot_cannot_take_over(run: &mut World) -> Outcome {
 /// removes. For this rule, the first entry of the leader's term counts as a change, too.
 ///
 /// Hint: compare its `match` with `pending_conf_index`.
-fn who_lacks_the_last_change_cannot_take_over(run: &mut World) -> Outcome {
+fn a_member_that_lacks_the_last_change_cannot_take_over(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab, &[2, 3])?;
     peers.only(&[2]);

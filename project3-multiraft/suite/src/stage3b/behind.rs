@@ -16,12 +16,12 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("behind.rs":
         a_store_that_lags_behind_a_split_still_votes,
         a_peer_without_data_votes_before_its_split,
-        a_snapshot_waits_until_there_is_room,
-        a_peer_that_was_removed_before_its_split_is_not_born,
-        halves_go_their_own_ways,
+        a_snapshot_waits_until_its_range_is_free,
+        a_late_split_does_not_create_a_removed_peer,
+        the_halves_of_a_split_are_independent,
         a_half_that_left_a_store_can_come_back,
         a_split_and_a_change_overtake_a_snapshot,
-        who_was_only_told_tells_nobody,
+        a_tombstone_without_the_member_list_reports_no_removal,
     )
 }
 
@@ -116,7 +116,7 @@ fn a_peer_without_data_votes_before_its_split(run: &mut Run<'_, Cluster>) -> Out
 ///
 /// Hint: which ranges overlap? And what must the sender and the receiver do after a snapshot was
 /// refused?
-fn a_snapshot_waits_until_there_is_room(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_snapshot_waits_until_its_range_is_free(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { gc_entries: 6, ..StoreConfig::new(3, 3) };
     let mut cluster = TestCluster::new(run, &config)?;
     let leader = cluster.settle()?;
@@ -149,7 +149,7 @@ fn a_snapshot_waits_until_there_is_room(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// The store was cut off during the split and the removal. It applies the split from its log when
 /// it is back.
-fn a_peer_that_was_removed_before_its_split_is_not_born(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_late_split_does_not_create_a_removed_peer(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 3))?;
     let leader = cluster.settle()?;
     cluster.put(b"a", b"1")?;
@@ -180,7 +180,7 @@ fn a_peer_that_was_removed_before_its_split_is_not_born(run: &mut Run<'_, Cluste
 // graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
 /// After a split, both regions are independent: they can have other leaders and members, and can be
 /// split again.
-fn halves_go_their_own_ways(run: &mut Run<'_, Cluster>) -> Outcome {
+fn the_halves_of_a_split_are_independent(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 3))?;
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
@@ -288,7 +288,7 @@ fn a_split_and_a_change_overtake_a_snapshot(run: &mut Run<'_, Cluster>) -> Outco
 ///
 /// Hint: an epoch and its members belong together. What does a tombstone know about an epoch that
 /// it was only told of?
-fn who_was_only_told_tells_nobody(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_tombstone_without_the_member_list_reports_no_removal(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 3))?;
     cluster.make(b"", Wish::Lead(1))?;
     cluster.put(b"a", b"1")?;

@@ -14,10 +14,10 @@ use super::test_cluster::{REGION, TestCluster, broke};
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("idle.rs":
         idle_regions_are_silent,
-        a_region_at_work_does_not_sleep,
+        a_busy_region_does_not_sleep,
         a_region_waits_for_its_slowest_member,
         a_sleeping_region_serves_at_once,
-        a_dead_leader_wakes_its_regions,
+        sleeping_regions_replace_a_dead_leader,
     )
 }
 
@@ -73,7 +73,7 @@ fn idle_regions_are_silent(run: &mut Run<'_, Cluster>) -> Outcome {
 /// and would have no lease then.
 ///
 /// Hint: which conditions must hold, and for how long, before the leader asks the others to sleep?
-fn a_region_at_work_does_not_sleep(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_busy_region_does_not_sleep(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = asleep(run)?;
     cluster.put(b"a", b"2")?;
     let mut sent = 0;
@@ -163,7 +163,7 @@ fn a_sleeping_region_serves_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// Sleeping followers expect no heartbeats. So the other stores must notice the failure, and wake
 /// all regions that the dead store led.
-fn a_dead_leader_wakes_its_regions(run: &mut Run<'_, Cluster>) -> Outcome {
+fn sleeping_regions_replace_a_dead_leader(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = asleep(run)?;
     let leader = cluster.settle()?;
     cluster.world.fault(Fault::Crash(Who::Node(leader), Cut::Power), Some(20 * SECOND))?;

@@ -22,10 +22,10 @@ use super::test_cluster::{REGION, TestCluster, broke, epoch};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("leases.rs":
-        leases_stand_in_regions_that_split_and_move,
+        leases_hold_in_regions_that_split_and_move,
         a_lease_costs_no_message,
-        a_leader_that_slept_does_not_believe_in_its_lease,
-        who_wakes_has_no_lease,
+        a_paused_leader_does_not_trust_its_lease,
+        a_woken_leader_has_no_lease,
         a_split_ends_the_lease,
         the_right_half_has_a_leader_at_once_with_leases,
     )
@@ -42,7 +42,7 @@ fn leased(config: StoreConfig) -> Setup {
 ///
 /// Clocks run up to ten percent too fast or too slow, stores pause and crash, regions split, and
 /// members and leaders change.
-fn leases_stand_in_regions_that_split_and_move(run: &mut Run<'_, Cluster>) -> Outcome {
+fn leases_hold_in_regions_that_split_and_move(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { sleep_ticks: 8, ..StoreConfig::new(4, 3) };
     Scenario::new(Setup { drift_ppm: 100_000, ..leased(config) }, restless)
         .clients(4, 30)
@@ -84,7 +84,7 @@ fn a_lease_costs_no_message(run: &mut Run<'_, Cluster>) -> Outcome {
 /// continues, a read comes first, before its next tick.
 ///
 /// Hint: the node must get the current time with each request, not only with its ticks.
-fn a_leader_that_slept_does_not_believe_in_its_lease(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_paused_leader_does_not_trust_its_lease(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::with(run, leased(StoreConfig::new(3, 3)))?;
     cluster.put(b"a", b"1")?;
     cluster.world.run_for(SECOND)?;
@@ -115,7 +115,7 @@ fn a_leader_that_slept_does_not_believe_in_its_lease(run: &mut Run<'_, Cluster>)
 /// A sleeping leader does not renew its lease, and its followers do not count the time.
 ///
 /// Hint: call `suspend_lease` when the leader falls asleep, and `resume_lease` when it wakes up.
-fn who_wakes_has_no_lease(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_woken_leader_has_no_lease(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { sleep_ticks: 10, heartbeat_ticks: 1_000, ..StoreConfig::new(3, 3) };
     let mut cluster = TestCluster::with(run, leased(config))?;
     cluster.put(b"a", b"1")?;

@@ -16,14 +16,14 @@ use super::test_cluster::{REGION, TestCluster, broke};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("meantime.rs":
-        a_late_snapshot_does_not_lie_over_a_neighbour,
+        a_late_snapshot_does_not_overlap_a_neighbour,
         a_snapshot_waits_for_no_other_range,
-        a_peer_whose_snapshot_is_being_installed_dies_later,
-        a_peer_whose_region_is_changing_dies_later,
-        slow_work_waits_for_the_data_that_it_rests_on,
-        a_dead_peer_leaves_no_promise,
-        a_dead_parent_takes_nothing_of_its_child_along,
-        whoever_writes_behind_a_change_is_told_the_truth,
+        destroying_a_peer_waits_for_its_snapshot_installation,
+        destroying_a_peer_waits_for_its_split,
+        a_region_job_waits_until_its_data_is_durable,
+        a_new_peer_inherits_no_vote_from_a_destroyed_one,
+        destroying_a_parent_keeps_the_data_of_its_child,
+        a_write_refused_after_a_change_never_takes_effect,
     )
 }
 
@@ -75,7 +75,7 @@ fn gone(cluster: &mut TestCluster<'_, '_>, node: NodeId, meanwhile: &str) -> Out
 ///
 /// Hint: look at `claims`. And what does the leader's first message say about the region's range,
 /// if the region was split since the message before?
-fn a_late_snapshot_does_not_lie_over_a_neighbour(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_late_snapshot_does_not_overlap_a_neighbour(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { snapshot_patience: 200, ..StoreConfig::new(4, 3) };
     let mut setup = config.setup();
     setup.times.region = (300 * MS, 310 * MS);
@@ -156,7 +156,7 @@ fn a_snapshot_waits_for_no_other_range(run: &mut Run<'_, Cluster>) -> Outcome {
 /// installation would overwrite its tombstone. After a restart it would exist again.
 ///
 /// Hint: look at `doomed`. What does the region worker do first, and what does it write last?
-fn a_peer_whose_snapshot_is_being_installed_dies_later(run: &mut Run<'_, Cluster>) -> Outcome {
+fn destroying_a_peer_waits_for_its_snapshot_installation(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { snapshot_patience: 200, ..StoreConfig::new(4, 3) };
     let mut setup = config.setup();
     setup.times.region = (50 * MS, 60 * MS);
@@ -206,7 +206,7 @@ fn a_peer_whose_snapshot_is_being_installed_dies_later(run: &mut Run<'_, Cluster
 ///
 /// Hint: `doomed` again. What does a destroyed peer leave behind, and from which peer does the
 /// store know that?
-fn a_peer_whose_region_is_changing_dies_later(run: &mut Run<'_, Cluster>) -> Outcome {
+fn destroying_a_peer_waits_for_its_split(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = StoreConfig::new(3, 3).setup();
     setup.times.apply = (100 * MS, 120 * MS);
     let mut cluster = TestCluster::with(run, setup)?;
@@ -245,7 +245,7 @@ fn a_peer_whose_region_is_changing_dies_later(run: &mut Run<'_, Cluster>) -> Out
 ///
 /// Hint: `Resting::jobs` start when their commit is done, and after the changes that this commit
 /// makes to the log.
-fn slow_work_waits_for_the_data_that_it_rests_on(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_region_job_waits_until_its_data_is_durable(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = StoreConfig::new(3, 3).setup();
     setup.times.apply = (100 * MS, 200 * MS);
     setup.times.region = (100, MS);
@@ -278,7 +278,7 @@ fn slow_work_waits_for_the_data_that_it_rests_on(run: &mut Run<'_, Cluster>) -> 
 ///
 /// Hint: how does a restarted store know that some data of a destroyed peer is left, and when is
 /// this mark deleted?
-fn a_dead_peer_leaves_no_promise(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_new_peer_inherits_no_vote_from_a_destroyed_one(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = StoreConfig::new(3, 3).setup();
     setup.times.log_write = (20 * MS, 30 * MS);
     setup.times.region = (100, MS);
@@ -328,7 +328,7 @@ fn a_dead_peer_leaves_no_promise(run: &mut Run<'_, Cluster>) -> Outcome {
 /// snapshot were installed before that, the destruction would delete the new data.
 ///
 /// Hint: what does the region worker do first, if one job has to wait and the next one does not?
-fn a_dead_parent_takes_nothing_of_its_child_along(run: &mut Run<'_, Cluster>) -> Outcome {
+fn destroying_a_parent_keeps_the_data_of_its_child(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = StoreConfig::new(3, 3).setup();
     setup.times.log_write = (1_500, 2_000);
     (setup.times.apply, setup.times.region) = ((1, 10), (1, 10));
@@ -366,7 +366,7 @@ fn a_dead_parent_takes_nothing_of_its_child_along(run: &mut Run<'_, Cluster>) ->
 ///
 /// Hint: `Peer::answer` assumes that every request before an entry has lost its place in the log.
 /// Which request may be answered while an earlier one is not?
-fn whoever_writes_behind_a_change_is_told_the_truth(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_write_refused_after_a_change_never_takes_effect(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = StoreConfig { gc_entries: 8, ..StoreConfig::new(4, 3) }.setup();
     setup.times.apply = (20 * MS, 40 * MS);
     let mut cluster = TestCluster::with(run, setup)?;

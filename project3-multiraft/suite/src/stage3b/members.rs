@@ -16,24 +16,24 @@ use super::test_cluster::{CommandOutcome, REGION, TestCluster, broke, change_com
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("members.rs":
-        a_change_is_in_the_region,
-        a_change_that_changes_nothing_raises_nothing,
-        a_change_for_members_of_old_is_refused,
-        a_first_word_creates_a_peer,
-        a_new_peer_is_born_and_filled,
+        an_applied_change_updates_the_region,
+        a_change_without_effect_does_not_raise_the_epoch,
+        a_change_with_a_stale_conf_ver_is_refused,
+        the_first_message_of_a_leader_creates_a_peer,
+        a_new_peer_is_created_and_gets_all_data,
         a_learner_is_promoted,
         leadership_goes_where_the_scheduler_wants_it,
-        leadership_is_not_offered_to_the_silent,
+        leadership_is_not_offered_to_a_silent_member,
         a_removed_peer_is_gone,
-        a_removed_peer_comes_back_as_another,
-        a_leader_that_is_removed_leaves_a_region_that_serves,
-        of_two_the_leader_can_be_removed,
+        a_removed_peer_comes_back_with_a_new_id,
+        a_region_still_serves_after_its_leader_is_removed,
+        the_leader_of_two_members_can_be_removed,
         a_peer_that_was_removed_while_away_learns_of_it,
-        who_campaigns_in_vain_is_told_why,
-        even_the_dead_tell_who_was_removed,
-        the_dead_do_not_vote,
-        the_dead_of_a_power_cut_do_not_vote,
-        a_peer_without_data_goes_when_nobody_wants_it,
+        a_removed_peer_that_campaigns_is_destroyed,
+        a_tombstone_tells_a_peer_of_its_removal,
+        a_destroyed_peer_does_not_vote,
+        a_removed_peer_does_not_vote_after_a_power_cut,
+        a_removed_peer_without_data_is_destroyed,
         all_peers_move_to_other_stores,
         a_new_member_with_a_slow_log_survives_crashes,
     )
@@ -46,7 +46,7 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
 ///
 /// Hint: an entry of type `EntryConfChange` carries the whole command, so each replica knows the
 /// new peer's store.
-fn a_change_is_in_the_region(run: &mut Run<'_, Cluster>) -> Outcome {
+fn an_applied_change_updates_the_region(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
     let leader = cluster.settle()?;
     cluster.put(b"a", b"0")?;
@@ -108,7 +108,7 @@ fn a_change_is_in_the_region(run: &mut Run<'_, Cluster>) -> Outcome {
 /// A change that is invalid or already in effect is refused and does not raise the epoch.
 ///
 /// If the epoch rises without a change, all clients' maps become out of date for nothing.
-fn a_change_that_changes_nothing_raises_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_change_without_effect_does_not_raise_the_epoch(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
     let leader = cluster.settle()?;
     cluster.put(b"a", b"1")?;
@@ -141,7 +141,7 @@ fn a_change_that_changes_nothing_raises_nothing(run: &mut Run<'_, Cluster>) -> O
 /// A membership change for another `conf_ver` is refused with `EpochNotMatch`.
 ///
 /// Otherwise the plans of two schedulers could combine to a region that neither of them wanted.
-fn a_change_for_members_of_old_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_change_with_a_stale_conf_ver_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
     let leader = cluster.settle()?;
     cluster.put(b"a", b"0")?;
@@ -183,7 +183,7 @@ fn a_change_for_members_of_old_is_refused(run: &mut Run<'_, Cluster>) -> Outcome
 /// The new peer has the id in the message. It has no range, no log and no vote yet.
 ///
 /// Hint: which types of message may create a peer?
-fn a_first_word_creates_a_peer(run: &mut Run<'_, Cluster>) -> Outcome {
+fn the_first_message_of_a_leader_creates_a_peer(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 3))?;
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
@@ -210,7 +210,7 @@ fn a_first_word_creates_a_peer(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// Hint: which messages may create a peer, and which id does it get? The new peer has to answer a
 /// sender that is not yet among its members. The sender's address is in the message's envelope.
-fn a_new_peer_is_born_and_filled(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_new_peer_is_created_and_gets_all_data(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(2, 1))?;
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
@@ -265,7 +265,7 @@ fn leadership_goes_where_the_scheduler_wants_it(run: &mut Run<'_, Cluster>) -> O
 /// writes. The scheduler repeats its order. When the member is back, the leader hands over.
 ///
 /// Hint: `Replica::heard` is the time of the last message from each member, whatever its type.
-fn leadership_is_not_offered_to_the_silent(run: &mut Run<'_, Cluster>) -> Outcome {
+fn leadership_is_not_offered_to_a_silent_member(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     cluster.settle()?;
     cluster.make(b"", Wish::Lead(1))?;
@@ -325,7 +325,7 @@ fn a_removed_peer_is_gone(run: &mut Run<'_, Cluster>) -> Outcome {
 /// An old log, vote or data under the new id would be wrong.
 ///
 /// Hint: what is left in `raft.redb` for the new peer when the old peer is destroyed?
-fn a_removed_peer_comes_back_as_another(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_removed_peer_comes_back_with_a_new_id(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
@@ -358,7 +358,7 @@ fn a_removed_peer_comes_back_as_another(run: &mut Run<'_, Cluster>) -> Outcome {
 
 // graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
 /// A region continues to serve clients after its leader was removed.
-fn a_leader_that_is_removed_leaves_a_region_that_serves(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_region_still_serves_after_its_leader_is_removed(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 4))?;
     for round in 0..2u8 {
         let leader = cluster.settle()?;
@@ -375,7 +375,7 @@ fn a_leader_that_is_removed_leaves_a_region_that_serves(run: &mut Run<'_, Cluste
 ///
 /// The leader has to hand over first. Otherwise the other member might never learn that the change
 /// was committed, and could not win an election without the removed peer.
-fn of_two_the_leader_can_be_removed(run: &mut Run<'_, Cluster>) -> Outcome {
+fn the_leader_of_two_members_can_be_removed(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(2, 2))?;
     let leader = cluster.settle()?;
     cluster.put(b"a", b"1")?;
@@ -416,7 +416,7 @@ fn a_peer_that_was_removed_while_away_learns_of_it(run: &mut Run<'_, Cluster>) -
 /// peer's request for a vote must report the removal. Otherwise the peer would campaign forever.
 ///
 /// Hint: the sender is not a member, and its `conf_ver` is smaller than ours.
-fn who_campaigns_in_vain_is_told_why(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_removed_peer_that_campaigns_is_destroyed(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { stale_ticks: 0, ..StoreConfig::new(3, 3) };
     let mut cluster = TestCluster::new(run, &config)?;
     cluster.make(b"", Wish::Lead(1))?;
@@ -436,7 +436,7 @@ fn who_campaigns_in_vain_is_told_why(run: &mut Run<'_, Cluster>) -> Outcome {
 /// The tombstone knows the members at its own epoch, so it can tell the peer.
 ///
 /// Hint: the sender is not among the members in the tombstone, and its `conf_ver` is smaller.
-fn even_the_dead_tell_who_was_removed(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_tombstone_tells_a_peer_of_its_removal(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { stale_ticks: 0, ..StoreConfig::new(4, 3) };
     let mut cluster = TestCluster::new(run, &config)?;
     cluster.make(b"", Wish::Lead(2))?;
@@ -462,7 +462,7 @@ fn even_the_dead_tell_who_was_removed(run: &mut Run<'_, Cluster>) -> Outcome {
 /// second leader.
 ///
 /// Hint: a destroyed peer leaves a tombstone. What does the tombstone say about the receiver?
-fn the_dead_do_not_vote(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_destroyed_peer_does_not_vote(run: &mut Run<'_, Cluster>) -> Outcome {
     let cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     let fact = "n3 has destroyed its peer of the region, which was removed";
     is_not_recreated(cluster, None, fact)
@@ -476,7 +476,7 @@ fn the_dead_do_not_vote(run: &mut Run<'_, Cluster>) -> Outcome {
 /// may still ask it for a vote.
 ///
 /// Hint: a peer that applies its own removal writes a tombstone. Does the tombstone name the peer?
-fn the_dead_of_a_power_cut_do_not_vote(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_removed_peer_does_not_vote_after_a_power_cut(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = StoreConfig::new(3, 3).setup();
     setup.times.apply = (20 * MS, 30 * MS);
     let fact = "n3 had durably applied the removal of its peer when its power was cut";
@@ -488,7 +488,7 @@ fn the_dead_of_a_power_cut_do_not_vote(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// The store could receive but not send. So the peer was created but never got a snapshot. It has
 /// no members to ask, only the sender of the message that created it.
-fn a_peer_without_data_goes_when_nobody_wants_it(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_removed_peer_without_data_is_destroyed(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 3))?;
     cluster.settle()?;
     cluster.put(b"a", b"1")?;

@@ -11,8 +11,8 @@ use super::test_cluster::{TestCluster, broke};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("report.rs":
-        who_waits_for_a_snapshot_is_pending,
-        who_was_not_heard_for_long_is_down,
+        a_member_that_needs_a_snapshot_is_pending,
+        a_member_that_stays_silent_is_down,
     )
 }
 
@@ -37,7 +37,7 @@ fn expect_pending(cluster: &TestCluster<'_, '_>, wanted: &[NodeId], why: &str) -
 /// would stop moving peers and leaders.
 ///
 /// Hint: compare a member's match index with the start of the log, not with its end.
-fn who_waits_for_a_snapshot_is_pending(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_member_that_needs_a_snapshot_is_pending(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { gc_entries: 20, ..StoreConfig::new(3, 3) };
     let mut cluster = TestCluster::new(run, &config)?;
     let leader = cluster.settle()?;
@@ -70,7 +70,7 @@ fn who_waits_for_a_snapshot_is_pending(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// Hint: `Replica::heard`. If a member was never heard, count from the beginning of this
 /// leadership.
-fn who_was_not_heard_for_long_is_down(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_member_that_stays_silent_is_down(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     let leader = cluster.settle()?;
     cluster.put(b"a", b"0")?;

@@ -20,24 +20,24 @@ use super::test_cluster::{
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("split.rs":
-        a_split_that_makes_no_sense_is_refused,
+        an_invalid_split_is_refused,
         a_split_that_a_change_overtook_is_refused,
-        a_region_is_cut_in_two,
+        a_region_is_split_in_two,
         a_split_at_the_border_is_refused,
         a_split_with_ids_that_are_in_use_is_refused,
         the_second_of_two_equal_splits_does_nothing,
         both_halves_serve,
         the_right_half_has_a_leader_at_once,
-        a_map_from_before_the_split_is_refused,
+        an_epoch_from_before_the_split_is_refused,
         a_write_that_was_overtaken_by_a_split_never_happens,
         a_write_without_an_epoch_is_overtaken_too,
         a_read_across_a_split_sees_the_whole_range_or_nothing,
         halves_are_found_after_a_crash,
         a_power_cut_at_any_point_of_a_split_loses_nothing,
-        a_region_that_has_grown_is_cut,
-        a_region_is_cut_near_its_middle,
-        the_end_of_a_region_is_no_place_to_cut,
-        a_split_while_the_network_is_in_two,
+        a_growing_region_is_split_repeatedly,
+        a_region_is_split_near_its_middle,
+        a_region_is_split_before_a_large_last_key,
+        only_one_split_commits_during_a_partition,
     )
 }
 
@@ -48,7 +48,7 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
 /// and each of its peers need an id.
 ///
 /// Hint: where may a region start? Raw clients and transactional clients use the same map.
-fn a_split_that_makes_no_sense_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
+fn an_invalid_split_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
     cluster.settle()?;
     let (m, r) = (boundary(b"m"), boundary(b"r"));
@@ -194,7 +194,7 @@ fn a_split_that_a_change_overtook_is_refused(run: &mut Run<'_, Cluster>) -> Outc
 /// The rightmost region keeps the old id (`right_derive`).
 ///
 /// Hint: which region keeps the old id, and what does each new peer find on its disk?
-fn a_region_is_cut_in_two(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_region_is_split_in_two(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
     let leader = cluster.settle()?;
     let header = cluster.header(b"", leader);
@@ -288,7 +288,7 @@ fn the_right_half_has_a_leader_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
 /// A request with an epoch from before a split is refused with `EpochNotMatch` and has no effect.
 ///
 /// The error contains the current regions.
-fn a_map_from_before_the_split_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
+fn an_epoch_from_before_the_split_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
     let leader = cluster.settle()?;
     let old = cluster.header(b"", leader);
@@ -434,7 +434,7 @@ fn a_power_cut_at_any_point_of_a_split_loses_nothing(run: &mut Run<'_, Cluster>)
 ///
 /// Hint: look for half the size of its largest column family, and for a boundary that is truly
 /// inside the region.
-fn a_region_is_cut_near_its_middle(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_region_is_split_near_its_middle(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { split_bytes: 3_500, ..StoreConfig::new(1, 1) };
     let mut cluster = TestCluster::new(run, &config)?;
     cluster.settle()?;
@@ -467,7 +467,7 @@ fn a_region_is_cut_near_its_middle(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// Hint: the boundary for a raw key comes directly after it. Is that boundary truly inside the
 /// region? If there is none after the middle, use the last one before it.
-fn the_end_of_a_region_is_no_place_to_cut(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_region_is_split_before_a_large_last_key(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { split_bytes: 3_500, ..StoreConfig::new(1, 1) };
     let mut cluster = TestCluster::new(run, &config)?;
     cluster.settle()?;
@@ -494,7 +494,7 @@ fn the_end_of_a_region_is_no_place_to_cut(run: &mut Run<'_, Cluster>) -> Outcome
 ///
 /// Hint: the number of bytes that were applied is a good enough estimate to decide when to measure
 /// the region with a scan.
-fn a_region_that_has_grown_is_cut(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_growing_region_is_split_repeatedly(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { split_bytes: 2_000, ..StoreConfig::new(1, 1) };
     let mut cluster = TestCluster::new(run, &config)?;
     cluster.settle()?;
@@ -523,7 +523,7 @@ fn a_region_that_has_grown_is_cut(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// The old leader is cut off with one of four followers while it splits its region. The others
 /// elect a new leader that does not know this split, and split the region elsewhere.
-fn a_split_while_the_network_is_in_two(run: &mut Run<'_, Cluster>) -> Outcome {
+fn only_one_split_commits_during_a_partition(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(5, 5))?;
     let leader = cluster.settle()?;
     for key in [b"a", b"m", b"x"] {

@@ -25,9 +25,9 @@ pub(super) fn tests() -> Vec<Test<Scheduler>> {
         a_move_must_be_worth_it,
         moves_under_way_count,
         stores_can_be_compared_by_count,
-        a_leader_moves_from_the_most_to_the_fewest,
+        a_leader_moves_to_the_store_with_the_fewest_leaders,
         a_transfer_must_be_worth_it,
-        leadership_goes_to_a_voter_that_is_fit,
+        leadership_goes_to_a_healthy_voter,
         if_the_first_leader_cannot_move_the_next_is_tried,
         the_tail_stays_where_it_is,
         a_more_urgent_plan_takes_the_place_of_balance,
@@ -395,7 +395,7 @@ fn transferred(pd: &mut Pd, shapes: &mut [Shape]) -> Outcome<Vec<(u64, u64)>> {
 /// of the region.
 ///
 /// This continues until the leaders are spread evenly.
-fn a_leader_moves_from_the_most_to_the_fewest(run: &mut World) -> Outcome {
+fn a_leader_moves_to_the_store_with_the_fewest_leaders(run: &mut World) -> Outcome {
     let mut pd = opened(run, leaders(1), &[(1, 0), (2, 0), (3, 0), (4, 0)])?;
     let mut shapes: Vec<Shape> = (20..26).map(|id| region(id, &[1, 2, 3])).collect();
     shapes.push(region(30, &[2, 1, 3]));
@@ -448,7 +448,7 @@ fn a_transfer_must_be_worth_it(run: &mut World) -> Outcome {
 /// Leadership moves only to a voter that has caught up, on a store that is up and alive.
 ///
 /// So it does not go to a learner, a pending peer, or a store that is silent or leaving.
-fn leadership_goes_to_a_voter_that_is_fit(run: &mut World) -> Outcome {
+fn leadership_goes_to_a_healthy_voter(run: &mut World) -> Outcome {
     let mut pd = opened(run, leaders(4), &[(1, 0), (2, 0), (3, 0), (4, 0), (5, 0)])?;
     let lagging = |id| region(id, &[1, 2, 3]).pending_on(2);
     pd.now.uptime += 25_000;

@@ -11,11 +11,11 @@ use super::world::{Pd, Shape, TAIL_START, World};
 
 pub(super) fn tests() -> Vec<Test<Scheduler>> {
     sim::tests!("cluster.rs":
-        an_uneven_cluster_becomes_even_and_stays_still,
-        a_large_cluster_becomes_even_and_stays_still,
+        an_uneven_cluster_becomes_balanced_and_stable,
+        a_large_cluster_becomes_balanced_and_stable,
         a_new_store_is_filled,
-        a_lost_store_is_made_up_for_everywhere,
-        a_scheduler_that_restarts_ends_what_it_began,
+        all_replicas_of_a_lost_store_are_replaced,
+        a_restarted_scheduler_finishes_its_moves,
         a_peer_that_never_catches_up_does_not_block_the_rest,
     )
 }
@@ -104,13 +104,13 @@ fn evens_out(run: &mut World, many: u64, filled: u64, stores: u64, calm: u32) ->
 /// Balance spreads peers and leaders evenly with few moves, and then stops.
 ///
 /// The test has 300 regions, which are all on 8 of 20 stores at first.
-fn an_uneven_cluster_becomes_even_and_stays_still(run: &mut World) -> Outcome {
+fn an_uneven_cluster_becomes_balanced_and_stable(run: &mut World) -> Outcome {
     evens_out(run, 300, 8, 20, 8)
 }
 
 // graded: 3C after 3C.balance_leader, chapter-3c.md#the-whole-cluster
 /// Balance also works with 10,000 regions on 90 of 100 stores.
-fn a_large_cluster_becomes_even_and_stays_still(run: &mut World) -> Outcome {
+fn a_large_cluster_becomes_balanced_and_stable(run: &mut World) -> Outcome {
     evens_out(run, 10_000, 90, 100, 15)
 }
 
@@ -129,7 +129,7 @@ fn a_new_store_is_filled(run: &mut World) -> Outcome {
 /// cluster is even.
 ///
 /// One of six stores dies, and counts as lost after `max_store_down_time`.
-fn a_lost_store_is_made_up_for_everywhere(run: &mut World) -> Outcome {
+fn all_replicas_of_a_lost_store_are_replaced(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings { max_store_down_time: 60_000, ..settings(16) })?;
     let mut fake = cluster(&mut pd, 40, 6, 6)?;
     fake.settle(&mut pd, 6, 400)?;
@@ -161,7 +161,7 @@ fn a_lost_store_is_made_up_for_everywhere(run: &mut World) -> Outcome {
 /// not base an order on an old map.
 ///
 /// Hint: after a restart, wait until most leaders have reported before you schedule anything.
-fn a_scheduler_that_restarts_ends_what_it_began(run: &mut World) -> Outcome {
+fn a_restarted_scheduler_finishes_its_moves(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, settings(16))?;
     let mut fake = cluster(&mut pd, 60, 4, 8)?;
     for _ in 0..12 {

@@ -17,16 +17,16 @@ pub(super) fn tests() -> Vec<Test<Scheduler>> {
         both_counters_may_grow_at_once,
         leader_size_and_pending_peers_change_without_the_epoch,
         peers_come_and_go,
-        of_two_leaders_the_later_term_is_right,
+        the_leader_with_the_higher_term_wins,
         overlapping_regions_are_replaced,
-        an_older_neighbour_replaces_nobody,
+        an_older_overlapping_region_is_refused,
         the_halves_of_a_split_come_in_any_order,
         splits_and_merges_keep_the_map_whole,
         reports_in_any_order_end_with_the_newest,
         the_map_survives_a_crash,
         a_leader_on_a_silent_store_is_not_named,
         the_tail_is_ordered_to_be_split_off,
-        a_report_that_makes_no_sense_is_refused,
+        an_invalid_report_is_refused,
     )
 }
 
@@ -180,7 +180,7 @@ fn peers_come_and_go(run: &mut World) -> Outcome {
 ///
 /// A deposed leader may not know yet that it has a successor. A term of 0 means that the term is
 /// unknown, and is older than any other.
-fn of_two_leaders_the_later_term_is_right(run: &mut World) -> Outcome {
+fn the_leader_with_the_higher_term_wins(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     let later = Shape { term: 9, ..eight().led_from(2) };
     pd.beat(&eight())?;
@@ -235,7 +235,7 @@ fn overlapping_regions_are_replaced(run: &mut World) -> Outcome {
 /// split or a merge.
 ///
 /// Hint: check all overlapping regions before you change anything.
-fn an_older_neighbour_replaces_nobody(run: &mut World) -> Outcome {
+fn an_older_overlapping_region_is_refused(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     let (new, old) = (eight().at(6, 1), Shape::new(9, "f", "h").on(&[1]).at(2, 1));
     pd.beat(&old)?;
@@ -433,7 +433,7 @@ fn the_tail_is_ordered_to_be_split_off(run: &mut World) -> Outcome {
 ///
 /// A report is invalid without a region, an epoch or a leader, if the leader is not one of the
 /// peers, or if the range is empty.
-fn a_report_that_makes_no_sense_is_refused(run: &mut World) -> Outcome {
+fn an_invalid_report_is_refused(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;
     let good = eight().at(9, 9).beat();

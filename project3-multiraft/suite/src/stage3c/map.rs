@@ -13,11 +13,11 @@ use super::world::{Pd, Shape, TAIL, TAIL_START, World};
 pub(super) fn tests() -> Vec<Test<Scheduler>> {
     sim::tests!("map.rs":
         a_key_belongs_to_one_region,
-        a_key_in_a_hole_belongs_to_nobody,
+        a_key_in_a_gap_belongs_to_no_region,
         the_region_before_ends_where_this_one_starts,
         a_scan_lists_the_regions_of_a_range,
         a_region_is_found_by_its_id,
-        nobody_is_told_the_way_before_the_tail_is_split_off,
+        clients_get_no_regions_before_the_tail_is_split_off,
     )
 }
 
@@ -95,7 +95,7 @@ fn a_key_belongs_to_one_region(run: &mut World) -> Outcome {
 ///
 /// After a split, there is a hole until both regions have reported. The region before the hole does
 /// not contain the key.
-fn a_key_in_a_hole_belongs_to_nobody(run: &mut World) -> Outcome {
+fn a_key_in_a_gap_belongs_to_no_region(run: &mut World) -> Outcome {
     let mut pd = Pd::start_on(run, Settings::default(), disk(&shapes()))?;
     for key in [&b"f"[..], b"g"] {
         let answer = pd.get_region(key)?;
@@ -198,7 +198,7 @@ fn a_region_is_found_by_its_id(run: &mut World) -> Outcome {
 ///
 /// After the bootstrap, one region covers everything. Official raw clients scan in an endless loop
 /// if a region with data has no end key.
-fn nobody_is_told_the_way_before_the_tail_is_split_off(run: &mut World) -> Outcome {
+fn clients_get_no_regions_before_the_tail_is_split_off(run: &mut World) -> Outcome {
     let whole = Shape::new(3, "", "").on(&[1]);
     let mut pd = Pd::start_on(run, Settings::default(), disk(&[whole]))?;
     let answers = [pd.get_region(b"k")?, pd.get_prev_region(b"k")?, pd.by_id(3)?];

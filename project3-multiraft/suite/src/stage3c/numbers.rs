@@ -10,10 +10,10 @@ use super::world::{Pd, World};
 pub(super) fn tests() -> Vec<Test<Scheduler>> {
     sim::tests!("numbers.rs":
         an_id_is_given_out_once,
-        an_id_is_given_out_once_over_restarts,
-        ids_do_not_cost_a_save_each,
+        ids_stay_unique_across_restarts,
+        many_ids_need_few_saves,
         timestamps_grow,
-        timestamps_grow_over_restarts_and_clock_steps,
+        timestamps_grow_across_restarts_and_clock_steps,
         a_batch_of_timestamps_is_counted_from_its_end,
         a_timestamp_is_near_the_clock,
     )
@@ -42,7 +42,7 @@ fn an_id_is_given_out_once(run: &mut World) -> Outcome {
 ///
 /// Hint: `Outbox::save` delays the answer, `Outbox::remember` does not. After a restart, continue
 /// at the bound, not below it.
-fn an_id_is_given_out_once_over_restarts(run: &mut World) -> Outcome {
+fn ids_stay_unique_across_restarts(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     distinct(&mut pd, 600, 5)
 }
@@ -80,7 +80,7 @@ fn distinct(pd: &mut Pd, many: usize, crash_percent: u32) -> Outcome {
 /// With an fsync per id, every split would have to wait for the disk.
 ///
 /// Hint: save a bound that is `ID_STEP` ahead.
-fn ids_do_not_cost_a_save_each(run: &mut World) -> Outcome {
+fn many_ids_need_few_saves(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let before = pd.saves;
     for _ in 0..1000 {
@@ -149,7 +149,7 @@ fn timestamps_grow(run: &mut World) -> Outcome {
 /// A bound must be on disk before any timestamp below it is sent. A restart continues at the bound.
 ///
 /// Hint: call `Outbox::save` with `saved::TSO_BOUND` before the answer, and then `Tso::saved`.
-fn timestamps_grow_over_restarts_and_clock_steps(run: &mut World) -> Outcome {
+fn timestamps_grow_across_restarts_and_clock_steps(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let mut last = (0, 0);
     for _ in 0..120 {

@@ -16,15 +16,15 @@ use super::world::{Pd, Shape, World, nonsense, peer_id, told};
 pub(super) fn tests() -> Vec<Test<Scheduler>> {
     sim::tests!("operator.rs":
         a_step_is_done_when_the_region_shows_it,
-        an_order_says_what_to_whom_and_when,
-        an_operator_passes_the_steps_that_are_done,
+        an_order_names_region_epoch_leader_and_change,
+        an_operator_skips_finished_steps,
         an_operator_ends_when_it_takes_too_long,
         an_operator_ends_when_others_change_the_peers,
-        an_operator_ends_when_its_step_has_an_obstacle,
+        an_operator_ends_when_its_step_is_impossible,
         a_plan_is_carried_out_step_by_step,
         an_order_is_given_again_until_it_is_followed,
         a_region_has_one_operator,
-        a_plan_for_an_older_region_is_not_taken_up,
+        an_operator_without_steps_or_leader_is_refused,
         a_store_is_given_no_more_than_its_limit,
         regions_are_scattered,
     )
@@ -93,7 +93,7 @@ fn look(pd: &mut Pd, step: Step, shape: &Shape) -> Outcome<(bool, RegionHeartbea
 /// as the region lists it.
 ///
 /// Hint: a leader ignores an order for another epoch.
-fn an_order_says_what_to_whom_and_when(run: &mut World) -> Outcome {
+fn an_order_names_region_epoch_leader_and_change(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let shape = eight().with_learner(4, 900).led_from(2);
     let peer = |id, store_id, role: PeerRole| Peer { id, store_id, role: role.into() };
@@ -169,7 +169,7 @@ fn advance(pd: &mut Pd, steps: &[Step], at: u64, shape: &Shape, now: u64) -> Out
 /// succeeded, even after its timeout.
 ///
 /// Hint: use a loop, not an `if`.
-fn an_operator_passes_the_steps_that_are_done(run: &mut World) -> Outcome {
+fn an_operator_skips_finished_steps(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let orders = ["r8: add learner 900 on s4", "r8: add 900 on s4", "r8: transfer to 900 on s4"];
     for (at, shape) in moving().iter().enumerate() {
@@ -251,7 +251,7 @@ fn an_operator_ends_when_others_change_the_peers(run: &mut World) -> Outcome {
 ///
 /// Examples are a new peer on a store that already has one, a transfer to a pending peer, and the
 /// removal of the leader.
-fn an_operator_ends_when_its_step_has_an_obstacle(run: &mut World) -> Outcome {
+fn an_operator_ends_when_its_step_is_impossible(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let cases = [
         (Step::AddLearner(3, 900), eight()),
@@ -398,7 +398,7 @@ fn a_region_has_one_operator(run: &mut World) -> Outcome {
 
 // graded: 3C after 3C.admit, chapter-3c.md#plans
 /// An operator without steps, or for a region without a known leader, is refused.
-fn a_plan_for_an_older_region_is_not_taken_up(run: &mut World) -> Outcome {
+fn an_operator_without_steps_or_leader_is_refused(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;
     expect_refused(&mut pd, Vec::new(), "there is nothing to do")?;
     pd.remove_store(6)?;

@@ -12,16 +12,16 @@ use super::world::{Pd, Shape, World, told};
 
 pub(super) fn tests() -> Vec<Test<Scheduler>> {
     sim::tests!("replicas.rs":
-        a_missing_replica_is_made_up,
+        a_missing_replica_is_added,
         an_extra_replica_is_removed,
         an_extra_replica_on_a_lost_store_is_not_replaced,
         a_lost_store_is_replaced,
         a_store_that_was_silent_for_a_while_is_not_replaced,
         a_leaving_store_is_drained,
         a_learner_that_was_left_over_is_not_forgotten,
-        what_balance_is_moving_is_not_left_over,
-        without_a_place_nothing_is_done,
-        a_new_peer_goes_to_the_emptiest_store_that_is_fit,
+        the_replica_checker_leaves_a_balance_move_alone,
+        peers_stay_if_no_store_can_take_a_new_one,
+        a_new_peer_goes_to_the_emptiest_eligible_store,
     )
 }
 
@@ -65,7 +65,7 @@ fn expect_stores(fake: &Fake, region: u64, wanted: &[u64], why: &str) -> Outcome
 /// A region with fewer than `max_replicas` voters gets the missing ones, one after the other.
 ///
 /// After the bootstrap, this concerns every region, including the tail.
-fn a_missing_replica_is_made_up(run: &mut World) -> Outcome {
+fn a_missing_replica_is_added(run: &mut World) -> Outcome {
     let mut pd = opened(run, 3)?;
     let mut fake = fake(3, eight(&[2]));
     fake.regions.insert(2, Shape::tail(&[1]));
@@ -235,7 +235,7 @@ fn a_learner_that_was_left_over_is_not_forgotten(run: &mut World) -> Outcome {
 /// remove them. Otherwise balance and the checker would undo each other's work forever.
 ///
 /// Hint: which operator is running?
-fn what_balance_is_moving_is_not_left_over(run: &mut World) -> Outcome {
+fn the_replica_checker_leaves_a_balance_move_alone(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings { region_schedule_limit: 1, ..settings() })?;
     pd.open_with_tail(4)?;
     let mut fake = fake(4, eight(&[1, 2, 3]));
@@ -266,7 +266,7 @@ fn what_balance_is_moving_is_not_left_over(run: &mut World) -> Outcome {
 ///
 /// With three stores, one of them lost or leaving, there is no place for a new third peer. Removing
 /// the old one would make the problem worse, and two peers on one store would be lost together.
-fn without_a_place_nothing_is_done(run: &mut World) -> Outcome {
+fn peers_stay_if_no_store_can_take_a_new_one(run: &mut World) -> Outcome {
     for leaving in [false, true] {
         let mut pd = opened(run, 3)?;
         let mut fake = fake(3, eight(&[1, 2, 3]));
@@ -295,7 +295,7 @@ fn without_a_place_nothing_is_done(run: &mut World) -> Outcome {
 /// region.
 ///
 /// Hint: `StoreInfo::is_target`.
-fn a_new_peer_goes_to_the_emptiest_store_that_is_fit(run: &mut World) -> Outcome {
+fn a_new_peer_goes_to_the_emptiest_eligible_store(run: &mut World) -> Outcome {
     let mut pd = opened(run, 7)?;
     // The sizes are: s3 0 (silent), s4 1 (leaving), s5 0 (busy), s6 32, s7 20.
     let mut first = Shape::new(1, "", "c").on(&[1, 2, 6]).at(3, 3);

@@ -14,7 +14,7 @@ use super::world::{Pd, Shape, World, store};
 
 pub(super) fn tests() -> Vec<Test<Scheduler>> {
     sim::tests!("stores.rs":
-        a_cluster_is_opened_once,
+        a_cluster_is_bootstrapped_once,
         a_store_is_known_when_it_has_announced_itself,
         a_store_keeps_its_state_when_it_announces_itself_again,
         an_address_belongs_to_one_store,
@@ -42,7 +42,7 @@ fn expect_kind(what: &str, wanted: ErrorType, seen: &proto::pdpb::Error) -> Outc
 ///
 /// A second attempt gets an error and changes nothing. Before the bootstrap, other stores are
 /// refused. A first region that does not cover all keys is refused, too.
-fn a_cluster_is_opened_once(run: &mut World) -> Outcome {
+fn a_cluster_is_bootstrapped_once(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let early = pd.refused(PutStoreRequest { store: Some(store(1)), ..Default::default() })?;
     expect_kind("a store before the bootstrap", ErrorType::NotBootstrapped, &early)?;

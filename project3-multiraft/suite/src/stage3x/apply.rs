@@ -12,8 +12,8 @@ use crate::stage3a::scene::{expect_closed, expect_open, leader};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("apply.rs":
-        one_change_needs_no_second_half,
-        a_transferee_that_loses_its_vote_is_none,
+        a_single_change_needs_no_joint_configuration,
+        a_transfer_ends_if_the_transferee_loses_its_vote,
     )
 }
 
@@ -24,7 +24,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 ///
 /// Hint: [`changed`] in `joint/conf.rs` distinguishes the cases. Set its result in the core, on
 /// every node.
-fn one_change_needs_no_second_half(run: &mut World) -> Outcome {
+fn a_single_change_needs_no_joint_configuration(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [add(5), add(4), add(2), add_learner(3), add_learner(5), remove(3), remove(9)] {
         let alone = joint(ConfChangeTransition::Auto, std::slice::from_ref(&change));
@@ -54,7 +54,7 @@ fn one_change_needs_no_second_half(run: &mut World) -> Outcome {
 /// The leader then accepts proposals again.
 ///
 /// Hint: as in stage 3A.
-fn a_transferee_that_loses_its_vote_is_none(run: &mut World) -> Outcome {
+fn a_transfer_ends_if_the_transferee_loses_its_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [remove(2), add_learner(2)] {
         let (mut node, _) = leader(&lab, &[2, 3])?;

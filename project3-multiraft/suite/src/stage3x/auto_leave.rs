@@ -12,9 +12,9 @@ use crate::stage3a::scene::{expect_works, led_group, stranger};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("auto_leave.rs":
-        the_time_between_ends_by_itself,
-        the_end_waits_until_the_beginning_is_applied,
-        the_next_leader_ends_what_the_last_one_began,
+        a_joint_configuration_ends_automatically,
+        leaving_waits_until_the_joint_configuration_is_applied,
+        a_new_leader_ends_an_inherited_joint_configuration,
         a_leader_of_the_old_half_hands_over_before_the_end,
     )
 }
@@ -25,7 +25,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 /// It proposes the end once, so the client need not ask again.
 ///
 /// Hint: `auto_leave` in the configuration that this node has applied.
-fn the_time_between_ends_by_itself(run: &mut World) -> Outcome {
+fn a_joint_configuration_ends_automatically(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let changes = [add(4), add(5), remove(2), remove(3)];
     for kind in [ConfChangeTransition::Auto, ConfChangeTransition::Implicit] {
@@ -56,7 +56,7 @@ fn the_time_between_ends_by_itself(run: &mut World) -> Outcome {
 /// Until then, this leader still counts majorities of the old half alone.
 ///
 /// Hint: `propose_conf_change` refuses until then. Ask again later.
-fn the_end_waits_until_the_beginning_is_applied(run: &mut World) -> Outcome {
+fn leaving_waits_until_the_joint_configuration_is_applied(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     stranger(&mut net, 4)?;
@@ -92,7 +92,7 @@ fn on_the_way<'l>(lab: &'l Lab<'l>, new: &[u64], old: &[u64], ids: &[u64]) -> Ou
 /// It proposes the end after it has applied an entry of its own term.
 ///
 /// Hint: decide by the configuration alone, not by state that a leader remembers.
-fn the_next_leader_ends_what_the_last_one_began(run: &mut World) -> Outcome {
+fn a_new_leader_ends_an_inherited_joint_configuration(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = on_the_way(&lab, &[1, 4, 5], &[1, 2, 3], &[1, 2, 3, 4, 5])?;
     net.campaign(4)?;

@@ -13,10 +13,10 @@ use crate::stage3a::scene::{lead, leader};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("enter.rs":
-        what_several_changes_make,
+        several_changes_give_the_specified_configuration,
         the_old_half_still_counts,
         a_demoted_voter_keeps_its_vote_in_the_old_half,
-        nothing_else_changes_between_two_groups,
+        nothing_else_changes_in_a_joint_configuration,
         a_new_half_without_voters_changes_nothing,
     )
 }
@@ -30,7 +30,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 ///
 /// Hint: apply the changes one after the other to copies of the sets. A node is in at most one of
 /// `voters`, `learners` and `learners_next`.
-fn what_several_changes_make(run: &mut World) -> Outcome {
+fn several_changes_give_the_specified_configuration(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows = [
         vec![add(5), remove(1)],
@@ -117,7 +117,7 @@ fn a_demoted_voter_keeps_its_vote_in_the_old_half(run: &mut World) -> Outcome {
 /// two majorities might share no node.
 ///
 /// Hint: check for an old half before anything else.
-fn nothing_else_changes_between_two_groups(run: &mut World) -> Outcome {
+fn nothing_else_changes_in_a_joint_configuration(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let changes = [
         Change::One(add(6)),

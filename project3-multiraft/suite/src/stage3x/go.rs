@@ -12,7 +12,7 @@ use crate::stage3a::scene::{expect_works, led_group, stranger};
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("go.rs":
         a_leader_that_loses_its_vote_hands_over_first,
-        somebody_must_stay,
+        at_least_one_voter_must_stay,
     )
 }
 
@@ -56,7 +56,7 @@ fn a_leader_that_loses_its_vote_hands_over_first(run: &mut World) -> Outcome {
 /// No node could lead the group during the whole change. Such a change needs two steps.
 ///
 /// Hint: if no node is in both groups, return an error.
-fn somebody_must_stay(run: &mut World) -> Outcome {
+fn at_least_one_voter_must_stay(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 1)?;
     stranger(&mut net, 2)?;

@@ -12,9 +12,9 @@ use crate::stage3a::scene::leader;
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("leave.rs":
-        the_old_half_counts_no_more,
-        who_waited_is_a_learner,
-        there_is_nothing_to_leave,
+        the_old_half_no_longer_counts,
+        a_demoted_voter_becomes_a_learner,
+        leaving_without_a_joint_configuration_changes_nothing,
     )
 }
 
@@ -23,7 +23,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 /// earlier entries.
 ///
 /// Hint: the core checks the commit index again when its members are set.
-fn the_old_half_counts_no_more(run: &mut World) -> Outcome {
+fn the_old_half_no_longer_counts(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = lead_between(&lab, &[1, 4, 5], &[1, 2, 3])?;
     let before = node.status()?.committed;
@@ -50,7 +50,7 @@ fn the_old_half_counts_no_more(run: &mut World) -> Outcome {
 /// It stays a member, but has no vote.
 ///
 /// Hint: take `learners` and `learners_next` together.
-fn who_waited_is_a_learner(run: &mut World) -> Outcome {
+fn a_demoted_voter_becomes_a_learner(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for enter in [at_once([add_learner(2), add(4)]), at_once_until_told([add_learner(2), add(4)])] {
         let mut node = lab.node(Setup::of(1, &[1, 2, 3]).learners(&[5]))?;
@@ -78,7 +78,7 @@ fn who_waited_is_a_learner(run: &mut World) -> Outcome {
 /// A client that lost the answer asks again. So the request to leave may arrive twice.
 ///
 /// Hint: check for an old half first.
-fn there_is_nothing_to_leave(run: &mut World) -> Outcome {
+fn leaving_without_a_joint_configuration_changes_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::of(1, &[1, 2, 3]).learners(&[4]))?;
     node.settle()?;

@@ -12,10 +12,10 @@ use crate::stage3a::scene::{expect_works, leader, led_group, stranger};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("propose.rs":
-        several_changes_stand_in_one_entry,
+        several_changes_share_one_entry,
         a_group_moves_in_one_change,
         the_next_change_waits_for_the_end,
-        nobody_proposes_to_leave_what_is_not_there,
+        leaving_is_proposed_only_in_a_joint_configuration,
         both_halves_survive_a_crash,
     )
 }
@@ -24,7 +24,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 /// A change of several members is one log entry of its own type.
 ///
 /// Hint: `raw.propose_entry` with `EntryType::EntryConfChangeV2`.
-fn several_changes_stand_in_one_entry(run: &mut World) -> Outcome {
+fn several_changes_share_one_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let taken = node.propose_change(&the_move())?;
@@ -105,7 +105,7 @@ fn the_next_change_waits_for_the_end(run: &mut World) -> Outcome {
 /// A leader without a joint configuration never proposes to leave one.
 ///
 /// Hint: do not propose a change that `conf::changed` refuses.
-fn nobody_proposes_to_leave_what_is_not_there(run: &mut World) -> Outcome {
+fn leaving_is_proposed_only_in_a_joint_configuration(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;
     let _ = net.try_change(1, &leave())?;

@@ -14,9 +14,9 @@ use crate::stage3a::scene::{change_entry, forward, leader};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("sift.rs":
-        a_forwarded_move_is_taken,
-        a_forwarded_move_that_may_not_be_made_becomes_an_empty_entry,
-        between_two_groups_no_forwarded_change_is_taken,
+        a_forwarded_joint_change_is_accepted,
+        a_disallowed_joint_change_becomes_an_empty_entry,
+        a_joint_configuration_refuses_other_forwarded_changes,
     )
 }
 
@@ -25,7 +25,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 /// pending.
 ///
 /// Hint: `pending_conf_index` is the index of the change in the log.
-fn a_forwarded_move_is_taken(run: &mut World) -> Outcome {
+fn a_forwarded_joint_change_is_accepted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let brought = vec![entry(0, 0, b"x"), joint_entry(&the_move()), entry(0, 0, b"y")];
@@ -47,7 +47,7 @@ fn a_forwarded_move_is_taken(run: &mut World) -> Outcome {
 /// is replaced, too, whatever its type. So is a change that does not decode.
 ///
 /// Hint: `read` decodes both types. Keep the first change that is allowed.
-fn a_forwarded_move_that_may_not_be_made_becomes_an_empty_entry(run: &mut World) -> Outcome {
+fn a_disallowed_joint_change_becomes_an_empty_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let last = node.status()?.last_index;
@@ -83,7 +83,7 @@ fn a_forwarded_move_that_may_not_be_made_becomes_an_empty_entry(run: &mut World)
 /// In a joint configuration, a leader accepts only the forwarded change that leaves it.
 ///
 /// Hint: forwarded changes need the same checks as changes proposed here.
-fn between_two_groups_no_forwarded_change_is_taken(run: &mut World) -> Outcome {
+fn a_joint_configuration_refuses_other_forwarded_changes(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for brought in [
         change_entry(0, 0, &add(6)),

@@ -8,7 +8,7 @@ use sim::harness::Test;
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("storm.rs":
-        groups_move_over_a_network_that_loses_and_doubles,
+        groups_move_over_an_unreliable_network,
         groups_move_in_a_storm,
         groups_move_while_leaders_hand_over_and_logs_are_short,
     )
@@ -21,7 +21,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 ///
 /// Hint: look at the smaller tests first. Then ask when a node begins to count the new half of the
 /// voters, and when it stops counting the old half.
-fn groups_move_over_a_network_that_loses_and_doubles(run: &mut World) -> Outcome {
+fn groups_move_over_an_unreliable_network(run: &mut World) -> Outcome {
     chaos::run(run, Plan { joint: true, changes: 12, ..Plan::lossy(3, 300) }).map(drop)
 }
 

@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_is_popular_and_the_second_half_as_much() {
+    fn the_first_record_is_twice_as_popular_as_the_second() {
         let counts = counts(zipfian);
         assert!(counts.is_sorted_by(|a, b| a > b), "{counts:?}");
         // The sum of 1/k^0.99 for k from 1 to 10 is 2.95, so record 0 gets a third of all draws.
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn the_latest_is_the_mirror_and_uniform_is_flat() {
+    fn latest_mirrors_zipfian_and_uniform_is_flat() {
         let mut mirrored = counts(latest);
         mirrored.reverse();
         assert_eq!(mirrored, counts(zipfian));

@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_are_those_of_a_shell_and_escapes_stay() {
+    fn words_are_split_as_in_a_shell_and_escapes_stay() {
         let cases = [
             ("put a b", vec!["put", "a", "b"]),
             ("  put 'a b' \"\" ", vec!["put", "a b", ""]),
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_line_says_what_would_be_right() {
+    fn a_wrong_line_shows_the_correct_usage() {
         assert!(matches!(parse("# a comment"), Ok(None)));
         let said = parse("trnsfer-leader 1 2").expect_err("no such command");
         assert!(said.contains("transfer-leader"), "{said}");

@@ -12,8 +12,8 @@ use crate::rows::text;
 pub(super) fn tests() -> Vec<Test<Coordinator>> {
     sim::tests!("commit.rs":
         the_primary_is_committed_first_and_alone,
-        the_rest_is_committed_when_the_user_knows,
-        a_secondary_is_committed_where_its_region_went,
+        secondaries_are_committed_after_the_call_returns,
+        a_secondary_is_committed_despite_region_errors,
         a_commit_that_is_too_early_gets_a_new_timestamp,
         a_commit_without_an_answer_is_sent_again,
         a_commit_that_is_never_answered_is_unknown,
@@ -76,7 +76,7 @@ fn the_primary_is_committed_first_and_alone(run: &mut World) -> Verdict {
 ///
 /// At this moment, the transaction has happened. The other keys are committed in the background, at
 /// the same timestamp.
-fn the_rest_is_committed_when_the_user_knows(run: &mut World) -> Verdict {
+fn secondaries_are_committed_after_the_call_returns(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, SETTINGS)?;
     let (start, sent) = all_locked(&mut client, &[b"a", b"n", b"b", b"z"])?;
     let commit = as_commit(&sent)?.clone();
@@ -107,7 +107,7 @@ fn the_rest_is_committed_when_the_user_knows(run: &mut World) -> Verdict {
 /// returned.
 ///
 /// The commits continue in the background. The next transaction may begin in the meantime.
-fn a_secondary_is_committed_where_its_region_went(run: &mut World) -> Verdict {
+fn a_secondary_is_committed_despite_region_errors(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, SETTINGS)?;
     let (start, sent) = all_locked(&mut client, &[b"a", b"n"])?;
     let commit = as_commit(&sent)?.clone();

@@ -10,7 +10,7 @@ use crate::rows::text;
 pub(super) fn tests() -> Vec<Test<Coordinator>> {
     sim::tests!("group.rs":
         each_region_is_asked_for_its_own_keys,
-        a_request_says_which_region_it_means,
+        a_request_names_its_region,
         a_region_that_is_known_is_not_asked_for_again,
     )
 }
@@ -58,7 +58,7 @@ fn each_region_is_asked_for_its_own_keys(run: &mut World) -> Verdict {
 ///
 /// If the region was split in the meantime, the store can refuse the request. Without the epoch, it
 /// would answer for keys that no longer belong to the region.
-fn a_request_says_which_region_it_means(run: &mut World) -> Verdict {
+fn a_request_names_its_region(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, SETTINGS)?;
     client.begin()?;
     client.get(&[b"n"])?;

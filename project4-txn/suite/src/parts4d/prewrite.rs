@@ -14,11 +14,11 @@ pub(super) fn tests() -> Vec<Test<Coordinator>> {
     sim::tests!("prewrite.rs":
         nothing_is_sent_before_the_commit,
         all_keys_are_locked_and_name_one_primary,
-        a_locks_life_is_counted_from_the_start_of_its_transaction,
+        the_ttl_of_a_lock_counts_from_the_transaction_start,
         a_lock_in_the_way_of_a_prewrite_is_cleared,
         the_commit_timestamp_comes_after_all_locks,
-        one_phase_is_for_all_or_nothing,
-        a_transaction_in_one_phase_is_over_with_its_prewrite,
+        one_phase_commit_needs_all_keys_in_one_request,
+        a_one_phase_commit_ends_with_its_prewrite,
     )
 }
 
@@ -98,7 +98,7 @@ fn all_keys_are_locked_and_name_one_primary(run: &mut World) -> Verdict {
 /// Other clients count the time to live *from the start timestamp*. So a transaction that prewrites
 /// after five seconds must add these five seconds. Otherwise, its locks may have expired before
 /// they are written.
-fn a_locks_life_is_counted_from_the_start_of_its_transaction(run: &mut World) -> Verdict {
+fn the_ttl_of_a_lock_counts_from_the_transaction_start(run: &mut World) -> Verdict {
     for age in [0, 5_000] {
         let mut client = ClientUnderTest::new(run, SETTINGS)?;
         client.begin()?;
@@ -179,7 +179,7 @@ const ONE_PC: Settings = Settings { one_pc: true, ..SETTINGS };
 ///
 /// With `try_one_pc`, the store writes commit records instead of locks. So the request must never
 /// contain only a part of the transaction. The client does this only if its settings allow it.
-fn one_phase_is_for_all_or_nothing(run: &mut World) -> Verdict {
+fn one_phase_commit_needs_all_keys_in_one_request(run: &mut World) -> Verdict {
     let cases: [(Settings, &[&[u8]], bool); 3] = [
         (ONE_PC, &[b"a", b"b"], true),
         (ONE_PC, &[b"a", b"b", b"n"], false),
@@ -205,7 +205,7 @@ fn one_phase_is_for_all_or_nothing(run: &mut World) -> Verdict {
 /// A one-phase commit ends the transaction: the client sends no commit request.
 ///
 /// The response contains the commit timestamp. The store has already committed all keys.
-fn a_transaction_in_one_phase_is_over_with_its_prewrite(run: &mut World) -> Verdict {
+fn a_one_phase_commit_ends_with_its_prewrite(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, ONE_PC)?;
     let (_, sent) = client.committing(&[b"a", b"b"])?;
     let [whole] = &sent[..] else {

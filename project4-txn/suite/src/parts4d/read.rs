@@ -12,7 +12,7 @@ use super::protocol::{Coordinator, Outcome, What};
 pub(super) fn tests() -> Vec<Test<Coordinator>> {
     sim::tests!("read.rs":
         a_read_is_put_together_from_its_parts,
-        a_read_sees_the_moment_of_its_start,
+        a_read_uses_the_start_timestamp,
         own_writes_are_seen,
         a_refused_read_fails,
     )
@@ -57,7 +57,7 @@ fn a_read_is_put_together_from_its_parts(run: &mut World) -> Verdict {
 
 // graded: 4D after 4D.read, chapter-4d.md#reads
 /// Every read of a transaction uses its start timestamp, however late it is.
-fn a_read_sees_the_moment_of_its_start(run: &mut World) -> Verdict {
+fn a_read_uses_the_start_timestamp(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, SETTINGS)?;
     let start = client.begin()?;
     for key in [b"a", b"z"] {

@@ -11,8 +11,8 @@ pub(super) fn tests() -> Vec<Test<Coordinator>> {
     sim::tests!("refused.rs":
         a_hint_is_followed_at_once,
         without_a_hint_the_scheduler_is_asked_after_a_pause,
-        a_region_that_was_cut_is_cut_here_too,
-        pauses_double_and_tries_end,
+        keys_are_regrouped_after_a_split,
+        pauses_double_and_tries_are_limited,
     )
 }
 
@@ -94,7 +94,7 @@ fn without_a_hint_the_scheduler_is_asked_after_a_pause(run: &mut World) -> Verdi
 /// If a region was split, the client groups the keys of the refused request again.
 ///
 /// The keys are now in two regions, on two stores. No key may be lost.
-fn a_region_that_was_cut_is_cut_here_too(run: &mut World) -> Verdict {
+fn keys_are_regrouped_after_a_split(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, SETTINGS)?;
     client.begin()?;
     client.get(&[b"a", b"b", b"k"])?;
@@ -130,7 +130,7 @@ fn a_region_that_was_cut_is_cut_here_too(run: &mut World) -> Verdict {
 ///
 /// Here the region has no leader. After the configured number of tries, the read fails. It must not
 /// wait forever.
-fn pauses_double_and_tries_end(run: &mut World) -> Verdict {
+fn pauses_double_and_tries_are_limited(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, SETTINGS)?;
     client.begin()?;
     client.get(&[b"a"])?;

@@ -12,12 +12,12 @@ use super::read::{pairs, read};
 
 pub(super) fn tests() -> Vec<Test<Coordinator>> {
     sim::tests!("resolve.rs":
-        the_owner_is_asked_about_at_its_primary,
-        a_committed_owners_lock_is_finished_at_its_time,
+        the_status_of_a_lock_is_checked_at_its_primary,
+        a_lock_is_committed_at_the_commit_timestamp_of_its_owner,
         a_lock_of_an_owner_that_was_rolled_back_is_rolled_back,
-        a_living_owner_is_waited_for,
-        a_fate_is_asked_for_once,
-        a_lock_on_the_whole_request_is_a_lock,
+        a_client_waits_for_a_live_lock_owner,
+        a_transaction_status_is_checked_once,
+        a_lock_error_for_the_whole_request_is_resolved,
     )
 }
 
@@ -64,7 +64,7 @@ fn stopped(client: &mut ClientUnderTest) -> Verdict<(u64, Sent)> {
 /// the owner's start timestamp, the reader's start timestamp, and a *new* timestamp from the oracle
 /// as the current time. It must not ask for a rollback before the lock's time to live has expired:
 /// the primary's prewrite may still be on its way.
-fn the_owner_is_asked_about_at_its_primary(run: &mut World) -> Verdict {
+fn the_status_of_a_lock_is_checked_at_its_primary(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, SETTINGS)?;
     let (start, question) = stopped(&mut client)?;
     let StoreRequest::CheckTxnStatus(asked) = &question.asked else {
@@ -92,7 +92,7 @@ fn the_owner_is_asked_about_at_its_primary(run: &mut World) -> Verdict {
 ///
 /// The request goes to the region of `a`, not to that of the primary. Then the client repeats the
 /// read at once.
-fn a_committed_owners_lock_is_finished_at_its_time(run: &mut World) -> Verdict {
+fn a_lock_is_committed_at_the_commit_timestamp_of_its_owner(run: &mut World) -> Verdict {
     finished(run, 99)
 }
 
@@ -137,7 +137,7 @@ fn finished(run: &mut World, commit_version: u64) -> Verdict {
 ///
 /// The owner may commit within the reader's snapshot, so the client cannot ignore the lock. After
 /// the configured number of tries, the read fails.
-fn a_living_owner_is_waited_for(run: &mut World) -> Verdict {
+fn a_client_waits_for_a_live_lock_owner(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, SETTINGS)?;
     let (_, mut question) = stopped(&mut client)?;
     for _ in 0..SETTINGS.tries {
@@ -165,7 +165,7 @@ fn a_living_owner_is_waited_for(run: &mut World) -> Verdict {
 ///
 /// Here a dead transaction has left locks on three keys of the read. The first answer stays true
 /// for all of them.
-fn a_fate_is_asked_for_once(run: &mut World) -> Verdict {
+fn a_transaction_status_is_checked_once(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, SETTINGS)?;
     client.begin()?;
     client.get(&[b"a", b"b", b"c"])?;
@@ -209,7 +209,7 @@ fn a_fate_is_asked_for_once(run: &mut World) -> Verdict {
 ///
 /// A store may refuse the whole read with `error.locked`, and return no pairs. This does not mean
 /// that the keys are absent.
-fn a_lock_on_the_whole_request_is_a_lock(run: &mut World) -> Verdict {
+fn a_lock_error_for_the_whole_request_is_resolved(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, SETTINGS)?;
     client.begin()?;
     client.get(&[b"a", b"b"])?;

@@ -13,9 +13,9 @@ use super::protocol::{Coordinator, Outcome};
 pub(super) fn tests() -> Vec<Test<Coordinator>> {
     sim::tests!("rollback.rs":
         a_conflict_ends_the_transaction,
-        what_was_never_answered_is_rolled_back_too,
+        unanswered_prewrites_are_rolled_back_too,
         a_transaction_that_others_have_rolled_back_is_aborted,
-        a_rollback_goes_on_behind_the_next_transaction,
+        a_rollback_continues_during_the_next_transaction,
         prewrites_that_cannot_be_sent_end_the_transaction,
     )
 }
@@ -85,7 +85,7 @@ fn a_conflict_ends_the_transaction(run: &mut World) -> Verdict {
 /// One region has refused, and the prewrite in another region is still on its way. If the rollback
 /// arrives first, it leaves a record, and the late prewrite fails. Without this rollback, the lock
 /// would stay. The client ignores prewrite answers that arrive after the end of the transaction.
-fn what_was_never_answered_is_rolled_back_too(run: &mut World) -> Verdict {
+fn unanswered_prewrites_are_rolled_back_too(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, SETTINGS)?;
     let (start, sent) = client.committing(&[b"a", b"b", b"n", b"z"])?;
     let [one, two, three] = &sent[..] else {
@@ -130,7 +130,7 @@ fn a_transaction_that_others_have_rolled_back_is_aborted(run: &mut World) -> Ver
 ///
 /// The call has returned, and the next transaction starts. The rollback meets a region error, and
 /// the client repeats it for the old transaction.
-fn a_rollback_goes_on_behind_the_next_transaction(run: &mut World) -> Verdict {
+fn a_rollback_continues_during_the_next_transaction(run: &mut World) -> Verdict {
     let mut client = ClientUnderTest::new(run, SETTINGS)?;
     let (start, sent) = client.committing(&[b"a"])?;
     client.answer(&sent[0], &conflict(b"a"))?;

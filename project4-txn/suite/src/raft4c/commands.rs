@@ -23,8 +23,8 @@ use crate::world::{Answers, Responds};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("commands.rs":
-        commands_over_raft_do_what_maps_would,
-        commands_survive_leaders_and_power_cuts,
+        commands_over_raft_match_the_model,
+        commands_survive_leader_changes_and_power_cuts,
     )
 }
 
@@ -122,7 +122,7 @@ impl Answers for Replicas<'_, '_> {
 ///
 /// Some commands are sent twice. A command sees all changes of earlier commands. A refused command
 /// changes nothing.
-fn commands_over_raft_do_what_maps_would(run: &mut Run<'_, Cluster>) -> Outcome {
+fn commands_over_raft_match_the_model(run: &mut Run<'_, Cluster>) -> Outcome {
     commands(run, |_| Ok(()))
 }
 
@@ -131,7 +131,7 @@ fn commands_over_raft_do_what_maps_would(run: &mut Run<'_, Cluster>) -> Outcome 
 ///
 /// A command that was computed under one leader is never written under the next. A client without
 /// an answer sends the command again. The store then finds it done, or runs it.
-fn commands_survive_leaders_and_power_cuts(run: &mut Run<'_, Cluster>) -> Outcome {
+fn commands_survive_leader_changes_and_power_cuts(run: &mut Run<'_, Cluster>) -> Outcome {
     commands(run, |replicas| {
         match replicas.rng.below(6) {
             0 => {

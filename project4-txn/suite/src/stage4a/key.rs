@@ -9,7 +9,7 @@ use crate::world::{Store, World, wrong};
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("key.rs":
-        a_keys_encoding_is_tikvs_to_the_byte,
+        the_key_encoding_matches_tikv_byte_for_byte,
         versions_sort_by_key_and_then_the_newest_first,
         no_key_gets_between_the_versions_of_another,
         an_engine_key_decodes_to_its_key_and_timestamp,
@@ -25,7 +25,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
 ///
 /// Hint: there is always a last group. If the key's length is a multiple of eight, the last group
 /// is all padding. The empty key has one, too.
-fn a_keys_encoding_is_tikvs_to_the_byte(run: &mut World) -> Outcome {
+fn the_key_encoding_matches_tikv_byte_for_byte(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let full = [b'x', 1, 2, 3, 4, 5, 6, 7, 8, 255, 0, 0, 0, 0, 0, 0, 0, 0, 247];
     let nine = [b'x', 1, 2, 3, 4, 5, 6, 7, 8, 255, 9, 0, 0, 0, 0, 0, 0, 0, 248];

@@ -10,7 +10,7 @@ use crate::rows::{Kind, Row, Write};
 use crate::world::{Store, World};
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("model.rs": a_reader_finds_what_a_map_of_versions_would)
+    sim::tests!("model.rs": a_reader_matches_the_model)
 }
 
 // graded: 4A after 4A.find_record, seeds 4, chapter-4a.md#everything-against-a-map
@@ -21,7 +21,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
 ///
 /// Hint: if only this test fails, look at the rows of the key in the message. Then find the smaller
 /// test that should have caught the mistake.
-fn a_reader_finds_what_a_map_of_versions_would(run: &mut World) -> Outcome {
+fn a_reader_matches_the_model(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let keys: Vec<Vec<u8>> =
         [&b""[..], b"a", b"a\x00", b"a\xff", b"aaaaaaaa", b"aaaaaaaa\x00", b"b"]

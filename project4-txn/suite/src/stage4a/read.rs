@@ -20,7 +20,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         a_rollback_hides_nothing,
         a_lock_record_hides_nothing,
         an_empty_value_is_a_value,
-        a_long_value_lies_under_its_start,
+        a_long_value_is_found_under_its_start_timestamp,
     )
 }
 
@@ -227,7 +227,7 @@ fn an_empty_value_is_a_value(run: &mut World) -> Outcome {
 /// timestamp.
 ///
 /// The record holds that timestamp. The record itself is stored under the commit timestamp.
-fn a_long_value_lies_under_its_start(run: &mut World) -> Outcome {
+fn a_long_value_is_found_under_its_start_timestamp(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let (old, new) = (vec![1; 300], vec![2; 256]);
     store.load([

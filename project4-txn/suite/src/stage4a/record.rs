@@ -13,8 +13,8 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         a_transactions_commit_is_found_by_its_start,
         a_transactions_rollback_is_found,
         an_overlapped_rollback_is_found,
-        the_newest_commit_is_found_whoever_asks,
-        the_newest_commit_is_no_rollback,
+        the_newest_commit_is_found_from_any_start_timestamp,
+        the_newest_commit_is_not_a_rollback,
     )
 }
 
@@ -95,7 +95,7 @@ fn an_overlapped_rollback_is_found(run: &mut World) -> Outcome {
 /// Such a commit is a conflict for a writer, so the writer must see it.
 ///
 /// Hint: search from `TimeStamp::MAX`, not from a transaction's timestamp.
-fn the_newest_commit_is_found_whoever_asks(run: &mut World) -> Outcome {
+fn the_newest_commit_is_found_from_any_start_timestamp(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let question = Question::NewestCommit;
     expect(&mut store, b"k", question, &Fact::Nothing, "there is no record")?;
@@ -115,7 +115,7 @@ fn the_newest_commit_is_found_whoever_asks(run: &mut World) -> Outcome {
 /// `newest_commit` skips rollbacks.
 ///
 /// A rolled-back transaction has written nothing, so it cannot conflict with another one.
-fn the_newest_commit_is_no_rollback(run: &mut World) -> Outcome {
+fn the_newest_commit_is_not_a_rollback(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([rolled_back(b"k", 60), rolled_back(b"k", 70)])?;
     let question = Question::NewestCommit;

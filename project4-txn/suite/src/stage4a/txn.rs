@@ -10,11 +10,11 @@ use crate::world::{Store, World, wrong};
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("txn.rs":
-        a_lock_lies_under_its_key_alone,
+        a_lock_is_stored_under_its_key_alone,
         unlocking_removes_the_lock,
-        a_value_lies_under_its_transactions_start,
-        a_value_can_be_taken_back,
-        a_record_lies_under_its_commit,
+        a_value_is_stored_under_its_start_timestamp,
+        a_value_can_be_deleted,
+        a_record_is_stored_under_its_commit_timestamp,
         changes_keep_their_order,
     )
 }
@@ -43,7 +43,7 @@ fn expect(store: &mut Store, start: u64, steps: Vec<Step>, right: &[Change]) -> 
 /// So a key can have only one lock, and every transaction finds it.
 ///
 /// Hint: use `key::lock_key` and `Lock::to_bytes`.
-fn a_lock_lies_under_its_key_alone(run: &mut World) -> Outcome {
+fn a_lock_is_stored_under_its_key_alone(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let mut lock = Lock::put(b"first", 10, 3_000, b"v");
     lock.min_commit = 12;
@@ -70,7 +70,7 @@ fn unlocking_removes_the_lock(run: &mut World) -> Outcome {
 /// The commit timestamp is not yet known when the value is written.
 ///
 /// Hint: use `key::version_key` with `self.start_ts`.
-fn a_value_lies_under_its_transactions_start(run: &mut World) -> Outcome {
+fn a_value_is_stored_under_its_start_timestamp(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let value = vec![7; 300];
     let right = [Change::Put(Cf::Default, version_key(b"key", 453_325_345), value.clone())];
@@ -82,7 +82,7 @@ fn a_value_lies_under_its_transactions_start(run: &mut World) -> Outcome {
 /// `delete_value` removes the value of its own transaction and no other.
 ///
 /// A rollback uses it to remove the value that the prewrite has written.
-fn a_value_can_be_taken_back(run: &mut World) -> Outcome {
+fn a_value_can_be_deleted(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let right = [Change::Delete(Cf::Default, version_key(&[17, 255, 0], 63_454_245))];
     expect(&mut store, 63_454_245, vec![Step::DeleteValue(vec![17, 255, 0])], &right)
@@ -94,7 +94,7 @@ fn a_value_can_be_taken_back(run: &mut World) -> Outcome {
 /// Readers compare their own timestamp with this one.
 ///
 /// Hint: use `key::version_key` with the timestamp from the argument, not with `self.start_ts`.
-fn a_record_lies_under_its_commit(run: &mut World) -> Outcome {
+fn a_record_is_stored_under_its_commit_timestamp(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for write in
         [Write::put(10, b"v"), Write::new(Kind::Delete, 10), Write::new(Kind::Rollback, 10)]

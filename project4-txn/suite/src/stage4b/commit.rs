@@ -15,18 +15,18 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("commit.rs":
         an_empty_commit_changes_nothing,
         a_commit_turns_a_lock_into_a_version,
-        a_commit_leaves_what_is_not_its_own,
+        a_commit_changes_only_its_own_locks,
         a_key_may_be_named_twice,
         a_commit_that_comes_twice_is_done_once,
         a_commit_after_the_rollback_fails,
-        a_commit_does_not_take_anothers_lock,
+        a_commit_leaves_the_lock_of_another_transaction,
         a_commit_without_a_prewrite_fails,
-        a_commit_of_several_keys_is_whole,
-        a_commit_keeps_the_promise_of_its_lock,
+        a_commit_of_several_keys_is_atomic,
+        a_commit_below_min_commit_ts_is_refused,
         a_commit_is_after_its_start,
-        a_commit_does_not_bury_a_rollback,
+        a_commit_preserves_an_overlapped_rollback,
         a_committed_transaction_is_read,
-        what_was_committed_survives_a_crash,
+        confirmed_changes_survive_a_crash,
     )
 }
 
@@ -87,7 +87,7 @@ fn a_commit_turns_a_lock_into_a_version(run: &mut World) -> Outcome {
 /// A commit changes only its own transaction's locks on the keys that it names.
 ///
 /// Older versions, locks of other transactions, and its own locks on other keys stay.
-fn a_commit_leaves_what_is_not_its_own(run: &mut World) -> Outcome {
+fn a_commit_changes_only_its_own_locks(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let others = [
         committed(b"k", 3, 5, b"old"),
@@ -152,7 +152,7 @@ fn a_commit_after_the_rollback_fails(run: &mut World) -> Outcome {
 
 // graded: 4B after 4B.commit, chapter-4b.md#commit
 /// A commit neither commits nor removes the lock of another transaction.
-fn a_commit_does_not_take_anothers_lock(run: &mut World) -> Outcome {
+fn a_commit_leaves_the_lock_of_another_transaction(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there = [locked(b"k", b"k", 9, b"other")];
     store.load(there.clone())?;
@@ -181,7 +181,7 @@ fn a_commit_without_a_prewrite_fails(run: &mut World) -> Outcome {
 
 // graded: 4B after 4B.commit, chapter-4b.md#commit
 /// If one key of a request cannot be committed, none is.
-fn a_commit_of_several_keys_is_whole(run: &mut World) -> Outcome {
+fn a_commit_of_several_keys_is_atomic(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there =
         [locked(b"a", b"a", 10, b"1"), locked(b"b", b"b", 9, b"2"), locked(b"c", b"a", 10, b"3")];
@@ -195,7 +195,7 @@ fn a_commit_of_several_keys_is_whole(run: &mut World) -> Outcome {
 ///
 /// The `min_commit_ts` is a promise to readers: those below it may already have ignored the lock.
 /// The answer is `commit_ts_expired`, and the client retries with a newer timestamp.
-fn a_commit_keeps_the_promise_of_its_lock(run: &mut World) -> Outcome {
+fn a_commit_below_min_commit_ts_is_refused(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let lock = Lock { min_commit: 20, ..Lock::put(b"k", 10, TTL, b"v") };
     store.load([Row::Lock(b"k".to_vec(), lock.clone())])?;
@@ -231,7 +231,7 @@ fn a_commit_is_after_its_start(run: &mut World) -> Outcome {
 /// Transaction 20 was rolled back on this key, and transaction 10 commits at exactly 20. Both
 /// records have the same engine key. Without the flag, a late prewrite of transaction 20 would
 /// succeed.
-fn a_commit_does_not_bury_a_rollback(run: &mut World) -> Outcome {
+fn a_commit_preserves_an_overlapped_rollback(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let knowing = Lock { rollbacks: vec![20], ..Lock::put(b"k", 10, TTL, b"v") };
     for there in [
@@ -266,7 +266,7 @@ fn a_committed_transaction_is_read(run: &mut World) -> Outcome {
 
 // graded: 4B after 4B.commit, seeds 2, chapter-4b.md#commit
 /// Changes that were confirmed to a client survive a crash: locks, values and records.
-fn what_was_committed_survives_a_crash(run: &mut World) -> Outcome {
+fn confirmed_changes_survive_a_crash(run: &mut World) -> Outcome {
     let mut store = Store::on_disk(run)?;
     for round in 0..3 {
         let start: u64 = 10 * (round + 1);

@@ -16,9 +16,9 @@ use crate::world::{
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("gc.rs":
-        garbage_is_what_nobody_can_see,
+        gc_removes_exactly_the_invisible_rows,
         no_visible_version_is_ever_collected,
-        a_transaction_older_than_the_garbage_is_refused,
+        a_transaction_older_than_the_safe_point_is_refused,
         a_read_below_the_safe_point_is_refused,
         a_new_leader_reads_after_it_has_caught_up,
         a_deleted_range_is_gone_with_all_its_versions,
@@ -36,7 +36,7 @@ fn gc(safe_point: u64) -> GcRequest {
 /// read. Older versions are removed with their values. If that newest version is a deletion, it is
 /// removed, too. So are rollbacks and records of kind Lock up to the safe point. All rows above the
 /// safe point stay.
-fn garbage_is_what_nobody_can_see(run: &mut World) -> Outcome {
+fn gc_removes_exactly_the_invisible_rows(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let stay = [
         committed(b"k", 40, 45, b"visible at 50"),
@@ -125,7 +125,7 @@ fn no_visible_version_is_ever_collected(run: &mut World) -> Outcome {
 ///
 /// The record of its rollback may have been collected. Then the store could not see that the
 /// transaction is dead.
-fn a_transaction_older_than_the_garbage_is_refused(run: &mut World) -> Outcome {
+fn a_transaction_older_than_the_safe_point_is_refused(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([rolled_back(b"k", 40)])?;
     store.call(&gc(50))?;

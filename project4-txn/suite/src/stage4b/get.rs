@@ -10,14 +10,14 @@ use crate::world::{Store, World, committed, deleted, get, locked, rolled_back, s
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("get.rs":
-        a_read_sees_what_was_committed_before_it,
+        a_read_sees_earlier_commits,
         an_absent_key_is_not_found,
         a_deleted_key_is_not_found,
         an_empty_value_is_found,
-        a_lock_from_before_stops_a_read,
-        a_lock_that_cannot_matter_stops_nobody,
+        an_earlier_lock_blocks_a_read,
+        an_irrelevant_lock_does_not_block_a_read,
         a_lock_of_a_committed_transaction_has_the_value,
-        a_read_of_the_newest_version_passes_a_primary,
+        a_read_of_the_newest_version_ignores_a_primary_lock,
         a_batch_get_leaves_absent_keys_out,
     )
 }
@@ -53,7 +53,7 @@ fn show(response: &GetResponse) -> String {
 
 // graded: 4B after 4B.get, chapter-4b.md#reading
 /// A read returns the newest version that was committed at or before its timestamp.
-fn a_read_sees_what_was_committed_before_it(run: &mut World) -> Outcome {
+fn a_read_sees_earlier_commits(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let long = vec![b'l'; 300];
     store.load([
@@ -122,7 +122,7 @@ fn an_empty_value_is_found(run: &mut World) -> Outcome {
 ///
 /// Hint: compare the lock's `start_ts` with the read's timestamp. An owner that started later will
 /// also commit later.
-fn a_lock_from_before_stops_a_read(run: &mut World) -> Outcome {
+fn an_earlier_lock_blocks_a_read(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 50, 54, b"v"), locked(b"k", b"primary", 200, b"w")])?;
     expect(&mut store, &get(b"k", 199), &Right::Value(b"v"), "the owner started at 200")?;
@@ -152,7 +152,7 @@ fn a_lock_from_before_stops_a_read(run: &mut World) -> Outcome {
 /// has already checked (`resolved_locks`).
 ///
 /// Hint: `Lock::blocks` handles all of them.
-fn a_lock_that_cannot_matter_stops_nobody(run: &mut World) -> Outcome {
+fn an_irrelevant_lock_does_not_block_a_read(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for kind in [Kind::Lock, Kind::Pessimistic] {
         store.load([
@@ -212,7 +212,7 @@ fn a_lock_of_a_committed_transaction_has_the_value(run: &mut World) -> Outcome {
 /// still blocks.
 ///
 /// Hint: `commands::point_get` handles this, before it calls your function.
-fn a_read_of_the_newest_version_passes_a_primary(run: &mut World) -> Outcome {
+fn a_read_of_the_newest_version_ignores_a_primary_lock(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 50, 54, b"old"), locked(b"k", b"k", 60, b"new")])?;
     let why = "60 has not committed its primary";

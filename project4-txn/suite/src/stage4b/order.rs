@@ -13,10 +13,10 @@ use crate::world::{
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("order.rs":
-        of_racing_prewrites_one_wins,
-        of_racing_prewrites_of_a_secondary_one_wins,
-        racing_commands_wait_for_each_other_and_end,
-        a_write_goes_with_the_term_of_its_read,
+        only_one_racing_prewrite_wins,
+        only_one_racing_prewrite_of_a_secondary_wins,
+        racing_commands_do_not_deadlock,
+        a_write_carries_the_term_of_its_read,
         a_region_error_is_passed_on,
         a_failed_disk_is_never_a_success,
         a_command_is_one_write,
@@ -35,7 +35,7 @@ const RACES: usize = 12;
 ///
 /// Hint: take the latches, open the reader, decide, write. Hold the latches until the write has
 /// finished. In Rust, `let _ = guard` drops the guard at once.
-fn of_racing_prewrites_one_wins(run: &mut World) -> Outcome {
+fn only_one_racing_prewrite_wins(run: &mut World) -> Outcome {
     race_for(run, |start| prewrite(start, &[put(b"k", &start.to_be_bytes())]).call())
 }
 
@@ -44,7 +44,7 @@ fn of_racing_prewrites_one_wins(run: &mut World) -> Outcome {
 ///
 /// Several transactions prewrite the same secondary key at the same instant, and exactly one must
 /// succeed.
-fn of_racing_prewrites_of_a_secondary_one_wins(run: &mut World) -> Outcome {
+fn only_one_racing_prewrite_of_a_secondary_wins(run: &mut World) -> Outcome {
     race_for(run, |start| {
         let own = [b"own", &start.to_be_bytes()[..]].concat();
         prewrite(start, &[put(&own, b"x"), put(b"k", &start.to_be_bytes())]).call()
@@ -83,7 +83,7 @@ fn race_for(run: &mut World, call: impl Fn(u64) -> crate::world::Call) -> Outcom
 ///
 /// A command enters the queues of all its latches in one step, so no two commands can wait for each
 /// other. The test also repeats a commit at the same instant, which must change nothing.
-fn racing_commands_wait_for_each_other_and_end(run: &mut World) -> Outcome {
+fn racing_commands_do_not_deadlock(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..RACES {
         store.anew()?;
@@ -128,7 +128,7 @@ fn racing_commands_wait_for_each_other_and_end(run: &mut World) -> Outcome {
 /// so it must refuse changes that were computed in an earlier term.
 ///
 /// Hint: put `reader.term()` into the `term` of the context for `Storage::write`.
-fn a_write_goes_with_the_term_of_its_read(run: &mut World) -> Outcome {
+fn a_write_carries_the_term_of_its_read(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.set_term(7)?;
     let response = store.call(&prewrite(10, &[put(b"k", b"v")]))?;

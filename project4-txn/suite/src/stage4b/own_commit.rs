@@ -17,11 +17,11 @@ use crate::world::{
 pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("own_commit.rs":
         an_async_prewrite_promises_a_commit_after_every_read,
-        a_write_that_tells_what_a_key_holds_is_a_read,
+        a_write_that_reveals_a_value_counts_as_a_read,
         a_one_phase_commit_leaves_no_lock,
         a_one_phase_commit_is_refused_as_a_whole,
-        a_retry_hears_the_same_timestamp,
-        a_race_of_reads_and_one_phase_commits_is_in_order,
+        a_retry_gets_the_same_timestamp,
+        a_one_phase_commit_never_invalidates_a_racing_read,
         a_new_leader_waits_for_a_timestamp,
     )
 }
@@ -90,7 +90,7 @@ fn an_async_prewrite_promises_a_commit_after_every_read(run: &mut World) -> Outc
 /// pessimistic lock can return the value. Each of them reads at the transaction's timestamp. An
 /// older transaction must not commit at or below that timestamp afterwards, or the client's
 /// snapshot would change.
-fn a_write_that_tells_what_a_key_holds_is_a_read(run: &mut World) -> Outcome {
+fn a_write_that_reveals_a_value_counts_as_a_read(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let asserted = Mutation { assertion: Assertion::NotExist.into(), ..put(b"k", b"v") };
     let strict = AssertionLevel::Strict.into();
@@ -170,7 +170,7 @@ fn a_one_phase_commit_is_refused_as_a_whole(run: &mut World) -> Outcome {
 ///
 /// The timestamp is the `min_commit_ts` of the existing lock, or the timestamp of the commit that
 /// has happened.
-fn a_retry_hears_the_same_timestamp(run: &mut World) -> Outcome {
+fn a_retry_gets_the_same_timestamp(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let requests = [asynchronous(10, &[put(b"a", b"1")]), one_phase(11, &[put(b"b", b"2")])];
     for request in requests {
@@ -193,7 +193,7 @@ fn a_retry_hears_the_same_timestamp(run: &mut World) -> Outcome {
 /// version, the commit must be later than the read.
 ///
 /// Hint: a read first raises `max_ts`, then checks the locks in memory, then opens its reader.
-fn a_race_of_reads_and_one_phase_commits_is_in_order(run: &mut World) -> Outcome {
+fn a_one_phase_commit_never_invalidates_a_racing_read(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..25 {
         store.anew()?;

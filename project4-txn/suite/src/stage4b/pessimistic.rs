@@ -18,15 +18,15 @@ use crate::world::{
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("pessimistic.rs":
-        a_pessimistic_lock_is_taken_and_tells_what_is_there,
+        a_pessimistic_lock_is_taken_and_returns_the_value,
         a_lock_request_waits_for_the_holder,
-        a_wait_ends_with_its_patience,
-        a_ring_of_waits_is_refused,
-        a_commit_after_for_update_is_a_conflict,
+        a_lock_wait_ends_at_its_timeout,
+        a_deadlock_is_refused,
+        a_commit_after_for_update_ts_is_a_conflict,
         a_pessimistic_prewrite_replaces_the_lock,
         a_checked_prewrite_replaces_its_own_lock,
         a_pessimistic_rollback_leaves_no_record,
-        a_heart_beat_prolongs_a_life,
+        a_heartbeat_extends_the_ttl_of_a_lock,
     )
 }
 
@@ -44,7 +44,7 @@ fn held(start: u64, for_update: u64) -> Lock {
 ///
 /// With `return_values`, the answer has the newest value *now*, even if it was committed after the
 /// transaction's start. A repeated request succeeds.
-fn a_pessimistic_lock_is_taken_and_tells_what_is_there(run: &mut World) -> Outcome {
+fn a_pessimistic_lock_is_taken_and_returns_the_value(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there = [committed(b"k", 12, 15, b"v"), rolled_back(b"j", 18)];
     store.load(there.clone())?;
@@ -107,7 +107,7 @@ fn a_lock_request_waits_for_the_holder(run: &mut World) -> Outcome {
 ///
 /// After this time, the answer is `locked`. A negative timeout means that the request does not wait
 /// at all.
-fn a_wait_ends_with_its_patience(run: &mut World) -> Outcome {
+fn a_lock_wait_ends_at_its_timeout(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([locked(b"k", b"k", 9, b"v")])?;
     for (patience, millis) in [(0, 1_000), (100, 100), (60_000, 1_000)] {
@@ -143,7 +143,7 @@ fn a_wait_ends_with_its_patience(run: &mut World) -> Outcome {
 ///
 /// If 10 waits for 11, 11 waits for 12, and 12 requests a key of 10, none of them can continue.
 /// Transaction 12 gets the error `deadlock`. When it releases its own lock, the others continue.
-fn a_ring_of_waits_is_refused(run: &mut World) -> Outcome {
+fn a_deadlock_is_refused(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for (start, key) in [(10, b"a"), (11, b"b"), (12, b"c")] {
         expect_ok("the first locks", &store.call(&lock(start, 20, &[key]))?.errors)?;
@@ -181,7 +181,7 @@ fn a_ring_of_waits_is_refused(run: &mut World) -> Outcome {
 ///
 /// The client has read the newest value at its `for_update_ts`, so it must retry with a newer one.
 /// A transaction that was rolled back on the key can no longer lock it.
-fn a_commit_after_for_update_is_a_conflict(run: &mut World) -> Outcome {
+fn a_commit_after_for_update_ts_is_a_conflict(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 12, 21, b"v"), rolled_back(b"dead", 10)])?;
     for (key, reason) in [(&b"k"[..], Reason::PessimisticRetry), (b"dead", Reason::SelfRolledBack)]
@@ -307,7 +307,7 @@ fn a_pessimistic_rollback_leaves_no_record(run: &mut World) -> Outcome {
 /// A heartbeat extends the time to live of the primary's lock and never shortens it.
 ///
 /// Without a lock, it returns an error.
-fn a_heart_beat_prolongs_a_life(run: &mut World) -> Outcome {
+fn a_heartbeat_extends_the_ttl_of_a_lock(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([locked(b"k", b"k", 10, b"v")])?;
     for (advised, right) in [(5_000, 5_000), (4_000, 5_000), (6_000, 6_000)] {

@@ -15,12 +15,12 @@ use crate::world::{
 pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("prewrite.rs":
         an_empty_prewrite_changes_nothing,
-        a_prewrite_locks_its_key_and_leaves_the_value,
+        a_prewrite_locks_its_key_and_stores_the_value,
         a_prewrite_locks_all_its_keys,
-        of_two_mutations_of_a_key_the_later_wins,
+        the_later_mutation_of_a_key_wins,
         a_prewrite_stops_at_another_lock,
         a_commit_after_the_start_is_a_conflict,
-        a_commit_before_the_start_is_none,
+        a_commit_before_the_start_is_not_a_conflict,
         a_record_that_changed_nothing_is_a_conflict_too,
         one_bad_key_spoils_the_whole_prewrite,
         a_prewrite_that_comes_twice_is_done_once,
@@ -55,7 +55,7 @@ fn an_empty_prewrite_changes_nothing(run: &mut World) -> Outcome {
 ///
 /// A value of up to 255 bytes is part of the lock. A longer one is stored in `default`. A deletion
 /// has no value.
-fn a_prewrite_locks_its_key_and_leaves_the_value(run: &mut World) -> Outcome {
+fn a_prewrite_locks_its_key_and_stores_the_value(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let request = PrewriteRequest { txn_size: 3, ..prewrite_under(b"p", 10, &[put(b"k", b"v")]) };
     succeed(&mut store, &request)?;
@@ -109,7 +109,7 @@ fn a_prewrite_locks_all_its_keys(run: &mut World) -> Outcome {
 
 // graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
 /// If a request names a key twice, the later mutation takes effect.
-fn of_two_mutations_of_a_key_the_later_wins(run: &mut World) -> Outcome {
+fn the_later_mutation_of_a_key_wins(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let mutations =
         [put(b"k", b"1"), put(b"j", b"2"), delete(b"k"), put(b"k", b"3"), put(b"z", b"4")];
@@ -184,7 +184,7 @@ fn a_commit_after_the_start_is_a_conflict(run: &mut World) -> Outcome {
 
 // graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
 /// Commits before the start of a transaction, and rollbacks at any time, do not block its prewrite.
-fn a_commit_before_the_start_is_none(run: &mut World) -> Outcome {
+fn a_commit_before_the_start_is_not_a_conflict(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there = [committed(b"k", 80, 90, b"v"), rolled_back(b"k", 120)];
     store.load(there.clone())?;

@@ -19,9 +19,9 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("async_commit.rs":
         an_async_transaction_with_all_its_locks_is_committed,
         an_async_transaction_that_lacks_a_lock_is_rolled_back,
-        an_async_transaction_that_was_resolved_in_part_is_finished_alike,
+        a_partly_committed_async_transaction_keeps_its_timestamp,
         a_cleanup_finishes_an_async_transaction,
-        what_an_async_owner_was_told_stays_true,
+        an_async_status_agrees_with_the_answer_to_its_client,
         an_async_transaction_is_rolled_back_from_its_primary,
     )
 }
@@ -134,7 +134,7 @@ fn an_async_transaction_that_lacks_a_lock_is_rolled_back(run: &mut World) -> Out
 ///
 /// Another client has begun to finish the transaction and has died, too. Some locks may already be
 /// gone, so that only the commit records are left.
-fn an_async_transaction_that_was_resolved_in_part_is_finished_alike(run: &mut World) -> Outcome {
+fn a_partly_committed_async_transaction_keeps_its_timestamp(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for (s, t) in [
         (committed(b"s", START, START + 9, b"v"), secondary(b"t", START + 2)),
@@ -196,7 +196,7 @@ fn a_cleanup_finishes_an_async_transaction(run: &mut World) -> Outcome {
 /// The client is slow, not dead: its last prewrite arrives at the same instant as several status
 /// checks. If the prewrite succeeds, the client tells its user that the transaction is committed,
 /// at the largest timestamp that it received. Then no status check may ever give another result.
-fn what_an_async_owner_was_told_stays_true(run: &mut World) -> Outcome {
+fn an_async_status_agrees_with_the_answer_to_its_client(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..30 {
         store.anew()?;

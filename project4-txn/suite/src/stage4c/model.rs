@@ -15,7 +15,7 @@ use crate::world::{
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("model.rs": commands_in_any_order_do_what_maps_would)
+    sim::tests!("model.rs": commands_in_any_order_match_the_model)
 }
 
 /// A model of a store with one thread and no disk.
@@ -205,7 +205,7 @@ impl Model {
 ///
 /// Hint: if only this test fails, look at the last calls in the failure. Then look for a smaller
 /// test of the last call's handler.
-fn commands_in_any_order_do_what_maps_would(run: &mut World) -> Outcome {
+fn commands_in_any_order_match_the_model(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..14 {
         store.anew()?;

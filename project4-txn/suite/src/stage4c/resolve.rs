@@ -16,9 +16,9 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         a_resolve_of_nothing_changes_nothing,
         all_locks_of_a_committed_transaction_are_committed,
         all_locks_of_a_dead_transaction_are_rolled_back,
-        what_is_decided_already_stays,
+        a_resolve_changes_only_locks_of_its_transaction,
         many_transactions_are_resolved_at_once,
-        a_race_of_resolvers_and_owners_ends_in_one_way,
+        racing_resolvers_and_owners_reach_the_same_outcome,
         old_locks_are_listed_in_order,
     )
 }
@@ -94,7 +94,7 @@ fn all_locks_of_a_dead_transaction_are_rolled_back(run: &mut World) -> Outcome {
 ///
 /// Keys that the transaction has already committed or rolled back stay as they are. So do all rows
 /// of other transactions.
-fn what_is_decided_already_stays(run: &mut World) -> Outcome {
+fn a_resolve_changes_only_locks_of_its_transaction(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let there = [
         committed(b"a", 10, 15, b"1"),
@@ -140,7 +140,7 @@ fn many_transactions_are_resolved_at_once(run: &mut World) -> Outcome {
 ///
 /// The resolver and the owner send their requests at the same instant, twice each. Another
 /// transaction starts to write one of the keys. The order of the requests must not matter.
-fn a_race_of_resolvers_and_owners_ends_in_one_way(run: &mut World) -> Outcome {
+fn racing_resolvers_and_owners_reach_the_same_outcome(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for round in 0..20 {
         store.anew()?;

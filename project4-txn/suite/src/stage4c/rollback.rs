@@ -14,18 +14,18 @@ use crate::world::{
 pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("rollback.rs":
         an_empty_rollback_changes_nothing,
-        a_rollback_takes_the_lock_and_the_value_and_leaves_a_record,
+        a_rollback_removes_lock_and_value_and_leaves_a_record,
         a_rollback_before_its_prewrite_leaves_a_record,
-        a_rollback_leaves_anothers_lock,
+        a_rollback_leaves_the_lock_of_another_transaction,
         a_committed_key_is_not_rolled_back,
         a_rollback_that_comes_twice_is_done_once,
         a_key_may_be_named_twice,
-        a_late_prewrite_meets_the_rollback,
+        a_late_prewrite_fails_after_the_rollback,
         a_rollback_hides_no_commit,
-        a_rollback_does_not_bury_a_commit,
-        a_rollback_tells_the_lock_that_may_meet_it,
-        of_a_commit_and_a_rollback_one_wins,
-        a_cleanup_asks_for_the_time,
+        a_rollback_does_not_overwrite_a_commit,
+        a_rollback_is_recorded_in_an_async_lock_that_may_overlap_it,
+        either_a_commit_or_a_racing_rollback_wins,
+        a_cleanup_leaves_a_live_transaction_alone,
     )
 }
 
@@ -48,7 +48,7 @@ fn an_empty_rollback_changes_nothing(run: &mut World) -> Outcome {
 
 // graded: 4C after 4C.rollback, chapter-4c.md#rollback
 /// A rollback removes the lock and its long value, and writes a record at the `start_ts`.
-fn a_rollback_takes_the_lock_and_the_value_and_leaves_a_record(run: &mut World) -> Outcome {
+fn a_rollback_removes_lock_and_value_and_leaves_a_record(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let stay = [Row::Value(b"long".to_vec(), 9, vec![1; 300]), committed(b"short", 3, 5, b"old")];
     store.load(stay.clone())?;
@@ -80,7 +80,7 @@ fn a_rollback_before_its_prewrite_leaves_a_record(run: &mut World) -> Outcome {
 /// A rollback does not remove another transaction's lock.
 ///
 /// The rollback still writes the record for its own transaction.
-fn a_rollback_leaves_anothers_lock(run: &mut World) -> Outcome {
+fn a_rollback_leaves_the_lock_of_another_transaction(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let other = [
         Row::Lock(b"k".to_vec(), Lock::new(Kind::Put, b"k", 9, TTL)),
@@ -150,7 +150,7 @@ fn a_key_may_be_named_twice(run: &mut World) -> Outcome {
 ///
 /// This is the purpose of the rollback record. It must also work if other transactions were rolled
 /// back or committed on the key since then.
-fn a_late_prewrite_meets_the_rollback(run: &mut World) -> Outcome {
+fn a_late_prewrite_fails_after_the_rollback(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     succeed(&mut store, 10, &[b"k"])?;
     for other in [8, 12] {
@@ -200,7 +200,7 @@ fn a_rollback_hides_no_commit(run: &mut World) -> Outcome {
 /// The record of a rollback is at the `start_ts` of its transaction. Another transaction may have
 /// *committed* at exactly that timestamp. Then the commit record stays, and gets a flag for the
 /// rollback.
-fn a_rollback_does_not_bury_a_commit(run: &mut World) -> Outcome {
+fn a_rollback_does_not_overwrite_a_commit(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 10, 50, b"v")])?;
     for _ in 0..2 {
@@ -224,7 +224,7 @@ fn a_rollback_does_not_bury_a_commit(run: &mut World) -> Outcome {
 ///
 /// The commit would replace the rollback's record. With the timestamp in the lock, the commit
 /// record gets the flag that there was a rollback.
-fn a_rollback_tells_the_lock_that_may_meet_it(run: &mut World) -> Outcome {
+fn a_rollback_is_recorded_in_an_async_lock_that_may_overlap_it(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let lock =
         Lock { min_commit: 11, secondaries: Some(Vec::new()), ..Lock::put(b"k", 10, TTL, b"v") };
@@ -253,7 +253,7 @@ fn a_rollback_tells_the_lock_that_may_meet_it(run: &mut World) -> Outcome {
 ///
 /// The storage must agree with the two answers. Without latches, both requests read the lock and
 /// both write.
-fn of_a_commit_and_a_rollback_one_wins(run: &mut World) -> Outcome {
+fn either_a_commit_or_a_racing_rollback_wins(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..16 {
         store.anew()?;
@@ -287,7 +287,7 @@ fn of_a_commit_and_a_rollback_one_wins(run: &mut World) -> Outcome {
 /// as expired. The answer is `locked` for a live transaction, and the commit timestamp for a
 /// committed one. An async-commit transaction is never rolled back only because its time to live
 /// has expired.
-fn a_cleanup_asks_for_the_time(run: &mut World) -> Outcome {
+fn a_cleanup_leaves_a_live_transaction_alone(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let start = ms(1_000);
     let ask = |now| CleanupRequest {

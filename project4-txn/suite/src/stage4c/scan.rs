@@ -12,17 +12,17 @@ use crate::world::{
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("scan.rs":
-        a_scan_returns_what_its_time_sees_in_order,
-        the_limit_is_kept_exactly,
+        a_scan_returns_the_visible_keys_in_order,
+        a_scan_respects_its_limit,
         the_start_is_in_and_the_end_is_out,
         a_deleted_key_is_left_out,
-        a_scan_sees_through_rollbacks_and_locks_records,
+        a_scan_skips_rollback_and_lock_records,
         a_scan_reports_the_locks_that_it_meets,
         a_scan_reads_the_locks_of_committed_transactions,
         a_reverse_scan_goes_down_from_its_upper_bound,
         keys_only_leaves_the_values_out,
-        a_scan_does_not_read_what_it_skips,
-        a_scan_sees_what_a_map_of_versions_would,
+        a_scan_does_not_read_skipped_versions,
+        a_scan_matches_the_model,
     )
 }
 
@@ -68,7 +68,7 @@ fn fill(store: &mut Store) -> Outcome {
 
 // graded: 4C after 4C.scan, chapter-4c.md#scans
 /// A scan returns all keys that have a value at its timestamp, in key order.
-fn a_scan_returns_what_its_time_sees_in_order(run: &mut World) -> Outcome {
+fn a_scan_returns_the_visible_keys_in_order(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     expect(&mut store, &scan(b"", 100, 100), &[], "the store is empty")?;
     fill(&mut store)?;
@@ -106,7 +106,7 @@ fn a_scan_reads_the_locks_of_committed_transactions(run: &mut World) -> Outcome 
 /// A scan returns at most `limit` pairs.
 ///
 /// Keys without a visible value do not count. A limit of 0 returns no pairs.
-fn the_limit_is_kept_exactly(run: &mut World) -> Outcome {
+fn a_scan_respects_its_limit(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     fill(&mut store)?;
     store.load([deleted(b"a\x00\x00", 80, 99), rolled_back(b"aa", 90)])?;
@@ -157,7 +157,7 @@ fn a_deleted_key_is_left_out(run: &mut World) -> Outcome {
 
 // graded: 4C after 4C.scan, chapter-4c.md#scans
 /// A scan looks past records of kind Rollback and Lock, as a single read does.
-fn a_scan_sees_through_rollbacks_and_locks_records(run: &mut World) -> Outcome {
+fn a_scan_skips_rollback_and_lock_records(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([
         committed(b"a", 5, 10, b"1"),
@@ -239,7 +239,7 @@ fn keys_only_leaves_the_values_out(run: &mut World) -> Outcome {
 /// every version has the right result, but becomes slower with each write.
 ///
 /// Hint: use `seek` to move past the remaining versions of a key.
-fn a_scan_does_not_read_what_it_skips(run: &mut World) -> Outcome {
+fn a_scan_does_not_read_skipped_versions(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for key in [b"a", b"b", b"c"] {
         store.load((1..500).map(|n| committed(key, 2 * n, 2 * n + 1, &n.to_be_bytes()[7..])))?;
@@ -267,7 +267,7 @@ fn a_scan_does_not_read_what_it_skips(run: &mut World) -> Outcome {
 ///
 /// The test uses random versions, locks and bounds, in both directions. Some keys are prefixes of
 /// others.
-fn a_scan_sees_what_a_map_of_versions_would(run: &mut World) -> Outcome {
+fn a_scan_matches_the_model(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     // Sorted, so that the expected pairs are in key order.
     let keys: [&[u8]; 8] =

@@ -15,19 +15,19 @@ use crate::world::{
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("status.rs":
-        a_committed_transaction_is_told_by_its_commit,
-        a_rolled_back_transaction_is_told,
+        a_committed_transaction_reports_its_commit_timestamp,
+        a_rolled_back_transaction_reports_an_empty_status,
         a_live_transaction_is_left_alone,
-        a_transaction_whose_time_is_over_is_rolled_back_for_good,
-        a_transaction_that_never_came_is_rolled_back_for_good,
-        a_young_transaction_may_still_come,
+        an_expired_transaction_is_rolled_back_permanently,
+        a_missing_transaction_is_rolled_back_permanently,
+        a_recent_missing_transaction_counts_as_alive,
         an_async_transaction_names_its_other_keys,
-        a_pessimistic_lock_goes_without_a_record,
-        a_promise_can_be_pushed,
-        a_reader_learns_that_it_may_pass,
-        a_lock_of_another_primary_is_told,
+        a_pessimistic_lock_is_removed_without_a_record,
+        a_reader_can_push_min_commit_ts,
+        a_reader_learns_that_it_may_ignore_the_lock,
+        a_primary_mismatch_is_reported,
         an_outdated_pessimistic_lock_decides_nothing,
-        secondary_locks_are_told_or_made_impossible,
+        a_check_of_secondaries_finds_locks_or_prevents_the_commit,
     )
 }
 
@@ -57,7 +57,7 @@ pub(super) fn expect(
 ///
 /// The caller will commit the other keys at this timestamp. At any other timestamp, the keys would
 /// become visible at different times.
-fn a_committed_transaction_is_told_by_its_commit(run: &mut World) -> Outcome {
+fn a_committed_transaction_reports_its_commit_timestamp(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for record in [
         committed(b"k", START, START + 7, b"v"),
@@ -78,7 +78,7 @@ fn a_committed_transaction_is_told_by_its_commit(run: &mut World) -> Outcome {
 /// The status of a rolled-back transaction is an empty answer.
 ///
 /// All fields have their default values: no commit timestamp, no time to live and no lock.
-fn a_rolled_back_transaction_is_told(run: &mut World) -> Outcome {
+fn a_rolled_back_transaction_reports_an_empty_status(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let overlapped = Write { overlapped: true, ..Write::put(5, b"x") };
     for record in [rolled_back(b"k", START), Row::Write(b"k".to_vec(), START, overlapped)] {
@@ -119,7 +119,7 @@ fn a_live_transaction_is_left_alone(run: &mut World) -> Outcome {
 ///
 /// The lock and its long value are removed, and a rollback record is written. The record is
 /// necessary because the client may only be slow: its prewrite or commit may still arrive.
-fn a_transaction_whose_time_is_over_is_rolled_back_for_good(run: &mut World) -> Outcome {
+fn an_expired_transaction_is_rolled_back_permanently(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for now in [ms(1_001 + TTL), u64::MAX] {
         store.anew()?;
@@ -148,7 +148,7 @@ fn a_transaction_whose_time_is_over_is_rolled_back_for_good(run: &mut World) -> 
 ///
 /// The prewrite may still be on its way. The caller will roll back the other keys. So the record
 /// must make a late prewrite of the primary fail.
-fn a_transaction_that_never_came_is_rolled_back_for_good(run: &mut World) -> Outcome {
+fn a_missing_transaction_is_rolled_back_permanently(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let other = [committed(b"k", 3, 5, b"old"), locked(b"k", b"k", START + 9, b"next")];
     store.load(other.clone())?;
@@ -181,7 +181,7 @@ fn a_transaction_that_never_came_is_rolled_back_for_good(run: &mut World) -> Out
 ///
 /// Official clients prewrite in parallel, so a reader may find a secondary lock before the primary
 /// arrives. With `rollback_if_not_exist`, the caller asks for an immediate rollback instead.
-fn a_young_transaction_may_still_come(run: &mut World) -> Outcome {
+fn a_recent_missing_transaction_counts_as_alive(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let patient =
         |now| CheckTxnStatusRequest { rollback_if_not_exist: false, ..check(b"k", START, now) };
@@ -228,7 +228,7 @@ fn an_async_transaction_names_its_other_keys(run: &mut World) -> Outcome {
 ///
 /// A pessimistic lock holds no value yet. With `resolving_pessimistic_lock`, an expired lock is
 /// removed without a record. If there is no lock, nothing is written.
-fn a_pessimistic_lock_goes_without_a_record(run: &mut World) -> Outcome {
+fn a_pessimistic_lock_is_removed_without_a_record(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let held = Row::Lock(b"k".to_vec(), Lock::new(Kind::Pessimistic, b"k", START, TTL));
     let asking =
@@ -252,7 +252,7 @@ fn a_pessimistic_lock_goes_without_a_record(run: &mut World) -> Outcome {
 ///
 /// The reader may then ignore the lock. Only a lock with a `min_commit_ts` can be pushed, because
 /// its client can commit at a later timestamp. Other locks stay as they are.
-fn a_promise_can_be_pushed(run: &mut World) -> Outcome {
+fn a_reader_can_push_min_commit_ts(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let lock = Lock { min_commit: START + 1, ..Lock::put(b"k", START, TTL, b"v") };
     store.load([committed(b"k", 3, 5, b"old"), Row::Lock(b"k".to_vec(), lock)])?;
@@ -283,7 +283,7 @@ fn a_promise_can_be_pushed(run: &mut World) -> Outcome {
 /// `force_sync_commit` is set: its transaction may be committed already.
 ///
 /// Hint: `let_reader_pass` sets the action after your function has decided.
-fn a_reader_learns_that_it_may_pass(run: &mut World) -> Outcome {
+fn a_reader_learns_that_it_may_ignore_the_lock(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let promising = Lock { min_commit: ms(1_600), ..Lock::put(b"k", START, TTL, b"v") };
     let plain = Lock::put(b"k", START, TTL, b"v");
@@ -313,7 +313,7 @@ fn a_reader_learns_that_it_may_pass(run: &mut World) -> Outcome {
 ///
 /// If the lock names another primary, the caller has checked the wrong key. The answer is
 /// `primary_mismatch`. A check of the right key has its usual answer.
-fn a_lock_of_another_primary_is_told(run: &mut World) -> Outcome {
+fn a_primary_mismatch_is_reported(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let verify =
         |key, now| CheckTxnStatusRequest { verify_is_primary: true, ..check(key, START, now) };
@@ -370,7 +370,7 @@ fn an_outdated_pessimistic_lock_decides_nothing(run: &mut World) -> Outcome {
 /// If all keys are locked, the answer has their locks. If one key is committed, it has the commit
 /// timestamp. If one key is neither, the store writes a rollback record for this key, and the
 /// answer is empty.
-fn secondary_locks_are_told_or_made_impossible(run: &mut World) -> Outcome {
+fn a_check_of_secondaries_finds_locks_or_prevents_the_commit(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let ask = CheckSecondaryLocksRequest {
         keys: vec![b"a".to_vec().into(), b"b".to_vec().into()],

@@ -17,10 +17,10 @@ use super::oracle::Oracle;
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("chaos.rs":
-        lists_in_calm_weather,
-        lists_over_regions_that_split_and_move,
-        lists_while_coordinators_and_stores_crash,
-        lists_in_one_phase_while_leaders_change,
+        list_appends_without_faults,
+        list_appends_while_regions_split_and_move,
+        list_appends_while_coordinators_and_stores_crash,
+        list_appends_in_one_phase_while_leaders_change,
         a_power_cut_at_any_point_of_a_transaction,
         the_same_seed_gives_the_same_transactions,
     )
@@ -66,7 +66,7 @@ pub(super) fn dense(chaos: Chaos) -> Chaos {
 /// Three clients read lists and append to them in whole transactions, through two entry nodes. No
 /// snapshot may be torn, no append may be lost, and no client may see a value that was never
 /// written. The network has no faults here.
-fn lists_in_calm_weather(run: &mut Run<'_, Cluster>) -> Outcome {
+fn list_appends_without_faults(run: &mut Run<'_, Cluster>) -> Outcome {
     scenario(&ClusterConfig::small(), quiet).length(4 * SECOND).run(run)
 }
 
@@ -74,7 +74,7 @@ fn lists_in_calm_weather(run: &mut Run<'_, Cluster>) -> Outcome {
 /// Transactions keep snapshot isolation while regions split and their members change.
 ///
 /// At the end of a transaction, its keys may be in other regions than at its beginning.
-fn lists_over_regions_that_split_and_move(run: &mut Run<'_, Cluster>) -> Outcome {
+fn list_appends_while_regions_split_and_move(run: &mut Run<'_, Cluster>) -> Outcome {
     let cluster = ClusterConfig { stores: StoreConfig::new(4, 3), ..ClusterConfig::small() };
     scenario(&cluster, restless).chaos(dense(Chaos::NETWORK)).run(run)
 }
@@ -84,7 +84,7 @@ fn lists_over_regions_that_split_and_move(run: &mut Run<'_, Cluster>) -> Outcome
 ///
 /// A node may crash between any two messages. Its locks stay behind. When their time to live has
 /// expired, any transaction that meets them resolves them according to their primaries.
-fn lists_while_coordinators_and_stores_crash(run: &mut Run<'_, Cluster>) -> Outcome {
+fn list_appends_while_coordinators_and_stores_crash(run: &mut Run<'_, Cluster>) -> Outcome {
     let cluster = ClusterConfig { stores: StoreConfig::new(4, 3), ..ClusterConfig::small() };
     scenario(&cluster, restless).chaos(dense(Chaos::ALL)).run(run)
 }
@@ -94,7 +94,7 @@ fn lists_while_coordinators_and_stores_crash(run: &mut Run<'_, Cluster>) -> Outc
 ///
 /// The store chooses the commit timestamp of such a transaction. A new leader must not choose one
 /// below the timestamp of a read that the previous leader has served.
-fn lists_in_one_phase_while_leaders_change(run: &mut Run<'_, Cluster>) -> Outcome {
+fn list_appends_in_one_phase_while_leaders_change(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = ClusterConfig::small();
     cluster.coordinators.one_pc = true;
     scenario(&cluster, handing_over).chaos(dense(Chaos::NETWORK)).run(run)

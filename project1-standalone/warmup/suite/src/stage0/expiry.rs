@@ -8,7 +8,7 @@ use crate::protocol::{Content, Input, NoticeBoard};
 
 pub(super) fn tests() -> Vec<Test<NoticeBoard>> {
     sim::tests!("expiry.rs":
-        a_notice_is_taken_down_when_its_time_is_over,
+        a_notice_is_removed_when_it_expires,
         authors_are_told_in_the_order_of_the_names,
     )
 }
@@ -24,7 +24,7 @@ fn expired(client: u64, name: &str) -> crate::protocol::Letter {
 ///
 /// Hint: a loop over the map keeps it borrowed. Collect the names first, and remove the notices
 /// after the loop.
-fn a_notice_is_taken_down_when_its_time_is_over(run: &mut World) -> Outcome {
+fn a_notice_is_removed_when_it_expires(run: &mut World) -> Outcome {
     let mut board = BoardUnderTest::start(run)?;
     board.say([pin(1, "bike", "for sale", 10), pin(2, "flat", "to let", 11), Input::TakeOutbox])?;
     board.say([Input::Tick(9), read(3, "bike")])?;

@@ -13,10 +13,10 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("campaign.rs":
         a_lone_node_elects_itself,
         a_majority_of_votes_makes_a_leader,
-        a_vote_counts_once_a_voter,
+        a_duplicate_vote_counts_once,
         votes_of_an_earlier_campaign_do_not_count,
         a_vote_answer_of_an_older_term_does_not_count,
-        votes_of_strangers_do_not_count,
+        votes_of_non_members_do_not_count,
         a_candidate_yields_to_the_leader_of_its_term,
         campaigning_again_does_not_depose_a_leader,
     )
@@ -109,7 +109,7 @@ fn a_majority_of_votes_makes_a_leader(run: &mut World) -> Outcome {
 /// with two votes, and so could another one.
 ///
 /// Hint: store which nodes granted their vote, not how many.
-fn a_vote_counts_once_a_voter(run: &mut World) -> Outcome {
+fn a_duplicate_vote_counts_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 5))?;
     node.campaign()?;
@@ -171,7 +171,7 @@ fn a_vote_answer_of_an_older_term_does_not_count(run: &mut World) -> Outcome {
 /// Learners and removed nodes may answer, too.
 ///
 /// Hint: `record_vote` ignores nodes that are not members, and `Quorum::won` counts only voters.
-fn votes_of_strangers_do_not_count(run: &mut World) -> Outcome {
+fn votes_of_non_members_do_not_count(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 5).learners(&[6]))?;
     node.campaign()?;

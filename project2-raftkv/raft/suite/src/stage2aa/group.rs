@@ -11,10 +11,10 @@ use crate::world::{Lab, Setup, World};
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("group.rs":
         a_leader_needs_a_majority_of_the_group,
-        leadership_can_go_round,
+        every_node_can_be_elected_in_turn,
         a_split_vote_is_resolved_in_a_later_term,
         a_candidate_of_a_higher_term_deposes_the_leader,
-        a_stray_candidate_comes_back_as_a_follower,
+        an_isolated_candidate_comes_back_as_a_follower,
         a_group_elects_a_leader_by_itself,
     )
 }
@@ -53,7 +53,7 @@ fn a_leader_needs_a_majority_of_the_group(run: &mut World) -> Outcome {
 /// Elections must work from any state, not only at the start.
 ///
 /// Hint: which state of the last term must be cleared when a new one begins?
-fn leadership_can_go_round(run: &mut World) -> Outcome {
+fn every_node_can_be_elected_in_turn(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(3)?;
     for round in 0..3 {
@@ -145,7 +145,7 @@ fn a_candidate_of_a_higher_term_deposes_the_leader(run: &mut World) -> Outcome {
 /// leader (section 5.2).
 ///
 /// Hint: a leader's message of a higher term sets the term, the role and the leader.
-fn a_stray_candidate_comes_back_as_a_follower(run: &mut World) -> Outcome {
+fn an_isolated_candidate_comes_back_as_a_follower(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(3)?;
     net.campaign(1)?;

@@ -14,10 +14,10 @@ use crate::world::{Lab, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("heartbeat.rs":
-        a_leader_speaks_to_all_at_each_interval,
-        a_new_leader_speaks_at_once,
-        only_a_leader_speaks_as_one,
-        a_heartbeat_tells_who_leads,
+        a_leader_contacts_all_followers_in_each_interval,
+        a_new_leader_announces_itself_at_once,
+        only_a_leader_sends_heartbeats_and_appends,
+        a_heartbeat_identifies_the_leader,
         a_heartbeat_is_answered,
     )
 }
@@ -39,7 +39,7 @@ fn spoken_to(sent: &[Packet], term: u64) -> BTreeSet<u64> {
 /// That maintains its authority and prevents new elections.
 ///
 /// Hint: count ticks. At `heartbeat_tick`, send each peer a heartbeat and start again at 0.
-fn a_leader_speaks_to_all_at_each_interval(run: &mut World) -> Outcome {
+fn a_leader_contacts_all_followers_in_each_interval(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).with(|c| c.heartbeat_tick = 3))?;
     ScriptedPeers::new(&[2, 3]).elect(&mut node)?;
@@ -66,7 +66,7 @@ fn a_leader_speaks_to_all_at_each_interval(run: &mut World) -> Outcome {
 /// entry of its term is enough, too.
 ///
 /// Hint: call `bcast_heartbeat` in `become_leader`.
-fn a_new_leader_speaks_at_once(run: &mut World) -> Outcome {
+fn a_new_leader_announces_itself_at_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(3))?;
     let sent = ScriptedPeers::new(&[2, 3]).elect(&mut node)?;
@@ -85,7 +85,7 @@ fn a_new_leader_speaks_at_once(run: &mut World) -> Outcome {
 /// Other nodes follow the sender of such a message.
 ///
 /// Hint: the heartbeat timer runs only on leaders.
-fn only_a_leader_speaks_as_one(run: &mut World) -> Outcome {
+fn only_a_leader_sends_heartbeats_and_appends(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for role in [Role::Follower, Role::Candidate] {
         let mut node = lab.node(Setup::new(1, 3).log(&[1, 1]).commit(1))?;
@@ -111,7 +111,7 @@ fn only_a_leader_speaks_as_one(run: &mut World) -> Outcome {
 /// It needs this to tell clients which node is the leader.
 ///
 /// Hint: set `leader_id` in `follow`, which handles appends, heartbeats and snapshots.
-fn a_heartbeat_tells_who_leads(run: &mut World) -> Outcome {
+fn a_heartbeat_identifies_the_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
     for (leader, term) in [(2, 1), (3, 2), (2, 4)] {

@@ -13,7 +13,7 @@ use crate::world::{Lab, Setup, World, expect};
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("restriction.rs":
         a_voter_refuses_a_log_behind_its_own,
-        a_voter_in_its_own_term_looks_at_logs_too,
+        a_voter_also_compares_logs_within_its_own_term,
     )
 }
 
@@ -70,7 +70,7 @@ fn a_voter_refuses_a_log_behind_its_own(run: &mut World) -> Outcome {
 /// A vote that was refused because of the log stays free.
 ///
 /// Hint: check both conditions in one place.
-fn a_voter_in_its_own_term_looks_at_logs_too(run: &mut World) -> Outcome {
+fn a_voter_also_compares_logs_within_its_own_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows = [
         (0, 2, (1, 2), false),

@@ -10,7 +10,7 @@ use crate::world::{Lab, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("steps.rs":
-        an_answer_tells_of_a_higher_term,
+        a_higher_term_in_an_answer_is_adopted,
     )
 }
 
@@ -20,7 +20,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 /// An answer of an older term changes nothing.
 ///
 /// Hint: `meet_term` does all of this; no handler is needed.
-fn an_answer_tells_of_a_higher_term(run: &mut World) -> Outcome {
+fn a_higher_term_in_an_answer_is_adopted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(3).vote(3))?;
     node.tell(message(MessageType::MsgHeartbeatResponse, 2, 1, 2))?;

@@ -14,7 +14,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("term.rs":
         a_node_starts_as_a_follower,
         a_restarted_node_starts_as_a_follower_of_its_old_term,
-        a_follower_takes_up_a_higher_term,
+        a_follower_adopts_a_higher_term,
         a_candidate_steps_down_for_a_higher_term,
         a_leader_steps_down_for_a_higher_term,
         a_message_of_an_older_term_changes_nothing,
@@ -80,7 +80,7 @@ fn hears_of_a_higher_term(node: &mut Node, kind: MessageType, was: &str) -> Outc
 /// A follower adopts the higher term of any message that it receives (section 5.1).
 ///
 /// Hint: `meet_term` compares the terms before any handler sees the message.
-fn a_follower_takes_up_a_higher_term(run: &mut World) -> Outcome {
+fn a_follower_adopts_a_higher_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for kind in FROM_ABOVE {
         let mut node = lab.node(Setup::new(1, 3).term(1))?;

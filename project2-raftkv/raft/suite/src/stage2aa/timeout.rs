@@ -15,11 +15,11 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("timeout.rs":
         a_follower_that_hears_nothing_campaigns,
         a_candidate_that_times_out_starts_a_new_term,
-        a_word_from_the_leader_starts_the_timeout_anew,
-        a_granted_vote_starts_the_timeout_anew,
-        a_word_from_an_older_term_does_not_count,
-        a_follower_draws_each_timeout_anew,
-        a_candidate_draws_each_timeout_anew,
+        a_message_from_the_leader_resets_the_election_timer,
+        a_granted_vote_resets_the_election_timer,
+        a_message_of_an_older_term_does_not_reset_the_timer,
+        a_follower_randomizes_each_timeout,
+        a_candidate_randomizes_each_timeout,
         nodes_seldom_time_out_together,
         a_node_outside_the_configuration_never_campaigns,
     )
@@ -131,7 +131,7 @@ fn a_candidate_that_times_out_starts_a_new_term(run: &mut World) -> Outcome {
 /// So a node stays a follower as long as it hears from its leader.
 ///
 /// Hint: set `election_elapsed` to 0 in `follow`, even if the append is then refused.
-fn a_word_from_the_leader_starts_the_timeout_anew(run: &mut World) -> Outcome {
+fn a_message_from_the_leader_resets_the_election_timer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
     for _ in 0..10 {
@@ -150,7 +150,7 @@ fn a_word_from_the_leader_starts_the_timeout_anew(run: &mut World) -> Outcome {
 /// That gives the candidate time to win.
 ///
 /// Hint: set `election_elapsed` to 0 where the vote is granted.
-fn a_granted_vote_starts_the_timeout_anew(run: &mut World) -> Outcome {
+fn a_granted_vote_resets_the_election_timer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(1))?;
     for term in 2..8 {
@@ -185,7 +185,7 @@ fn a_granted_vote_starts_the_timeout_anew(run: &mut World) -> Outcome {
 /// electing a new one.
 ///
 /// Hint: ignore messages of older terms before you reset the timer.
-fn a_word_from_an_older_term_does_not_count(run: &mut World) -> Outcome {
+fn a_message_of_an_older_term_does_not_reset_the_timer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(3))?;
     for _ in 0..2 * et(&node) {
@@ -225,7 +225,7 @@ fn draws_are_different(timeouts: &[u64], tick: u64, who: &str) -> Outcome {
 /// Otherwise, two nodes with the same timeout would split the vote forever.
 ///
 /// Hint: call `draw_election_timeout` in `reset`.
-fn a_follower_draws_each_timeout_anew(run: &mut World) -> Outcome {
+fn a_follower_randomizes_each_timeout(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).with(|c| c.election_tick = 5))?;
     let mut timeouts = Vec::new();
@@ -243,7 +243,7 @@ fn a_follower_draws_each_timeout_anew(run: &mut World) -> Outcome {
 /// So after a split vote, one of the candidates most likely times out first.
 ///
 /// Hint: call `draw_election_timeout` in `reset`.
-fn a_candidate_draws_each_timeout_anew(run: &mut World) -> Outcome {
+fn a_candidate_randomizes_each_timeout(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).with(|c| c.election_tick = 5))?;
     until_it_campaigns(&mut node)?;

@@ -11,10 +11,10 @@ use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("vote.rs":
-        a_node_votes_for_the_first_who_asks,
+        a_node_votes_for_the_first_candidate_that_asks,
         a_node_votes_once_a_term,
         the_vote_is_free_again_in_a_new_term,
-        a_vote_can_be_won_from_any_role,
+        a_node_in_any_role_can_grant_a_vote,
         a_vote_request_of_an_older_term_gets_no_vote,
         a_candidate_keeps_its_own_vote,
         a_vote_survives_a_crash,
@@ -53,7 +53,7 @@ fn asks(node: &mut Node, candidate: u64, term: u64, expected: bool, why: &str) -
 /// lost.
 ///
 /// Hint: grant the vote if `vote` is 0 or this candidate. Set `vote` when you grant it.
-fn a_node_votes_for_the_first_who_asks(run: &mut World) -> Outcome {
+fn a_node_votes_for_the_first_candidate_that_asks(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (voted, asking, expected) in
         [(0, 2, true), (0, 3, true), (2, 2, true), (3, 3, true), (2, 3, false), (3, 2, false)]
@@ -122,7 +122,7 @@ fn the_vote_is_free_again_in_a_new_term(run: &mut World) -> Outcome {
 /// The candidate's log must be up to date.
 ///
 /// Hint: `meet_term` handles the higher term before any handler looks at the role.
-fn a_vote_can_be_won_from_any_role(run: &mut World) -> Outcome {
+fn a_node_in_any_role_can_grant_a_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for was in [Role::Follower, Role::Candidate, Role::Leader] {
         let mut node = lab.node(Setup::new(1, 3))?;

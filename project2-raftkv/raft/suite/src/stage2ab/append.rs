@@ -13,10 +13,10 @@ use crate::world::{Lab, Node, Setup, World, expect};
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("append.rs":
         an_append_that_does_not_fit_is_refused,
-        an_append_replaces_only_what_conflicts,
-        a_late_short_append_takes_nothing_back,
-        an_acknowledgement_names_what_is_known_to_agree,
-        a_follower_applies_what_its_leader_committed,
+        an_append_replaces_only_conflicting_entries,
+        a_late_short_append_removes_nothing,
+        an_acknowledgement_names_the_last_entry_of_the_append,
+        a_follower_applies_committed_entries,
         a_follower_commits_no_further_than_the_append_reaches,
         the_commit_index_never_falls,
         a_refused_append_changes_nothing,
@@ -114,7 +114,7 @@ fn a_refusal_names_where_both_logs_may_agree(run: &mut World) -> Outcome {
 ///
 /// Hint: find the first entry of the message that the log does not have. Cut the log there and
 /// append the rest, or do nothing if there is none. The removed entries no longer count as durable.
-fn an_append_replaces_only_what_conflicts(run: &mut World) -> Outcome {
+fn an_append_replaces_only_conflicting_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     // Base of the append, terms of its entries, and the log afterwards.
     let rows: [(Place, &[u64], &[u64]); 11] = [
@@ -159,7 +159,7 @@ fn an_append_replaces_only_what_conflicts(run: &mut World) -> Outcome {
 /// acknowledged, so they must stay.
 ///
 /// Hint: truncate at a *conflict*, never at the end of the message.
-fn a_late_short_append_takes_nothing_back(run: &mut World) -> Outcome {
+fn a_late_short_append_removes_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = follower(&lab, &[], 1, 0)?;
     let long = append(2, 1, 1, (0, 0), messages::entries(1, &[1, 1, 1, 1]));
@@ -192,7 +192,7 @@ fn a_late_short_append_takes_nothing_back(run: &mut World) -> Outcome {
 /// an old leader. If they were counted, the leader would commit entries that no majority has.
 ///
 /// Hint: the index is `m.index + m.entries.len()`, not the last index of the log.
-fn an_acknowledgement_names_what_is_known_to_agree(run: &mut World) -> Outcome {
+fn an_acknowledgement_names_the_last_entry_of_the_append(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (base, terms, expected) in [
         ((1, 1), &[][..], 1),
@@ -222,7 +222,7 @@ fn an_acknowledgement_names_what_is_known_to_agree(run: &mut World) -> Outcome {
 ///
 /// Hint: `Ready.committed_entries` contains the entries after the last one handed out, up to the
 /// commit index.
-fn a_follower_applies_what_its_leader_committed(run: &mut World) -> Outcome {
+fn a_follower_applies_committed_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (count, commit) in [(1, 1), (2, 2), (2, 1), (4, 3), (3, 0)] {
         let mut node = follower(&lab, &[], 1, 0)?;

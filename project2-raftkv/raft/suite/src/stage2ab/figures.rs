@@ -11,7 +11,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("figures.rs":
         any_follower_of_figure_7_is_brought_in_line,
         figure_8_an_old_entry_on_a_majority_is_not_committed,
-        figure_8_an_entry_of_the_own_term_protects_it,
+        figure_8_an_entry_of_the_current_term_commits_older_ones,
         a_leader_may_overwrite_newer_entries_that_were_never_committed,
     )
 }
@@ -114,7 +114,7 @@ fn figure_8_an_old_entry_on_a_majority_is_not_committed(run: &mut World) -> Outc
 ///
 /// Hint: the commit rule (section 5.4.2) is safe only together with the election restriction
 /// (section 5.4.1).
-fn figure_8_an_entry_of_the_own_term_protects_it(run: &mut World) -> Outcome {
+fn figure_8_an_entry_of_the_current_term_commits_older_ones(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.net(vec![
         Setup::new(1, 5).log(&[1, 2]).term(3),

@@ -11,9 +11,9 @@ use crate::world::{Lab, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("flow.rs":
-        one_proposal_always_finds_room,
+        a_single_proposal_is_always_accepted,
         an_append_carries_no_more_than_its_limit,
-        appends_under_way_are_limited,
+        inflight_appends_are_limited,
         proposals_beyond_the_limit_are_refused,
     )
 }
@@ -59,7 +59,7 @@ fn an_append_carries_no_more_than_its_limit(run: &mut World) -> Outcome {
 /// gets the other entries.
 ///
 /// Hint: store the last index of each append that you send, and remove it when it is acknowledged.
-fn appends_under_way_are_limited(run: &mut World) -> Outcome {
+fn inflight_appends_are_limited(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).with(|c| c.max_inflight_msgs = 4))?;
     let mut peers = ScriptedPeers::new(&[2, 3]);
@@ -150,7 +150,7 @@ fn proposals_beyond_the_limit_are_refused(run: &mut World) -> Outcome {
 ///
 /// Hint: refuse if other data is waiting, the proposal has data, and both together are *more* than
 /// the limit.
-fn one_proposal_always_finds_room(run: &mut World) -> Outcome {
+fn a_single_proposal_is_always_accepted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let limit = 1000;
     let rows: [(&[usize], bool); 5] = [

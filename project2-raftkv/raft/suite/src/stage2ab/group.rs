@@ -18,7 +18,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
         candidates_duel_until_the_better_log_wins,
         a_candidate_concedes_and_catches_up,
         an_old_leaders_append_changes_nothing,
-        a_heartbeat_commits_only_what_matches,
+        a_heartbeat_commits_only_matching_entries,
         a_deposed_leader_gives_up_its_tail,
         progress_follows_the_acknowledgements,
     )
@@ -254,7 +254,7 @@ fn an_old_leaders_append_changes_nothing(run: &mut World) -> Outcome {
 /// an append has replaced them, the deposed leader must not commit any of them.
 ///
 /// Hint: send each follower the smaller of its match index and the commit index.
-fn a_heartbeat_commits_only_what_matches(run: &mut World) -> Outcome {
+fn a_heartbeat_commits_only_matching_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (lost, made) in [(1, 1), (5, 3), (5, 10)] {
         let mut net = lab.group(3)?;

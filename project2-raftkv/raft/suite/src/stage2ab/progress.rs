@@ -12,17 +12,17 @@ use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("progress.rs":
-        match_never_falls,
-        an_answer_counts_for_what_it_names,
-        match_starts_from_nothing_in_each_leadership,
+        the_match_index_never_falls,
+        an_acknowledgement_counts_only_up_to_its_index,
+        a_new_leader_resets_every_match_index,
         an_answer_of_an_older_term_is_not_counted,
-        answers_of_strangers_are_not_counted,
-        an_append_tells_what_is_committed,
-        a_heartbeat_tells_each_what_it_can_believe,
+        answers_of_non_members_are_not_counted,
+        an_append_carries_the_commit_index,
+        a_heartbeat_caps_the_commit_index_at_the_match_index,
         late_refusals_do_no_harm,
         a_follower_far_behind_is_brought_in_line,
         a_long_conflict_is_skipped_in_few_steps,
-        a_refused_leader_skips_what_the_other_log_cannot_have,
+        a_refused_leader_skips_entries_that_cannot_match,
         an_unreachable_follower_is_served_again,
     )
 }
@@ -63,7 +63,7 @@ fn leader<'l>(lab: &'l Lab<'l>, size: u64, count: u64) -> Outcome<(Node<'l>, Scr
 /// Answers overtake each other. An older one that arrives later contains nothing new.
 ///
 /// Hint: keep the larger of `match` and the index in the answer.
-fn match_never_falls(run: &mut World) -> Outcome {
+fn the_match_index_never_falls(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 3, 5)?;
     expect_match(&mut node, 2, 5, "n2 acknowledged 5 entries")?;
@@ -84,7 +84,7 @@ fn match_never_falls(run: &mut World) -> Outcome {
 /// has.
 ///
 /// Hint: use the index in the answer.
-fn an_answer_counts_for_what_it_names(run: &mut World) -> Outcome {
+fn an_acknowledgement_counts_only_up_to_its_index(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 3, 2)?;
     for _ in 0..4 {
@@ -108,7 +108,7 @@ fn an_answer_counts_for_what_it_names(run: &mut World) -> Outcome {
 /// Entries that a follower acknowledged earlier may have been overwritten since.
 ///
 /// Hint: `reset` clears the progress of every member.
-fn match_starts_from_nothing_in_each_leadership(run: &mut World) -> Outcome {
+fn a_new_leader_resets_every_match_index(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab, 3, 5)?;
     node.tell(append(2, 1, 2, (5, 1), Vec::new()))?;
@@ -159,7 +159,7 @@ fn an_answer_of_an_older_term_is_not_counted(run: &mut World) -> Outcome {
 /// Learners and removed nodes may answer, too.
 ///
 /// Hint: look up the sender before you store anything.
-fn answers_of_strangers_are_not_counted(run: &mut World) -> Outcome {
+fn answers_of_non_members_are_not_counted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut peers = ScriptedPeers::new(&[2, 3, 4, 5, 6]);
     let mut node = lab.node(Setup::new(1, 5).learners(&[6]))?;
@@ -183,7 +183,7 @@ fn answers_of_strangers_are_not_counted(run: &mut World) -> Outcome {
 /// heartbeat.
 ///
 /// Hint: set `commit` in the message.
-fn an_append_tells_what_is_committed(run: &mut World) -> Outcome {
+fn an_append_carries_the_commit_index(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 3, 4)?;
     let why = "all its four entries are committed, and another one was proposed";
@@ -204,7 +204,7 @@ fn an_append_tells_what_is_committed(run: &mut World) -> Outcome {
 /// index, a follower may have entries of another leader.
 ///
 /// Hint: take the smaller of `committed` and the follower's match index.
-fn a_heartbeat_tells_each_what_it_can_believe(run: &mut World) -> Outcome {
+fn a_heartbeat_caps_the_commit_index_at_the_match_index(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 1]).term(1))?;
     node.campaign()?;
@@ -230,7 +230,7 @@ fn a_heartbeat_tells_each_what_it_can_believe(run: &mut World) -> Outcome {
 ///
 /// Hint: call `find_conflict_by_term` with the hint on the leader's own log. The next append starts
 /// after the result.
-fn a_refused_leader_skips_what_the_other_log_cannot_have(run: &mut World) -> Outcome {
+fn a_refused_leader_skips_entries_that_cannot_match(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let log = [1, 1, 1, 3, 3, 3, 5];
     for (hint, base) in

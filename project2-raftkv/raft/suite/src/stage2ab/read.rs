@@ -17,11 +17,11 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("read.rs":
         a_lone_node_reads_at_its_commit_index,
         a_read_waits_for_a_majority,
-        an_answer_from_before_the_question_confirms_nothing,
+        an_answer_to_an_earlier_heartbeat_confirms_no_read,
         answers_of_one_follower_count_once,
         a_read_needs_an_entry_of_the_leaders_own_term,
         a_deposed_leader_releases_no_read,
-        a_read_dies_with_the_leadership,
+        a_pending_read_is_dropped_when_leadership_ends,
         a_follower_asks_its_leader,
     )
 }
@@ -126,7 +126,7 @@ fn a_read_waits_for_a_majority(run: &mut World) -> Outcome {
 /// the time of the request.
 ///
 /// Hint: answers return the round of their heartbeat. It must be this read's round or a later one.
-fn an_answer_from_before_the_question_confirms_nothing(run: &mut World) -> Outcome {
+fn an_answer_to_an_earlier_heartbeat_confirms_no_read(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab, 3)?;
     let mut early = node.ticks(1)?;
@@ -251,7 +251,7 @@ fn a_deposed_leader_releases_no_read(run: &mut World) -> Outcome {
 /// Answers that are still on their way belong to the old term.
 ///
 /// Hint: drop pending reads whenever the role or the term changes.
-fn a_read_dies_with_the_leadership(run: &mut World) -> Outcome {
+fn a_pending_read_is_dropped_when_leadership_ends(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab, 3)?;
     let mut sent = ask(&mut node, b"read")?;

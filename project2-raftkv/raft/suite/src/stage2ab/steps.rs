@@ -13,11 +13,11 @@ use crate::world::{Lab, Node, Setup, World, expect};
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("steps.rs":
         a_late_append_is_not_refused,
-        an_append_of_what_is_there_changes_nothing,
-        entries_stand_in_the_log_before_they_are_written,
-        what_is_not_written_yet_is_replaced_all_the_same,
+        an_append_of_existing_entries_changes_nothing,
+        entries_are_in_the_log_before_they_are_written,
+        conflicting_entries_are_replaced_even_if_unwritten,
         a_leader_has_an_entry_of_its_own_at_once,
-        a_proposal_stands_in_the_log_at_once,
+        a_proposal_is_in_the_log_at_once,
         a_new_leader_sends_its_entry_to_all,
     )
 }
@@ -64,7 +64,7 @@ fn a_late_append_is_not_refused(run: &mut World) -> Outcome {
 /// entries, so they must stay.
 ///
 /// Hint: figure 2, AppendEntries 3: delete entries only from the first one that *conflicts*.
-fn an_append_of_what_is_there_changes_nothing(run: &mut World) -> Outcome {
+fn an_append_of_existing_entries_changes_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 1]).term(1))?;
     let m = append(2, 1, 1, (0, 0), entries(1, &[1, 1]));
@@ -87,7 +87,7 @@ fn an_append_of_what_is_there_changes_nothing(run: &mut World) -> Outcome {
 /// The next Ready hands them out to be written.
 ///
 /// Hint: put them into the unstable part of the log.
-fn entries_stand_in_the_log_before_they_are_written(run: &mut World) -> Outcome {
+fn entries_are_in_the_log_before_they_are_written(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [Row; 3] = [
         (&[], (0, 0), &[2, 2], (2, 2)),
@@ -114,7 +114,7 @@ fn entries_stand_in_the_log_before_they_are_written(run: &mut World) -> Outcome 
 ///
 /// Hint: the unstable part keeps its entries before the conflict. `base_term` is the term of the
 /// entry before `offset`.
-fn what_is_not_written_yet_is_replaced_all_the_same(run: &mut World) -> Outcome {
+fn conflicting_entries_are_replaced_even_if_unwritten(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     // The log on disk; base and terms of two appends, the first from term 2, the second from term
     // 3; the log afterwards.
@@ -157,7 +157,7 @@ fn a_leader_has_an_entry_of_its_own_at_once(run: &mut World) -> Outcome {
 /// A proposal is in the leader's log as soon as the leader has accepted it.
 ///
 /// Hint: `append_proposals` appends the entry and leaves the rest to the next Ready.
-fn a_proposal_stands_in_the_log_at_once(run: &mut World) -> Outcome {
+fn a_proposal_is_in_the_log_at_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1))?;
     only_say(&mut node, Input::Campaign)?;

@@ -9,12 +9,12 @@ use crate::world::chaos::{self, Plan};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("storm.rs":
-        replicas_agree_in_peace,
-        replicas_agree_over_a_network_that_loses_and_doubles,
+        replicas_agree_without_faults,
+        replicas_agree_over_an_unreliable_network,
         three_replicas_agree_in_a_storm,
         five_replicas_agree_in_a_storm,
-        replicas_agree_although_leaders_keep_falling,
-        reads_in_a_storm_never_see_the_past,
+        replicas_agree_although_leaders_keep_failing,
+        reads_in_a_storm_are_never_stale,
     )
 }
 
@@ -23,7 +23,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 ///
 /// Hint: if this test fails, first look for a smaller test of the same step. The monitors name the
 /// broken rule.
-fn replicas_agree_in_peace(run: &mut World) -> Outcome {
+fn replicas_agree_without_faults(run: &mut World) -> Outcome {
     chaos::run(run, Plan::calm(3, 200)).map(drop)
 }
 
@@ -34,7 +34,7 @@ fn replicas_agree_in_peace(run: &mut World) -> Outcome {
 ///
 /// Hint: what does your code do with a message that it has seen before, or that is older than the
 /// last one of its kind?
-fn replicas_agree_over_a_network_that_loses_and_doubles(run: &mut World) -> Outcome {
+fn replicas_agree_over_an_unreliable_network(run: &mut World) -> Outcome {
     chaos::run(run, Plan::lossy(3, 300)).map(drop)
 }
 
@@ -66,7 +66,7 @@ fn five_replicas_agree_in_a_storm(run: &mut World) -> Outcome {
 /// Figure 8 is such a case.
 ///
 /// Hint: section 5.4.2. Which entries may a leader commit by counting copies?
-fn replicas_agree_although_leaders_keep_falling(run: &mut World) -> Outcome {
+fn replicas_agree_although_leaders_keep_failing(run: &mut World) -> Outcome {
     let plan = Plan { faults: 12, proposals: 2, straggle: 8, ..Plan::stormy(5, 400) };
     chaos::run(run, plan).map(drop)
 }
@@ -80,6 +80,6 @@ fn replicas_agree_although_leaders_keep_falling(run: &mut World) -> Outcome {
 ///
 /// Hint: a leader releases a read only after a majority has confirmed it, later than the request.
 /// It must also have committed an entry of its own term.
-fn reads_in_a_storm_never_see_the_past(run: &mut World) -> Outcome {
+fn reads_in_a_storm_are_never_stale(run: &mut World) -> Outcome {
     chaos::run(run, Plan { reads: 3, ..Plan::stormy(3, 500) }).map(drop)
 }

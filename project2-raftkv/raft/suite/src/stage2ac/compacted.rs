@@ -13,9 +13,9 @@ use crate::world::{Lab, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("compacted.rs":
-        a_restart_goes_on_after_its_snapshot,
+        a_restart_resumes_after_its_snapshot,
         an_empty_log_still_knows_its_last_term,
-        a_late_append_from_before_the_cut_is_acknowledged,
+        a_late_append_of_compacted_entries_is_acknowledged,
         a_snapshot_of_an_older_term_is_ignored,
     )
 }
@@ -24,7 +24,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 /// A restarted node hands out the committed entries after its snapshot, and none before.
 ///
 /// Hint: the storage's `first_index` is the snapshot's index plus one.
-fn a_restart_goes_on_after_its_snapshot(run: &mut World) -> Outcome {
+fn a_restart_resumes_after_its_snapshot(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).snapshot(2, 1, b"x").log(&[1, 2, 2]).commit(4);
     let mut node = lab.node(setup)?;
@@ -85,7 +85,7 @@ fn an_empty_log_still_knows_its_last_term(run: &mut World) -> Outcome {
 /// reason to panic.
 ///
 /// Hint: answer if `m.index < committed`, before you look up any term.
-fn a_late_append_from_before_the_cut_is_acknowledged(run: &mut World) -> Outcome {
+fn a_late_append_of_compacted_entries_is_acknowledged(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).snapshot(8, 2, b"x").log(&[2, 2]).commit(9))?;
     node.settle()?;

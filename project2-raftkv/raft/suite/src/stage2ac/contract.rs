@@ -18,7 +18,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
         a_leader_counts_itself_only_when_it_is_durable,
         only_durable_entries_are_applied,
         a_commit_alone_needs_no_sync,
-        a_crash_before_the_write_forgets_all_of_it,
+        a_crash_discards_an_unwritten_ready,
     )
 }
 
@@ -271,7 +271,7 @@ fn a_commit_alone_needs_no_sync(run: &mut World) -> Outcome {
 /// None of the Ready's waiting messages has left, so no other node depends on the lost data.
 ///
 /// Hint: this is why messages wait.
-fn a_crash_before_the_write_forgets_all_of_it(run: &mut World) -> Outcome {
+fn a_crash_discards_an_unwritten_ready(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1]))?;
     node.deliver(&append(2, 1, 2, (1, 1), entries(2, &[2, 2])).into())?;

@@ -11,18 +11,18 @@ use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("inflight.rs":
-        what_comes_while_a_ready_is_stored_comes_with_the_next,
-        commits_that_come_while_a_ready_is_stored_come_with_the_next,
-        an_entry_that_is_replaced_while_it_is_stored_is_written_anew,
-        a_term_that_comes_while_a_ready_is_stored_comes_with_the_next,
+        entries_that_arrive_before_advance_are_in_the_next_ready,
+        commits_that_arrive_before_advance_are_in_the_next_ready,
+        an_entry_replaced_before_advance_is_written_again,
+        a_term_that_changes_before_advance_is_in_the_next_ready,
         a_ready_that_was_dropped_comes_again,
         entries_that_come_after_a_ready_come_with_the_next,
         commits_that_come_after_a_ready_come_with_the_next,
         a_confirmation_counts_for_its_own_ready,
-        a_write_that_was_overtaken_confirms_nothing,
+        a_finished_write_of_replaced_entries_confirms_nothing,
         several_readys_may_be_under_way,
         one_confirmation_covers_all_before_it,
-        a_follower_acknowledges_in_the_order_of_its_disk,
+        a_follower_acknowledges_entries_as_they_become_durable,
     )
 }
 
@@ -71,7 +71,7 @@ fn on_disk(node: &Node, terms: &[u64], why: &str) -> Outcome {
 /// never hands them out, and acknowledges entries that are not on its disk.
 ///
 /// Hint: `advance` marks only the contents of the Ready as stored, not the current state.
-fn what_comes_while_a_ready_is_stored_comes_with_the_next(run: &mut World) -> Outcome {
+fn entries_that_arrive_before_advance_are_in_the_next_ready(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 1)?;
     let mut expected = vec![1];
@@ -112,7 +112,7 @@ fn what_comes_while_a_ready_is_stored_comes_with_the_next(run: &mut World) -> Ou
 /// replicas, without any error.
 ///
 /// Hint: store in the Ready's record the last index that it handed out.
-fn commits_that_come_while_a_ready_is_stored_come_with_the_next(run: &mut World) -> Outcome {
+fn commits_that_arrive_before_advance_are_in_the_next_ready(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
     node.tell(append(2, 1, 1, (0, 0), entries(1, &[1; 6])))?;
@@ -145,7 +145,7 @@ fn commits_that_come_while_a_ready_is_stored_come_with_the_next(run: &mut World)
 /// writes the new ones.
 ///
 /// Hint: compare index *and* term of the Ready's last entry.
-fn an_entry_that_is_replaced_while_it_is_stored_is_written_anew(run: &mut World) -> Outcome {
+fn an_entry_replaced_before_advance_is_written_again(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1]))?;
     node.deliver(&append(2, 1, 2, (1, 1), entries(2, &[2, 2])).into())?;
@@ -164,7 +164,7 @@ fn an_entry_that_is_replaced_while_it_is_stored_is_written_anew(run: &mut World)
 /// It was not in the first Ready. No message may leave under it before it is durable.
 ///
 /// Hint: the driver knows the hard state of the Ready that it advanced, not the node's current one.
-fn a_term_that_comes_while_a_ready_is_stored_comes_with_the_next(run: &mut World) -> Outcome {
+fn a_term_that_changes_before_advance_is_in_the_next_ready(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
     node.deliver(&append(2, 1, 1, (0, 0), entries(1, &[1])).into())?;
@@ -335,7 +335,7 @@ fn nothing_to_apply(node: &mut Node, mut last: u64, why: &str) -> Outcome<u64> {
 /// acknowledges the new entry, which is gone after a crash.
 ///
 /// Hint: store the term of the last entry as well, and compare it.
-fn a_write_that_was_overtaken_confirms_nothing(run: &mut World) -> Outcome {
+fn a_finished_write_of_replaced_entries_confirms_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1]))?;
     node.deliver(&append(2, 1, 2, (1, 1), entries(2, &[2, 2])).into())?;
@@ -442,7 +442,7 @@ fn one_confirmation_covers_all_before_it(run: &mut World) -> Outcome {
 /// Each acknowledgement leaves when its own entries are durable, without waiting for later writes.
 ///
 /// Hint: waiting messages belong to the Ready in which they were handed out.
-fn a_follower_acknowledges_in_the_order_of_its_disk(run: &mut World) -> Outcome {
+fn a_follower_acknowledges_entries_as_they_become_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
     let mut numbers = Vec::new();

@@ -11,7 +11,7 @@ use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("start.rs":
         a_node_starts_and_commits_through_readys,
-        a_restart_hands_out_what_was_committed,
+        a_restart_hands_out_committed_entries,
         a_restart_hands_out_nothing_twice,
         a_ready_is_taken_once,
         an_idle_node_is_quiet,
@@ -63,7 +63,7 @@ fn a_node_starts_and_commits_through_readys(run: &mut World) -> Outcome {
 /// Its disk says which entries are committed. Later entries wait for a leader.
 ///
 /// Hint: the commit index is in the hard state, and the applied index in the configuration.
-fn a_restart_hands_out_what_was_committed(run: &mut World) -> Outcome {
+fn a_restart_hands_out_committed_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (log, commit) in [(&[1, 1][..], 1), (&[1, 1, 2], 3), (&[1, 1, 2], 0), (&[1, 2, 2, 2], 2)] {
         let mut node = lab.node(Setup::new(1, 3).log(log).commit(commit))?;

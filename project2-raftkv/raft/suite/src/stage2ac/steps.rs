@@ -11,7 +11,7 @@ use crate::world::{Lab, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("steps.rs":
-        who_has_nothing_to_do_has_no_ready,
+        a_newly_started_node_has_no_ready,
         an_answer_is_in_the_next_ready,
     )
 }
@@ -23,7 +23,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 /// any work.
 ///
 /// Hint: compare with the state that the driver already knows.
-fn who_has_nothing_to_do_has_no_ready(run: &mut World) -> Outcome {
+fn a_newly_started_node_has_no_ready(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for setup in [Setup::new(1, 3), Setup::new(1, 3).log(&[1, 2]).term(3).vote(2).applied(2)] {
         let mut node = lab.node(setup)?;

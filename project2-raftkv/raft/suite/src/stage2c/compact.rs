@@ -10,8 +10,8 @@ use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("compact.rs":
-        what_is_compacted_is_gone_and_the_rest_is_there,
-        a_follower_just_before_the_cut_gets_entries,
+        compaction_removes_only_entries_up_to_its_index,
+        a_follower_at_the_compaction_index_gets_entries,
     )
 }
 
@@ -31,7 +31,7 @@ fn compact(node: &mut Node, index: u64) -> Outcome {
 /// grows forever.
 ///
 /// Hint: entries that the storage holds durably need not stay in memory.
-fn what_is_compacted_is_gone_and_the_rest_is_there(run: &mut World) -> Outcome {
+fn compaction_removes_only_entries_up_to_its_index(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1))?;
     node.campaign()?;
@@ -76,7 +76,7 @@ fn what_is_compacted_is_gone_and_the_rest_is_there(run: &mut World) -> Outcome {
 /// the *term* of the last compacted entry.
 ///
 /// Hint: `term(first_index - 1)` is known.
-fn a_follower_just_before_the_cut_gets_entries(run: &mut World) -> Outcome {
+fn a_follower_at_the_compaction_index_gets_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).log(&[1, 1, 1, 2, 2]).commit(5);
     let mut peers = ScriptedPeers::like(&setup, &[2, 3]);

@@ -15,12 +15,12 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
         a_snapshot_replaces_entries_that_are_not_written_yet,
         an_old_snapshot_changes_nothing,
         an_ignored_snapshot_is_answered_with_the_commit_index,
-        a_snapshot_that_the_log_reaches_beyond_keeps_the_rest,
-        a_snapshot_tells_who_leads,
+        a_snapshot_that_matches_the_log_keeps_later_entries,
+        a_snapshot_identifies_the_leader,
         a_snapshot_brings_its_configuration,
         a_snapshot_is_durable_before_it_is_acknowledged,
         a_snapshot_that_arrives_twice_is_installed_once,
-        entries_go_on_after_a_snapshot,
+        replication_continues_after_a_snapshot,
         a_crash_before_the_snapshot_is_durable_forgets_it,
     )
 }
@@ -165,7 +165,7 @@ fn an_ignored_snapshot_is_answered_with_the_commit_index(run: &mut World) -> Out
 /// They may have been acknowledged.
 ///
 /// Hint: in this case, only the commit index moves.
-fn a_snapshot_that_the_log_reaches_beyond_keeps_the_rest(run: &mut World) -> Outcome {
+fn a_snapshot_that_matches_the_log_keeps_later_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 2, 2, 2]).applied(1))?;
     node.settle()?;
@@ -199,7 +199,7 @@ fn a_snapshot_that_the_log_reaches_beyond_keeps_the_rest(run: &mut World) -> Out
 /// The snapshot sets the term and the leader, and makes a candidate a follower.
 ///
 /// Hint: treat it like an append.
-fn a_snapshot_tells_who_leads(run: &mut World) -> Outcome {
+fn a_snapshot_identifies_the_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (campaigns, term) in [(0, 2), (2, 2), (1, 5)] {
         let mut node = lab.node(Setup::new(1, 3))?;
@@ -321,7 +321,7 @@ fn a_snapshot_that_arrives_twice_is_installed_once(run: &mut World) -> Outcome {
 /// The next append names index and term of the snapshot's last entry.
 ///
 /// Hint: the term at the snapshot's index must be known.
-fn entries_go_on_after_a_snapshot(run: &mut World) -> Outcome {
+fn replication_continues_after_a_snapshot(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 1]))?;
     node.tell(install(2, 1, 3, snapshot(11, 2, &[1, 2, 3], b"x")))?;

@@ -16,8 +16,8 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
         one_snapshot_at_a_time,
         a_lost_snapshot_is_sent_again,
         after_a_snapshot_entries_follow,
-        a_slow_node_is_brought_up_by_a_snapshot,
-        a_group_lives_on_while_a_snapshot_is_under_way,
+        a_slow_node_catches_up_with_a_snapshot,
+        a_group_keeps_committing_while_a_snapshot_is_in_flight,
     )
 }
 
@@ -255,7 +255,7 @@ fn after_a_snapshot_entries_follow(run: &mut World) -> Outcome {
 /// later entries.
 ///
 /// Hint: this test combines the tests above in one group.
-fn a_slow_node_is_brought_up_by_a_snapshot(run: &mut World) -> Outcome {
+fn a_slow_node_catches_up_with_a_snapshot(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(3)?;
     net.campaign(1)?;
@@ -289,7 +289,7 @@ fn a_slow_node_is_brought_up_by_a_snapshot(run: &mut World) -> Outcome {
 /// While a snapshot to one follower is lost again and again, the other nodes still commit entries.
 ///
 /// Hint: pause only the follower that waits for the snapshot.
-fn a_group_lives_on_while_a_snapshot_is_under_way(run: &mut World) -> Outcome {
+fn a_group_keeps_committing_while_a_snapshot_is_in_flight(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(3)?;
     net.campaign(1)?;

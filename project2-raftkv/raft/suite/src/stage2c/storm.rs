@@ -9,7 +9,7 @@ use crate::world::chaos::{self, Plan};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("storm.rs":
-        snapshots_over_a_network_that_loses_and_doubles,
+        snapshots_over_an_unreliable_network,
         snapshots_in_a_storm,
     )
 }
@@ -25,7 +25,7 @@ fn compacting(plan: Plan) -> Plan {
 /// A follower that needs compacted entries gets a snapshot, and then continues with entries.
 ///
 /// Hint: a snapshot may arrive late, when the log is already longer, or twice.
-fn snapshots_over_a_network_that_loses_and_doubles(run: &mut World) -> Outcome {
+fn snapshots_over_an_unreliable_network(run: &mut World) -> Outcome {
     chaos::run(run, compacting(Plan { loss: 25, ..Plan::lossy(3, 300) })).map(drop)
 }
 

@@ -13,7 +13,7 @@ use crate::world::{Lab, ScriptedPeers, Setup, World, expect};
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("check_quorum.rs":
         a_leader_without_a_quorum_steps_down,
-        a_leader_with_a_quorum_leads_on,
+        a_leader_with_a_quorum_stays_leader,
         a_follower_in_touch_with_its_leader_ignores_candidates,
         a_follower_without_a_leader_listens_to_candidates,
         a_node_with_a_higher_term_is_not_stuck,
@@ -52,7 +52,7 @@ fn a_leader_without_a_quorum_steps_down(run: &mut World) -> Outcome {
 /// It may be a different majority each time.
 ///
 /// Hint: an answer of any kind counts.
-fn a_leader_with_a_quorum_leads_on(run: &mut World) -> Outcome {
+fn a_leader_with_a_quorum_stays_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut peers = ScriptedPeers::new(&[2, 3, 4, 5]);
     let mut node = lab.node(with_check_quorum(Setup::new(1, 5)))?;

@@ -11,7 +11,7 @@ use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("lease.rs":
-        a_lease_read_needs_no_round,
+        a_lease_read_needs_no_messages,
         a_lease_needs_an_entry_of_the_leaders_own_term,
         a_lease_ends_without_a_quorum,
         a_lease_is_shorter_than_an_election_timeout,
@@ -40,7 +40,7 @@ fn ask(node: &mut Node, context: &[u8]) -> Outcome<Option<u64>> {
 /// Under a lease, a read is released at once, at the commit index, without any message.
 ///
 /// Hint: the lease starts when the heartbeat that a majority has answered was *sent*.
-fn a_lease_read_needs_no_round(run: &mut World) -> Outcome {
+fn a_lease_read_needs_no_messages(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut peers = ScriptedPeers::new(&[2, 3]);
     let mut node = awake(&lab, Setup::new(1, 3))?;

@@ -13,11 +13,11 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("pre_vote.rs":
         a_pre_candidate_changes_no_term,
         a_majority_of_pre_votes_starts_the_election,
-        a_pre_vote_binds_nobody,
-        a_pre_vote_is_refused_to_a_log_behind,
-        a_pre_vote_in_ones_own_term_follows_the_vote,
-        a_majority_of_refusals_ends_the_question,
-        a_late_answer_is_no_vote,
+        granting_a_pre_vote_changes_neither_term_nor_vote,
+        a_pre_vote_is_refused_for_an_outdated_log,
+        a_pre_vote_for_the_current_term_respects_the_vote,
+        a_majority_of_refusals_ends_the_pre_vote,
+        a_late_pre_vote_answer_is_not_a_vote,
         a_pre_candidate_yields_to_a_leader,
         a_node_that_returns_does_not_depose_the_leader,
         a_group_with_pre_vote_elects_a_leader,
@@ -109,7 +109,7 @@ fn a_majority_of_pre_votes_starts_the_election(run: &mut World) -> Outcome {
 /// It does not restart its election timer either.
 ///
 /// Hint: a pre-vote changes nothing on the voter.
-fn a_pre_vote_binds_nobody(run: &mut World) -> Outcome {
+fn granting_a_pre_vote_changes_neither_term_nor_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(with_pre_vote(Setup::new(1, 5).log(&[1]).term(2)))?;
     for candidate in [2, 3, 4, 2] {
@@ -141,7 +141,7 @@ fn a_pre_vote_binds_nobody(run: &mut World) -> Outcome {
 /// A pre-vote is granted only to a node whose log is up to date, like a vote (section 5.4.1).
 ///
 /// Hint: use one function for both.
-fn a_pre_vote_is_refused_to_a_log_behind(run: &mut World) -> Outcome {
+fn a_pre_vote_is_refused_for_an_outdated_log(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (last, expected) in
         [((1, 1), false), ((9, 1), false), ((1, 2), false), ((2, 2), true), ((1, 3), true)]
@@ -179,7 +179,7 @@ fn a_pre_vote_is_refused_to_a_log_behind(run: &mut World) -> Outcome {
 ///
 /// Hint: grant it if the voter has already voted for that node, or if the voter has not voted and
 /// knows no leader.
-fn a_pre_vote_in_ones_own_term_follows_the_vote(run: &mut World) -> Outcome {
+fn a_pre_vote_for_the_current_term_respects_the_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (voted, leader, expected) in
         [(2, 0, true), (3, 0, false), (0, 0, true), (0, 3, false), (2, 3, true)]
@@ -215,7 +215,7 @@ fn a_pre_vote_in_ones_own_term_follows_the_vote(run: &mut World) -> Outcome {
 /// A pre-candidate becomes a follower in its own term when a majority has refused it.
 ///
 /// Hint: count the refusals, too.
-fn a_majority_of_refusals_ends_the_question(run: &mut World) -> Outcome {
+fn a_majority_of_refusals_ends_the_pre_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(with_pre_vote(Setup::new(1, 5).log(&[1]).term(2)))?;
     node.campaign()?;
@@ -234,7 +234,7 @@ fn a_majority_of_refusals_ends_the_question(run: &mut World) -> Outcome {
 /// still vote for another candidate.
 ///
 /// Hint: in which role does which kind of answer count?
-fn a_late_answer_is_no_vote(run: &mut World) -> Outcome {
+fn a_late_pre_vote_answer_is_not_a_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(with_pre_vote(Setup::new(1, 5).log(&[1]).term(2)))?;
     node.campaign()?;

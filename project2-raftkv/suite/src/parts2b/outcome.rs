@@ -9,10 +9,10 @@ use crate::parts::messages::{append, header, kind, mark, propose, put, vote};
 use crate::parts::protocol::{ClientAnswer, Header, Input, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
-    sim::tests!("fate.rs":
+    sim::tests!("outcome.rs":
         a_write_is_answered_when_it_is_applied,
         each_write_gets_its_own_answer,
-        a_write_that_lost_its_place_is_stale,
+        a_write_whose_entry_was_replaced_is_stale,
         two_terms_at_one_index_are_told_apart,
         a_write_that_is_undecided_waits,
     )
@@ -104,7 +104,7 @@ fn each_write_gets_its_own_answer(run: &mut Tester<'_>) -> Outcome {
 /// not happened and never will. `StaleCommand` is definite, so the client may try again.
 ///
 /// Hint: compare the terms at the same index.
-fn a_write_that_lost_its_place_is_stale(run: &mut Tester<'_>) -> Outcome {
+fn a_write_whose_entry_was_replaced_is_stale(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     for number in 1..=2 {
         bench.taken(propose(number, header(), "k", "old"))?.ok();
