@@ -66,12 +66,13 @@ pub(super) fn twice(txn: &Txn, key: &[u8], element: &[u8], seen: &[&[u8]]) -> Vi
 }
 
 pub(super) fn from_nowhere(txn: &Txn, key: &[u8], element: &[u8], seen: &[&[u8]]) -> Violation {
-    let nobody = format!("no transaction ever appended {} to {}", plain(element), plain(key));
+    let never_appended =
+        format!("no transaction ever appended {} to {}", plain(element), plain(key));
     broke(
         "a transaction read a value that no transaction has written",
         &[txn],
         told(txn, key, seen),
-        nobody,
+        never_appended,
     )
 }
 

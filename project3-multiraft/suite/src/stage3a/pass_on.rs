@@ -8,7 +8,7 @@ use raft_suite::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use super::scene::{expect_open, expect_works, leader, led_group, wish};
+use super::scene::{expect_open, expect_works, leader, led_group, transfer_request};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("pass_on.rs":
@@ -52,18 +52,18 @@ fn a_forwarded_transfer_request_is_granted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for to in [1, 0] {
         let (mut node, _) = leader(&lab, &[2, 3])?;
-        let sent = node.tell(wish(3, to, 1))?;
+        let sent = node.tell(transfer_request(3, to, 1))?;
         let why = "n1 leads term 1, n3 has the whole log, and a request to hand over to n3 came by \
              message";
         let m = expect::one(&sent, MessageType::MsgTimeoutNow, why)?;
         expect::that(m.to == 3, "the wrong node is told to campaign", why, notation::message(m))?;
     }
     let mut node = lab.node(Setup::new(1, 3).term(1))?;
-    let sent = node.tell(wish(3, 1, 1))?;
+    let sent = node.tell(transfer_request(3, 1, 1))?;
     let why = "n1 knows no leader of term 1, and a request to hand over to n3 came by message";
     expect::none(&sent, MessageType::MsgTransferLeader, why)?;
     let (mut node, _) = leader(&lab, &[2, 3])?;
-    let sent = node.tell(wish(9, 1, 1))?;
+    let sent = node.tell(transfer_request(9, 1, 1))?;
     let why = "n1 leads {n1 n2 n3}, and a request to hand over to n9 came by message";
     expect::none(&sent, MessageType::MsgTimeoutNow, why)?;
     expect_open(&mut node, why)
@@ -79,7 +79,7 @@ fn a_transfer_request_of_another_term_is_ignored(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).log(&[1, 1, 4]).applied(3);
     let (mut node, _) = super::scene::lead(&lab, setup, &[2, 3])?;
-    let sent = node.tell(wish(3, 1, 4))?;
+    let sent = node.tell(transfer_request(3, 1, 4))?;
     let why = "n1 leads term 5; the request to hand over to n3 is of term 4";
     expect::none(&sent, MessageType::MsgTimeoutNow, why)?;
     expect_open(&mut node, why)

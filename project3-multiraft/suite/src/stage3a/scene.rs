@@ -128,7 +128,7 @@ pub fn timeout_now(from: u64, to: u64, term: u64) -> Message {
 }
 
 /// Returns a MsgTransferLeader, which asks `to` to hand over to `transferee`.
-pub fn wish(transferee: u64, to: u64, term: u64) -> Message {
+pub fn transfer_request(transferee: u64, to: u64, term: u64) -> Message {
     message(MessageType::MsgTransferLeader, transferee, to, term)
 }
 

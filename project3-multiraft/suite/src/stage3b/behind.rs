@@ -9,7 +9,7 @@ use sim::harness::{Run, Test};
 use sim::world::World;
 
 use super::config::StoreConfig;
-use super::pd::Wish;
+use super::pd::Goal;
 use super::test_cluster::{REGION, TestCluster, broke};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
@@ -42,7 +42,7 @@ fn a_store_that_lags_behind_a_split_still_votes(run: &mut Run<'_, Cluster>) -> O
     // One follower commits the split with the leader and crashes. The other gets a request for its
     // vote before it has the split.
     let apart = cluster.world.fault(Fault::Isolate(Who::Node(late)), None)?;
-    cluster.wish(b"", Wish::Split(b"k".to_vec()));
+    cluster.add_goal(b"", Goal::Split(b"k".to_vec()));
     let split = |world: &World<'_, '_>| world.monitors().regions().len() > 1;
     if !cluster.world.run_until(10 * SECOND, split)? {
         return broke("a region was not split", "the scheduler ordered it", "ten seconds passed");
@@ -81,7 +81,7 @@ fn a_peer_without_data_votes_before_its_split(run: &mut Run<'_, Cluster>) -> Out
     let others: Vec<u64> = (1..=3).filter(|node| *node != leader).collect();
     let (late, down) = (others[0], others[1]);
     let apart = cluster.world.fault(Fault::Isolate(Who::Node(late)), None)?;
-    cluster.wish(b"", Wish::Split(b"k".to_vec()));
+    cluster.add_goal(b"", Goal::Split(b"k".to_vec()));
     cluster.world.run_until(10 * SECOND, |world| world.monitors().regions().len() > 1)?;
     let dead = cluster.world.fault(Fault::Crash(Who::Node(down), Cut::Power), None)?;
     let slow = cluster.world.fault(Fault::SlowDisk(Who::Node(late), 1_000), None)?;
@@ -124,7 +124,7 @@ fn a_snapshot_waits_until_its_range_is_free(run: &mut Run<'_, Cluster>) -> Outco
     cluster.put(b"x", b"0")?;
     let late = leader % 3 + 1;
     let away = cluster.world.fault(Fault::Isolate(Who::Node(late)), None)?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     for round in 1..10u8 {
         cluster.put(b"a", &[b'0' + round])?;
         cluster.put(b"x", &[b'0' + round])?;
@@ -155,10 +155,10 @@ fn a_late_split_does_not_create_a_removed_peer(run: &mut Run<'_, Cluster>) -> Ou
     cluster.put(b"a", b"1")?;
     let late = leader % 3 + 1;
     let away = cluster.world.fault(Fault::Isolate(Who::Node(late)), None)?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     cluster.led(b"a")?;
-    cluster.make(b"a", Wish::Remove(late))?;
-    cluster.make(b"a", Wish::Add(4))?;
+    cluster.make(b"a", Goal::Remove(late))?;
+    cluster.make(b"a", Goal::Add(4))?;
     cluster.put(b"a", b"2")?;
     let new = cluster.region(b"a").id;
     cluster.world.heal(away)?;
@@ -185,13 +185,13 @@ fn the_halves_of_a_split_are_independent(run: &mut Run<'_, Cluster>) -> Outcome 
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
     cluster.put(b"x", b"1")?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     cluster.led(b"a")?;
-    cluster.make(b"a", Wish::Add(4))?;
-    cluster.make(b"a", Wish::Lead(4))?;
-    cluster.make(b"x", Wish::Lead(1))?;
-    cluster.make(b"a", Wish::Remove(1))?;
-    cluster.make(b"a", Wish::Split(b"c".to_vec()))?;
+    cluster.make(b"a", Goal::Add(4))?;
+    cluster.make(b"a", Goal::Lead(4))?;
+    cluster.make(b"x", Goal::Lead(1))?;
+    cluster.make(b"a", Goal::Remove(1))?;
+    cluster.make(b"a", Goal::Split(b"c".to_vec()))?;
     for key in [b"a", b"e", b"x"] {
         cluster.put(key, b"2")?;
     }
@@ -208,13 +208,13 @@ fn a_half_that_left_a_store_can_come_back(run: &mut Run<'_, Cluster>) -> Outcome
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     cluster.led(b"a")?;
-    cluster.make(b"a", Wish::Lead(1))?;
+    cluster.make(b"a", Goal::Lead(1))?;
     let new = cluster.region(b"a").id;
-    cluster.make(b"a", Wish::Remove(3))?;
+    cluster.make(b"a", Goal::Remove(3))?;
     cluster.world.run_until(5 * SECOND, |world| world.view(3, new).is_none())?;
-    cluster.make(b"a", Wish::Add(3))?;
+    cluster.make(b"a", Goal::Add(3))?;
     let there = |world: &World<'_, '_>| world.view(3, new).is_some_and(|view| view.applied > 0);
     if !cluster.world.run_until(10 * SECOND, there)? {
         return broke(
@@ -239,17 +239,17 @@ fn a_half_that_left_a_store_can_come_back(run: &mut Run<'_, Cluster>) -> Outcome
 fn a_split_and_a_change_overtake_a_snapshot(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { part_bytes: 64, snapshot_patience: 100, ..StoreConfig::new(5, 3) };
     let mut cluster = TestCluster::new(run, &config)?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     for key in [b"a", b"b", b"x", b"y"] {
         cluster.put(key, &[b'1'; 60])?;
     }
     let slow = cluster.world.fault(Fault::SlowLink(1, 4, 2 * SECOND), None)?;
-    cluster.make(b"", Wish::Add(4))?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Add(4))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     cluster.led(b"a")?;
     let new = cluster.region(b"a").id;
-    cluster.make(b"a", Wish::Remove(4))?;
-    cluster.make(b"a", Wish::Add(5))?;
+    cluster.make(b"a", Goal::Remove(4))?;
+    cluster.make(b"a", Goal::Add(5))?;
     cluster.put(b"a", b"2")?;
     cluster.world.heal(slow)?;
     let settled = |world: &World<'_, '_>| {
@@ -290,11 +290,11 @@ fn a_split_and_a_change_overtake_a_snapshot(run: &mut Run<'_, Cluster>) -> Outco
 /// it was only told of?
 fn a_tombstone_without_the_member_list_reports_no_removal(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 3))?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     cluster.put(b"a", b"1")?;
     let apart = |groups: &[&[u64]]| Fault::Partition(groups.iter().map(|g| g.to_vec()).collect());
     let away = cluster.world.fault(apart(&[&[1, 2, 4], &[3]]), None)?;
-    cluster.make(b"", Wish::AddLearner(4))?;
+    cluster.make(b"", Goal::AddLearner(4))?;
     let learns = |world: &World<'_, '_>| {
         world.view(4, REGION).is_some_and(|view| view.range.is_some() && view.applied > 0)
     };
@@ -304,7 +304,7 @@ fn a_tombstone_without_the_member_list_reports_no_removal(run: &mut Run<'_, Clus
     }
     let alone = cluster.world.fault(apart(&[&[1, 2], &[3], &[4]]), None)?;
     cluster.world.heal(away)?;
-    cluster.make(b"", Wish::Remove(3))?;
+    cluster.make(b"", Goal::Remove(3))?;
     let back = cluster.world.fault(apart(&[&[1, 2, 3], &[4]]), None)?;
     cluster.world.heal(alone)?;
     if !cluster.world.run_until(20 * SECOND, |world| world.view(3, REGION).is_none())? {

@@ -37,7 +37,7 @@ fn with(pd: Pd) -> Box<dyn Dialect> {
 const RESTLESS: Unrest =
     Unrest { stores: 4, percent: 25, splits: true, members: true, until: 8 * SECOND };
 
-/// Returns clients with a scheduler that has no wishes.
+/// Returns clients with a scheduler that has no goals.
 pub fn quiet() -> Box<dyn Dialect> {
     with(Pd::new())
 }

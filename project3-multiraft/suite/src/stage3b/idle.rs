@@ -8,7 +8,7 @@ use sim::failure::Outcome;
 use sim::harness::{Run, Test};
 
 use super::config::StoreConfig;
-use super::pd::Wish;
+use super::pd::Goal;
 use super::test_cluster::{REGION, TestCluster, broke};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
@@ -26,7 +26,7 @@ fn asleep<'w, 'a>(run: &'w mut Run<'a, Cluster>) -> Outcome<TestCluster<'w, 'a>>
     let mut cluster = TestCluster::new(run, &config)?;
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     cluster.put(b"x", b"1")?;
     cluster.world.run_for(5 * SECOND)?;
     Ok(cluster)
@@ -106,7 +106,7 @@ fn a_region_waits_for_its_slowest_member(run: &mut Run<'_, Cluster>) -> Outcome 
     let mut setup = config.setup();
     setup.times.apply = (100 * MS, 120 * MS);
     let mut cluster = TestCluster::with(run, setup)?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     cluster.put(b"a", b"1")?;
     // A commit of the data takes ten seconds on this store.
     let slow = cluster.world.fault(Fault::SlowDisk(Who::Node(3), 100), None)?;

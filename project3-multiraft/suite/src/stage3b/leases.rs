@@ -17,7 +17,7 @@ use sim::scenario::Scenario;
 
 use super::chaos::restless;
 use super::config::StoreConfig;
-use super::pd::Wish;
+use super::pd::Goal;
 use super::test_cluster::{REGION, TestCluster, broke, epoch};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
@@ -165,7 +165,7 @@ fn a_split_ends_the_lease(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.put(b"x", b"1")?;
     let leader = cluster.settle()?;
     let (_, before) = cluster.epoch(REGION);
-    cluster.wish(b"", Wish::Split(b"k".to_vec()));
+    cluster.add_goal(b"", Goal::Split(b"k".to_vec()));
     let split = cluster.world.run_until(10 * SECOND, |world| {
         world.view(leader, REGION).is_some_and(|view| view.epoch.1 > before)
     })?;
@@ -208,7 +208,7 @@ fn the_right_half_has_a_leader_at_once_with_leases(run: &mut Run<'_, Cluster>) -
     cluster.world.run_for(2 * SECOND)?;
     let leader = cluster.settle()?;
     let (_, before) = cluster.epoch(REGION);
-    cluster.wish(b"", Wish::Split(b"k".to_vec()));
+    cluster.add_goal(b"", Goal::Split(b"k".to_vec()));
     cluster.world.run_until(10 * SECOND, |world| {
         world.view(leader, REGION).is_some_and(|view| view.epoch.1 > before)
     })?;

@@ -11,7 +11,7 @@ use sim::history::Op;
 use sim::world::World;
 
 use super::config::StoreConfig;
-use super::pd::Wish;
+use super::pd::Goal;
 use super::test_cluster::{REGION, TestCluster, broke};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
@@ -80,10 +80,10 @@ fn a_late_snapshot_does_not_overlap_a_neighbour(run: &mut Run<'_, Cluster>) -> O
     let mut setup = config.setup();
     setup.times.region = (300 * MS, 310 * MS);
     let mut cluster = TestCluster::with(run, setup)?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     cluster.put(b"a", b"1")?;
     cluster.put(b"x", b"1")?;
-    cluster.wish(b"", Wish::Add(4));
+    cluster.add_goal(b"", Goal::Add(4));
     cluster.world.run_until(10 * SECOND, |world| peer(world, 4, REGION).is_some())?;
     // The leader has built the snapshot and is reading it. From now on, its messages need five
     // seconds.
@@ -92,9 +92,9 @@ fn a_late_snapshot_does_not_overlap_a_neighbour(run: &mut Run<'_, Cluster>) -> O
     cluster.world.run_for(400 * MS)?;
     // An installation takes six seconds on this store.
     let slow = cluster.world.fault(Fault::SlowDisk(Who::Node(4), 20), None)?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     cluster.led(b"a")?;
-    cluster.make(b"a", Wish::Lead(2))?;
+    cluster.make(b"a", Goal::Lead(2))?;
     cluster.put(b"a", b"2")?;
     filled(&mut cluster, b"a", 4)?;
     cluster.world.heal(late)?;
@@ -121,12 +121,12 @@ fn a_snapshot_waits_for_no_other_range(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
     cluster.put(b"x", b"1")?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     cluster.led(b"a")?;
     cluster.led(b"x")?;
     let slow = cluster.world.fault(Fault::SlowDisk(Who::Node(4), 20), None)?;
-    cluster.wish(b"a", Wish::Add(4));
-    cluster.wish(b"x", Wish::Add(4));
+    cluster.add_goal(b"a", Goal::Add(4));
+    cluster.add_goal(b"x", Goal::Add(4));
     let regions = [cluster.region(b"a").id, cluster.region(b"x").id];
     let there = |world: &World<'_, '_>| {
         regions.iter().all(|&region| world.view(4, region).is_some_and(|view| view.range.is_some()))
@@ -161,9 +161,9 @@ fn destroying_a_peer_waits_for_its_snapshot_installation(run: &mut Run<'_, Clust
     let mut setup = config.setup();
     setup.times.region = (50 * MS, 60 * MS);
     let mut cluster = TestCluster::with(run, setup)?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     cluster.put(b"a", b"1")?;
-    cluster.wish(b"", Wish::Add(4));
+    cluster.add_goal(b"", Goal::Add(4));
     cluster.world.run_until(10 * SECOND, |world| peer(world, 4, REGION).is_some())?;
     // On this store, an installation or the destruction of a peer takes three seconds. The snapshot
     // arrives at once.
@@ -174,8 +174,8 @@ fn destroying_a_peer_waits_for_its_snapshot_installation(run: &mut Run<'_, Clust
     // The store can receive but not send. So the next peer gets no snapshot that would hide a
     // mistake.
     let mute = cluster.world.fault(Fault::Half(Who::Node(4), true), None)?;
-    cluster.make(b"", Wish::Remove(4))?;
-    cluster.make(b"", Wish::Add(4))?;
+    cluster.make(b"", Goal::Remove(4))?;
+    cluster.make(b"", Goal::Add(4))?;
     let new = wanted(&cluster, b"", 4);
     cluster.world.run_for(8 * SECOND)?;
     cluster.world.heal(slow)?;
@@ -210,7 +210,7 @@ fn destroying_a_peer_waits_for_its_split(run: &mut Run<'_, Cluster>) -> Outcome 
     let mut setup = StoreConfig::new(3, 3).setup();
     setup.times.apply = (100 * MS, 120 * MS);
     let mut cluster = TestCluster::with(run, setup)?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     cluster.put(b"a", b"1")?;
     cluster.put(b"x", b"1")?;
     cluster.world.run_for(SECOND)?;
@@ -218,10 +218,10 @@ fn destroying_a_peer_waits_for_its_split(run: &mut Run<'_, Cluster>) -> Outcome 
     // no snapshot replaces what it loses.
     let slow = cluster.world.fault(Fault::SlowDisk(Who::Node(3), 50), None)?;
     let mute = cluster.world.fault(Fault::Half(Who::Node(3), true), None)?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     cluster.led(b"a")?;
-    cluster.make(b"x", Wish::Remove(3))?;
-    cluster.make(b"x", Wish::Add(3))?;
+    cluster.make(b"x", Goal::Remove(3))?;
+    cluster.make(b"x", Goal::Add(3))?;
     cluster.world.run_for(SECOND)?;
     cluster.world.heal(slow)?;
     cluster.world.run_for(12 * SECOND)?;
@@ -230,7 +230,7 @@ fn destroying_a_peer_waits_for_its_split(run: &mut Run<'_, Cluster>) -> Outcome 
     cluster.world.heal(mute)?;
     filled(&mut cluster, b"x", 3)?;
     filled(&mut cluster, b"a", 3)?;
-    cluster.make(b"a", Wish::Lead(3))?;
+    cluster.make(b"a", Goal::Lead(3))?;
     cluster.expect(b"a", Some(b"1"))?;
     cluster.expect(b"x", Some(b"1"))?;
     cluster.finish()
@@ -250,21 +250,21 @@ fn a_region_job_waits_until_its_data_is_durable(run: &mut Run<'_, Cluster>) -> O
     setup.times.apply = (100 * MS, 200 * MS);
     setup.times.region = (100, MS);
     let mut cluster = TestCluster::with(run, setup)?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     cluster.put(b"a", b"1")?;
     for nth in 1..=6 {
         // The log of n3 does not contain the removal. Other members report it, and then n3 writes
         // its first tombstone for the region.
         let away = cluster.world.fault(Fault::Isolate(Who::Node(3)), None)?;
-        cluster.make(b"", Wish::Remove(3))?;
+        cluster.make(b"", Goal::Remove(3))?;
         let crash = Fault::CrashAt(Who::Node(3), Point::AfterSync, nth, Cut::Power);
         cluster.world.fault(crash, Some(SECOND / 2))?;
         cluster.world.heal(away)?;
         gone(&mut cluster, 3, "its power was cut meanwhile")?;
-        cluster.make(b"", Wish::Add(3))?;
+        cluster.make(b"", Goal::Add(3))?;
         filled(&mut cluster, b"", 3)?;
     }
-    cluster.make(b"", Wish::Lead(3))?;
+    cluster.make(b"", Goal::Lead(3))?;
     cluster.expect(b"a", Some(b"1"))?;
     cluster.finish()
 }
@@ -283,11 +283,11 @@ fn a_new_peer_inherits_no_vote_from_a_destroyed_one(run: &mut Run<'_, Cluster>) 
     setup.times.log_write = (20 * MS, 30 * MS);
     setup.times.region = (100, MS);
     let mut cluster = TestCluster::with(run, setup)?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     cluster.put(b"a", b"1")?;
     for _ in 0..4 {
         let away = cluster.world.fault(Fault::Isolate(Who::Node(3)), None)?;
-        cluster.make(b"", Wish::Remove(3))?;
+        cluster.make(b"", Goal::Remove(3))?;
         cluster.world.run_for(2 * SECOND)?;
         cluster.world.heal(away)?;
         gone(&mut cluster, 3, "it hears the others again")?;
@@ -297,7 +297,7 @@ fn a_new_peer_inherits_no_vote_from_a_destroyed_one(run: &mut Run<'_, Cluster>) 
         let term =
             |cluster: &TestCluster<'_, '_>| cluster.view(1, REGION).map_or(0, |view| view.term);
         let before = term(&cluster);
-        cluster.make(b"", Wish::Add(3))?;
+        cluster.make(b"", Goal::Add(3))?;
         filled(&mut cluster, b"", 3)?;
         let after = term(&cluster);
         if after > before {
@@ -314,7 +314,7 @@ fn a_new_peer_inherits_no_vote_from_a_destroyed_one(run: &mut Run<'_, Cluster>) 
             );
         }
     }
-    cluster.make(b"", Wish::Lead(3))?;
+    cluster.make(b"", Goal::Lead(3))?;
     cluster.expect(b"a", Some(b"1"))?;
     cluster.finish()
 }
@@ -333,16 +333,16 @@ fn destroying_a_parent_keeps_the_data_of_its_child(run: &mut Run<'_, Cluster>) -
     setup.times.log_write = (1_500, 2_000);
     (setup.times.apply, setup.times.region) = ((1, 10), (1, 10));
     let mut cluster = TestCluster::with(run, setup)?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     cluster.put(b"a", b"1")?;
     cluster.put(b"x", b"1")?;
     // Only this store's disk is slow, otherwise the others could not elect a leader in time. Its
     // log takes 150 to 200 ms, and everything else up to 1 ms.
     let slow = cluster.world.fault(Fault::SlowDisk(Who::Node(3), 100), None)?;
     let away = cluster.world.fault(Fault::Isolate(Who::Node(3)), None)?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     cluster.led(b"a")?;
-    cluster.make(b"x", Wish::Remove(3))?;
+    cluster.make(b"x", Goal::Remove(3))?;
     // The leader of the new region is down, and the remaining member needs the vote of the store
     // that was cut off.
     let down = cluster.world.fault(Fault::Crash(Who::Node(1), Cut::Power), None)?;
@@ -352,7 +352,7 @@ fn destroying_a_parent_keeps_the_data_of_its_child(run: &mut Run<'_, Cluster>) -
     cluster.expect(b"a", Some(b"1"))?;
     cluster.world.heal(slow)?;
     cluster.world.heal(down)?;
-    cluster.make(b"a", Wish::Lead(3))?;
+    cluster.make(b"a", Goal::Lead(3))?;
     cluster.expect(b"a", Some(b"1"))?;
     cluster.finish()
 }
@@ -370,10 +370,10 @@ fn a_write_refused_after_a_change_never_takes_effect(run: &mut Run<'_, Cluster>)
     let mut setup = StoreConfig { gc_entries: 8, ..StoreConfig::new(4, 3) }.setup();
     setup.times.apply = (20 * MS, 40 * MS);
     let mut cluster = TestCluster::with(run, setup)?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     let mut keys = Vec::new();
-    for wish in [Wish::Add(4), Wish::Remove(4), Wish::Add(4), Wish::Remove(4)] {
-        cluster.wish(b"", wish);
+    for goal in [Goal::Add(4), Goal::Remove(4), Goal::Add(4), Goal::Remove(4)] {
+        cluster.add_goal(b"", goal);
         for _ in 0..150 {
             let client = 10 + keys.len() as u64;
             let key = format!("k{client}").into_bytes();

@@ -6,7 +6,7 @@ use sim::cluster::faults::{Cut, Fault, Who};
 use sim::cluster::setup::SECOND;
 use sim::failure::Outcome;
 
-use super::pd::Wish;
+use super::pd::Goal;
 use super::test_cluster::{REGION, TestCluster, broke};
 
 pub(super) fn learner(id: u64, store_id: u64) -> Peer {
@@ -56,10 +56,10 @@ pub(super) fn is_not_recreated(
     cut: Option<Cut>,
     fact: &str,
 ) -> Outcome {
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     cluster.put(b"a", b"1")?;
     let away = cluster.world.fault(Fault::Isolate(Who::Node(2)), None)?;
-    cluster.make(b"", Wish::Remove(3))?;
+    cluster.make(b"", Goal::Remove(3))?;
     gone(&mut cluster, 3, 10 * SECOND)?;
     if let Some(cut) = cut {
         cluster.world.fault(Fault::Crash(Who::Node(3), cut), Some(SECOND / 4))?;

@@ -11,7 +11,7 @@ use sim::history::{Op, OpResult};
 
 use super::config::StoreConfig;
 use super::member_steps::{caught_up, gone, is_not_recreated, learner, on};
-use super::pd::Wish;
+use super::pd::Goal;
 use super::test_cluster::{CommandOutcome, REGION, TestCluster, broke, change_command, epoch};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
@@ -189,7 +189,7 @@ fn the_first_message_of_a_leader_creates_a_peer(run: &mut Run<'_, Cluster>) -> O
     cluster.put(b"a", b"1")?;
     // Store 4 cannot send, so it gets no snapshot either.
     cluster.world.fault(Fault::Half(Who::Node(4), true), None)?;
-    cluster.make(b"", Wish::Add(4))?;
+    cluster.make(b"", Goal::Add(4))?;
     cluster.world.run_for(2 * SECOND)?;
     let id = cluster.region(b"").peers.iter().find(|peer| peer.store_id == 4).map(|peer| peer.id);
     let shown = cluster.view(4, REGION).map(|view| (view.peer, view.range.clone(), view.last));
@@ -214,7 +214,7 @@ fn a_new_peer_is_created_and_gets_all_data(run: &mut Run<'_, Cluster>) -> Outcom
     let mut cluster = TestCluster::new(run, &StoreConfig::new(2, 1))?;
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
-    cluster.make(b"", Wish::Add(2))?;
+    cluster.make(b"", Goal::Add(2))?;
     caught_up(&mut cluster, 2)?;
     cluster.put(b"b", b"2")?;
     cluster.expect(b"a", Some(b"1"))?;
@@ -227,10 +227,10 @@ fn a_learner_is_promoted(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(2, 1))?;
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
-    cluster.make(b"", Wish::AddLearner(2))?;
+    cluster.make(b"", Goal::AddLearner(2))?;
     caught_up(&mut cluster, 2)?;
     let peer = on(&cluster, 2);
-    cluster.make(b"", Wish::Add(2))?;
+    cluster.make(b"", Goal::Add(2))?;
     cluster.put(b"b", b"2")?;
     let voters = cluster.view(1, REGION).map_or(0, |view| view.voters.len());
     if voters != 2 || on(&cluster, 2) != peer {
@@ -251,7 +251,7 @@ fn leadership_goes_where_the_scheduler_wants_it(run: &mut Run<'_, Cluster>) -> O
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     cluster.settle()?;
     for store in [3, 1, 2, 3] {
-        cluster.make(b"", Wish::Lead(store))?;
+        cluster.make(b"", Goal::Lead(store))?;
         cluster.put(b"a", &[b'0' + u8::try_from(store).unwrap_or(0)])?;
     }
     cluster.expect(b"a", Some(b"3"))?;
@@ -268,11 +268,11 @@ fn leadership_goes_where_the_scheduler_wants_it(run: &mut Run<'_, Cluster>) -> O
 fn leadership_is_not_offered_to_a_silent_member(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     cluster.settle()?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     cluster.put(b"a", b"0")?;
     let away = cluster.world.fault(Fault::Isolate(Who::Node(3)), None)?;
     cluster.world.run_for(2 * SECOND)?;
-    cluster.wish(b"", Wish::Lead(3));
+    cluster.add_goal(b"", Goal::Lead(3));
     for round in 0..20u8 {
         cluster.world.run_for(SECOND / 5)?;
         let end = cluster.world.call(1, Op::Put(b"a".to_vec(), vec![round]), 1)?;
@@ -304,7 +304,7 @@ fn a_removed_peer_is_gone(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.put(b"a", b"1")?;
     let leader = cluster.settle()?;
     let victim = leader % 3 + 1;
-    cluster.make(b"", Wish::Remove(victim))?;
+    cluster.make(b"", Goal::Remove(victim))?;
     gone(&mut cluster, victim, 5 * SECOND)?;
     cluster.world.fault(Fault::Crash(Who::Node(victim), Cut::Power), Some(SECOND / 2))?;
     cluster.world.run_for(2 * SECOND)?;
@@ -330,16 +330,16 @@ fn a_removed_peer_comes_back_with_a_new_id(run: &mut Run<'_, Cluster>) -> Outcom
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
     cluster.put(b"b", b"1")?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     for round in 0..3u8 {
         let before = on(&cluster, 3);
-        cluster.make(b"", Wish::Remove(3))?;
+        cluster.make(b"", Goal::Remove(3))?;
         gone(&mut cluster, 3, 5 * SECOND)?;
         cluster.put(b"a", &[b'2' + round])?;
         if round == 1 {
             cluster.world.fault(Fault::Crash(Who::Node(3), Cut::Power), Some(SECOND / 2))?;
         }
-        cluster.make(b"", Wish::Add(3))?;
+        cluster.make(b"", Goal::Add(3))?;
         caught_up(&mut cluster, 3)?;
         if on(&cluster, 3) == before {
             return broke(
@@ -351,7 +351,7 @@ fn a_removed_peer_comes_back_with_a_new_id(run: &mut Run<'_, Cluster>) -> Outcom
             );
         }
     }
-    cluster.make(b"", Wish::Lead(3))?;
+    cluster.make(b"", Goal::Lead(3))?;
     cluster.expect(b"a", Some(b"4"))?;
     cluster.finish()
 }
@@ -363,7 +363,7 @@ fn a_region_still_serves_after_its_leader_is_removed(run: &mut Run<'_, Cluster>)
     for round in 0..2u8 {
         let leader = cluster.settle()?;
         cluster.put(b"a", &[b'0' + round])?;
-        cluster.make(b"", Wish::Remove(leader))?;
+        cluster.make(b"", Goal::Remove(leader))?;
         gone(&mut cluster, leader, 10 * SECOND)?;
         cluster.expect(b"a", Some(&[b'0' + round]))?;
     }
@@ -379,7 +379,7 @@ fn the_leader_of_two_members_can_be_removed(run: &mut Run<'_, Cluster>) -> Outco
     let mut cluster = TestCluster::new(run, &StoreConfig::new(2, 2))?;
     let leader = cluster.settle()?;
     cluster.put(b"a", b"1")?;
-    cluster.make(b"", Wish::Remove(leader))?;
+    cluster.make(b"", Goal::Remove(leader))?;
     gone(&mut cluster, leader, 10 * SECOND)?;
     cluster.put(b"a", b"2")?;
     cluster.expect(b"a", Some(b"2"))?;
@@ -401,7 +401,7 @@ fn a_peer_that_was_removed_while_away_learns_of_it(run: &mut Run<'_, Cluster>) -
     let victim = leader % 3 + 1;
     let away = cluster.world.fault(Fault::Isolate(Who::Node(victim)), None)?;
     cluster.put(b"a", b"2")?;
-    cluster.make(b"", Wish::Remove(victim))?;
+    cluster.make(b"", Goal::Remove(victim))?;
     cluster.put(b"a", b"3")?;
     cluster.world.heal(away)?;
     gone(&mut cluster, victim, 10 * SECOND)?;
@@ -419,10 +419,10 @@ fn a_peer_that_was_removed_while_away_learns_of_it(run: &mut Run<'_, Cluster>) -
 fn a_removed_peer_that_campaigns_is_destroyed(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { stale_ticks: 0, ..StoreConfig::new(3, 3) };
     let mut cluster = TestCluster::new(run, &config)?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     cluster.put(b"a", b"1")?;
     let away = cluster.world.fault(Fault::Isolate(Who::Node(3)), None)?;
-    cluster.make(b"", Wish::Remove(3))?;
+    cluster.make(b"", Goal::Remove(3))?;
     cluster.put(b"a", b"2")?;
     cluster.world.heal(away)?;
     gone(&mut cluster, 3, 10 * SECOND)?;
@@ -439,12 +439,12 @@ fn a_removed_peer_that_campaigns_is_destroyed(run: &mut Run<'_, Cluster>) -> Out
 fn a_tombstone_tells_a_peer_of_its_removal(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { stale_ticks: 0, ..StoreConfig::new(4, 3) };
     let mut cluster = TestCluster::new(run, &config)?;
-    cluster.make(b"", Wish::Lead(2))?;
+    cluster.make(b"", Goal::Lead(2))?;
     cluster.put(b"a", b"1")?;
     let away = cluster.world.fault(Fault::Isolate(Who::Node(3)), None)?;
-    cluster.make(b"", Wish::Remove(3))?;
-    cluster.make(b"", Wish::Add(4))?;
-    cluster.make(b"", Wish::Remove(1))?;
+    cluster.make(b"", Goal::Remove(3))?;
+    cluster.make(b"", Goal::Add(4))?;
+    cluster.make(b"", Goal::Remove(1))?;
     gone(&mut cluster, 1, 10 * SECOND)?;
     let apart = cluster.world.fault(Fault::Partition(vec![vec![1, 3], vec![2, 4]]), None)?;
     cluster.world.heal(away)?;
@@ -494,7 +494,7 @@ fn a_removed_peer_without_data_is_destroyed(run: &mut Run<'_, Cluster>) -> Outco
     cluster.put(b"a", b"1")?;
     // Store 4 cannot send, so it gets no snapshot either.
     let mute = cluster.world.fault(Fault::Half(Who::Node(4), true), None)?;
-    cluster.make(b"", Wish::Add(4))?;
+    cluster.make(b"", Goal::Add(4))?;
     let created = cluster.world.run_until(5 * SECOND, |world| world.view(4, REGION).is_some())?;
     if !created {
         return broke(
@@ -503,7 +503,7 @@ fn a_removed_peer_without_data_is_destroyed(run: &mut Run<'_, Cluster>) -> Outco
             "five seconds later n4 has no peer",
         );
     }
-    cluster.make(b"", Wish::Remove(4))?;
+    cluster.make(b"", Goal::Remove(4))?;
     cluster.world.heal(mute)?;
     gone(&mut cluster, 4, 10 * SECOND)?;
     cluster.put(b"a", b"2")?;
@@ -517,9 +517,9 @@ fn all_peers_move_to_other_stores(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
     for (from, to) in [(1, 4), (2, 5), (3, 6)] {
-        cluster.make(b"", Wish::Add(to))?;
+        cluster.make(b"", Goal::Add(to))?;
         cluster.put(b"b", &[b'0' + u8::try_from(to).unwrap_or(0)])?;
-        cluster.make(b"", Wish::Remove(from))?;
+        cluster.make(b"", Goal::Remove(from))?;
         cluster.expect(b"a", Some(b"1"))?;
     }
     for node in 1..=3 {
@@ -546,10 +546,10 @@ fn a_new_member_with_a_slow_log_survives_crashes(run: &mut Run<'_, Cluster>) -> 
         let point = sim::cluster::faults::Point::AfterSync;
         let crash = Fault::CrashAt(Who::Node(2), point, nth, Cut::Power);
         cluster.world.fault(crash, Some(SECOND / 2))?;
-        cluster.make(b"", Wish::Add(2))?;
+        cluster.make(b"", Goal::Add(2))?;
         caught_up(&mut cluster, 2)?;
-        cluster.make(b"", Wish::Lead(1))?;
-        cluster.make(b"", Wish::Remove(2))?;
+        cluster.make(b"", Goal::Lead(1))?;
+        cluster.make(b"", Goal::Remove(2))?;
         gone(&mut cluster, 2, 10 * SECOND)?;
     }
     cluster.expect(b"a", Some(b"1"))?;

@@ -1,7 +1,7 @@
 //! The simulated scheduler. It learns the regions from heartbeats, allocates ids, and orders the
 //! changes that tests ask for.
 //!
-//! A wish is a state that a test wants: a peer on a store, a leader on a store, or a split at a
+//! A goal is a state that a test wants: a peer on a store, a leader on a store, or a split at a
 //! key. Like a real scheduler's operator, it is ordered again after every heartbeat of its region,
 //! until a heartbeat shows that it is fulfilled.
 
@@ -15,9 +15,13 @@ use sim::cluster::protocol::{Micros, NodeId};
 
 use super::talk::{FromScheduler, ToScheduler};
 
+/// The former name of [`Goal`].
+#[deprecated(since = "0.1.1", note = "renamed to `Goal`")]
+pub type Wish = Goal;
+
 /// A state that a test wants for the region with a given key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Wish {
+pub enum Goal {
     /// A voter on this store.
     Add(NodeId),
     /// A learner on this store.
@@ -44,7 +48,7 @@ struct Known {
 pub struct Unrest {
     /// The number of stores.
     pub stores: u64,
-    /// The percentage of heartbeats that may trigger a new wish.
+    /// The percentage of heartbeats that may trigger a new goal.
     pub percent: u64,
     /// True if the scheduler splits regions.
     pub splits: bool,
@@ -58,7 +62,7 @@ pub struct Unrest {
 #[derive(Debug, Default)]
 pub struct Pd {
     regions: BTreeMap<u64, Known>,
-    wishes: Vec<(Vec<u8>, Wish, u64)>,
+    goals: Vec<(Vec<u8>, Goal, u64)>,
     unrest: Option<Unrest>,
     last_id: u64,
     beats: u64,
@@ -91,7 +95,7 @@ fn epoch(region: &Region) -> (u64, u64) {
 }
 
 impl Pd {
-    /// Creates a scheduler without wishes.
+    /// Creates a scheduler without goals.
     pub fn new() -> Self {
         Pd { last_id: 100, ..Pd::default() }
     }
@@ -106,19 +110,25 @@ impl Pd {
         self.last_id
     }
 
-    /// Adds a wish for the region with `key`.
-    pub fn wish(&mut self, key: &[u8], wish: Wish) {
+    /// Adds a goal for the region with `key`.
+    pub fn add_goal(&mut self, key: &[u8], goal: Goal) {
         let id = self.id();
-        let key = match &wish {
-            Wish::Split(at) => boundary(at),
+        let key = match &goal {
+            Goal::Split(at) => boundary(at),
             _ => key.to_vec(),
         };
-        self.wishes.push((key, wish, id));
+        self.goals.push((key, goal, id));
     }
 
-    /// Returns true if all wishes are fulfilled.
+    /// The former name of [`Pd::add_goal`].
+    #[deprecated(since = "0.1.1", note = "renamed to `add_goal`")]
+    pub fn wish(&mut self, key: &[u8], goal: Goal) {
+        self.add_goal(key, goal);
+    }
+
+    /// Returns true if all goals are fulfilled.
     pub fn is_content(&self) -> bool {
-        self.wishes.is_empty()
+        self.goals.is_empty()
     }
 
     /// Returns the region with this encoded key, and its leader, according to the heartbeats.
@@ -205,30 +215,30 @@ impl Pd {
         self.regions
             .insert(region.id, Known { region: region.clone(), leader, term, pending, down });
         self.complain(now, &region, leader);
-        let response = self.next_wish(&region, leader)?;
+        let response = self.next_goal(&region, leader)?;
         Some(FromScheduler::Operator(response.encode_to_vec()))
     }
 
-    fn next_wish(
+    fn next_goal(
         &mut self,
         region: &Region,
         leader: Peer,
     ) -> Option<pdpb::RegionHeartbeatResponse> {
         let regions = &self.regions;
-        self.wishes.retain(|(key, wish, _)| {
+        self.goals.retain(|(key, goal, _)| {
             let Some(known) = regions.values().find(|known| has(&known.region, key)) else {
                 return true;
             };
             let on = |store: NodeId| known.region.peers.iter().find(|p| p.store_id == store);
-            match wish {
-                Wish::Add(store) => on(*store).is_none_or(|p| p.role() != PeerRole::Voter),
-                Wish::AddLearner(store) => on(*store).is_none(),
-                Wish::Remove(store) => on(*store).is_some(),
-                Wish::Lead(store) => known.leader.store_id != *store,
-                Wish::Split(at) => known.region.start_key != boundary(at),
+            match goal {
+                Goal::Add(store) => on(*store).is_none_or(|p| p.role() != PeerRole::Voter),
+                Goal::AddLearner(store) => on(*store).is_none(),
+                Goal::Remove(store) => on(*store).is_some(),
+                Goal::Lead(store) => known.leader.store_id != *store,
+                Goal::Split(at) => known.region.start_key != boundary(at),
             }
         });
-        let (_, wish, id) = self.wishes.iter().find(|(key, ..)| has(region, key))?;
+        let (_, goal, id) = self.goals.iter().find(|(key, ..)| has(region, key))?;
         let mut response = pdpb::RegionHeartbeatResponse {
             region_id: region.id,
             region_epoch: region.region_epoch,
@@ -240,24 +250,24 @@ impl Pd {
             Some(pdpb::ChangePeer { change_type: kind.into(), peer: Some(peer) })
         };
         let new = |store_id| Peer { id: *id, store_id, ..Default::default() };
-        match wish {
-            Wish::Add(store) => {
+        match goal {
+            Goal::Add(store) => {
                 let peer = here(*store).unwrap_or(new(*store));
                 response.change_peer = change(ConfChangeType::AddNode, peer);
             }
-            Wish::AddLearner(store) => {
+            Goal::AddLearner(store) => {
                 let peer = Peer { role: PeerRole::Learner.into(), ..new(*store) };
                 response.change_peer = change(ConfChangeType::AddLearnerNode, peer);
             }
-            Wish::Remove(store) => {
+            Goal::Remove(store) => {
                 response.change_peer = change(ConfChangeType::RemoveNode, here(*store)?);
             }
-            Wish::Lead(store) => {
+            Goal::Lead(store) => {
                 let peer = Some(here(*store)?);
                 response.transfer_leader =
                     Some(pdpb::TransferLeader { peer, ..Default::default() });
             }
-            Wish::Split(at) => {
+            Goal::Split(at) => {
                 let keys = vec![boundary(at).into()];
                 response.split_region = Some(pdpb::SplitRegion { keys, ..Default::default() });
             }
@@ -265,12 +275,12 @@ impl Pd {
         Some(response)
     }
 
-    // Sometimes adds a random wish.
+    // Sometimes adds a random goal.
     fn complain(&mut self, now: Micros, region: &Region, leader: Peer) {
         let Some(unrest) = self.unrest.filter(|unrest| now < unrest.until) else { return };
         self.beats += 1;
         let luck = mix(self.beats, now);
-        if !self.wishes.is_empty() || luck % 100 >= unrest.percent {
+        if !self.goals.is_empty() || luck % 100 >= unrest.percent {
             return;
         }
         let key = region.start_key.to_vec();
@@ -278,31 +288,31 @@ impl Pd {
         let absent = (1..=unrest.stores).filter(|s| voters.iter().all(|p| p.store_id != *s));
         let absent: Vec<NodeId> = absent.collect();
         let (kind, pick) = (luck / 100 % 10, usize::try_from(luck / 1000 % 1000).unwrap_or(0));
-        let wish = match kind {
+        let goal = match kind {
             _ if unrest.members && voters.len() > 3 => {
-                Some(Wish::Remove(voters[pick % voters.len()].store_id))
+                Some(Goal::Remove(voters[pick % voters.len()].store_id))
             }
             _ if unrest.members && voters.len() < 3 && !absent.is_empty() => {
-                Some(Wish::Add(absent[pick % absent.len()]))
+                Some(Goal::Add(absent[pick % absent.len()]))
             }
             0..=3 if unrest.members && !absent.is_empty() => {
                 let store = absent[pick % absent.len()];
-                Some(if kind == 0 { Wish::AddLearner(store) } else { Wish::Add(store) })
+                Some(if kind == 0 { Goal::AddLearner(store) } else { Goal::Add(store) })
             }
             4..=5 => {
                 let to = voters[pick % voters.len()];
                 (to.store_id != leader.store_id && to.role() == PeerRole::Voter)
-                    .then_some(Wish::Lead(to.store_id))
+                    .then_some(Goal::Lead(to.store_id))
             }
             _ if unrest.splits && self.regions.len() < 5 => {
                 let at = format!("k{}", pick % 8).into_bytes();
                 (has(region, &boundary(&at)) && region.start_key != boundary(&at))
-                    .then_some(Wish::Split(at))
+                    .then_some(Goal::Split(at))
             }
             _ => None,
         };
-        if let Some(wish) = wish {
-            self.wish(&key, wish);
+        if let Some(goal) = goal {
+            self.add_goal(&key, goal);
         }
     }
 }

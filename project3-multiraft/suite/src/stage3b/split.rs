@@ -12,7 +12,7 @@ use sim::world::{CallEnd, World};
 
 use super::chaos::cutting;
 use super::config::StoreConfig;
-use super::pd::{Wish, boundary};
+use super::pd::{Goal, boundary};
 use super::split_steps::{one, overtaken, refused};
 use super::test_cluster::{
     self, CommandOutcome, REGION, TestCluster, broke, change_command, put_command, split_command,
@@ -76,7 +76,7 @@ fn an_invalid_split_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
 fn a_split_at_the_border_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
     cluster.settle()?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     cluster.led(b"a")?;
     cluster.led(b"x")?;
     let (c, k, m) = (boundary(b"c"), boundary(b"k"), boundary(b"m"));
@@ -104,7 +104,7 @@ fn a_split_with_ids_that_are_in_use_is_refused(run: &mut Run<'_, Cluster>) -> Ou
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
     cluster.put(b"x", b"1")?;
-    cluster.make(b"", Wish::Split(b"g".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"g".to_vec()))?;
     cluster.led(b"a")?;
     cluster.led(b"x")?;
     let left = cluster.region(b"a");
@@ -244,12 +244,12 @@ fn both_halves_serve(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
     cluster.put(b"x", b"1")?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     cluster.expect(b"a", Some(b"1"))?;
     cluster.expect(b"x", Some(b"1"))?;
     cluster.put(b"a", b"2")?;
     cluster.put(b"x", b"2")?;
-    cluster.make(b"x", Wish::Split(b"r".to_vec()))?;
+    cluster.make(b"x", Goal::Split(b"r".to_vec()))?;
     for key in [b"a", b"n", b"x"] {
         cluster.put(key, b"3")?;
     }
@@ -264,7 +264,7 @@ fn both_halves_serve(run: &mut Run<'_, Cluster>) -> Outcome {
 fn the_right_half_has_a_leader_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     let leader = cluster.settle()?;
-    cluster.wish(b"", Wish::Split(b"k".to_vec()));
+    cluster.add_goal(b"", Goal::Split(b"k".to_vec()));
     let two = |world: &World<'_, '_>| {
         world.monitors().views().filter(|(_, view)| view.region != REGION).count() > 0
     };
@@ -292,7 +292,7 @@ fn an_epoch_from_before_the_split_is_refused(run: &mut Run<'_, Cluster>) -> Outc
     let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
     let leader = cluster.settle()?;
     let old = cluster.header(b"", leader);
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     cluster.led(b"a")?;
     for key in [&b"a"[..], b"x"] {
         match cluster.command(leader, &put_command(old, key, b"old map"))? {
@@ -358,7 +358,7 @@ fn a_read_across_a_split_sees_the_whole_range_or_nothing(run: &mut Run<'_, Clust
     for other in (1..=3).filter(|node| *node != leader) {
         cluster.world.fault(Fault::SlowLink(leader, other, 20 * MS), None)?;
     }
-    cluster.wish(b"", Wish::Split(b"k".to_vec()));
+    cluster.add_goal(b"", Goal::Split(b"k".to_vec()));
     let mut scans = Vec::new();
     for client in 0..50 {
         let op = Op::Scan { start: b"a".to_vec(), end: b"y".to_vec(), limit: 10 };
@@ -400,7 +400,7 @@ fn halves_are_found_after_a_crash(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
     cluster.put(b"x", b"1")?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     for round in 0..2u8 {
         for node in 1..=3 {
             cluster.world.fault(Fault::Crash(Who::Node(node), Cut::Power), Some(SECOND / 2))?;
@@ -438,8 +438,8 @@ fn a_region_is_split_near_its_middle(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { split_bytes: 3_500, ..StoreConfig::new(1, 1) };
     let mut cluster = TestCluster::new(run, &config)?;
     cluster.settle()?;
-    cluster.make(b"", Wish::Split(b"b".to_vec()))?;
-    cluster.make(b"x", Wish::Split(b"x".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"b".to_vec()))?;
+    cluster.make(b"x", Goal::Split(b"x".to_vec()))?;
     let key = |number: u64| format!("key{number:02}").into_bytes();
     for number in 0..40 {
         cluster.put(&key(number), &[b'v'; 100])?;
@@ -471,7 +471,7 @@ fn a_region_is_split_before_a_large_last_key(run: &mut Run<'_, Cluster>) -> Outc
     let config = StoreConfig { split_bytes: 3_500, ..StoreConfig::new(1, 1) };
     let mut cluster = TestCluster::new(run, &config)?;
     cluster.settle()?;
-    cluster.make(b"k", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"k", Goal::Split(b"k".to_vec()))?;
     for key in [b"a", b"b", b"c"] {
         cluster.put(key, &[b'v'; 300])?;
     }
@@ -536,7 +536,7 @@ fn only_one_split_commits_during_a_partition(run: &mut Run<'_, Cluster>) -> Outc
     let apart = cluster.world.fault(parts, None)?;
     let splits = [(boundary(b"c"), 900, vec![901, 902, 903, 904, 905])];
     cluster.begin_command(leader, &split_command(header, &splits));
-    cluster.wish(b"", Wish::Split(b"p".to_vec()));
+    cluster.add_goal(b"", Goal::Split(b"p".to_vec()));
     cluster.world.run_for(4 * SECOND)?;
     cluster.world.heal(apart)?;
     cluster.fulfil(10 * SECOND)?;

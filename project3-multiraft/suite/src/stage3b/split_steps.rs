@@ -9,7 +9,7 @@ use sim::failure::Outcome;
 use sim::harness::Run;
 
 use super::config::StoreConfig;
-use super::pd::Wish;
+use super::pd::Goal;
 use super::test_cluster::{self, CommandOutcome, TestCluster, broke, put_command, split_command};
 
 /// Checks that each of these splits is refused and does not change the region's version.
@@ -56,7 +56,7 @@ pub(super) fn overtaken(run: &mut Run<'_, Cluster>, named: bool) -> Outcome {
     for other in &others {
         late.push(cluster.world.fault(Fault::SlowLink(leader, *other, 40 * MS), None)?);
     }
-    cluster.wish(b"", Wish::Split(b"k".to_vec()));
+    cluster.add_goal(b"", Goal::Split(b"k".to_vec()));
     let mut calls = Vec::new();
     let header = cluster.header(b"", leader);
     let header = if named { header } else { RaftRequestHeader { region_epoch: None, ..header } };

@@ -22,7 +22,7 @@ use sim::world::{CallEnd, CallId, World};
 
 use super::config::{FIRST, StoreConfig};
 use super::dialect::{COMMANDER, ManyRegions};
-use super::pd::{Pd, Wish};
+use super::pd::{Goal, Pd};
 
 /// A cluster with a scheduler.
 pub struct TestCluster<'w, 'a> {
@@ -67,8 +67,8 @@ impl<'w, 'a> TestCluster<'w, 'a> {
         self.pd.borrow()
     }
 
-    pub fn wish(&self, key: &[u8], wish: Wish) {
-        self.pd.borrow_mut().wish(key, wish);
+    pub fn add_goal(&self, key: &[u8], goal: Goal) {
+        self.pd.borrow_mut().add_goal(key, goal);
     }
 
     /// Waits until the first region has a leader that the scheduler knows, and that has applied its
@@ -100,7 +100,7 @@ impl<'w, 'a> TestCluster<'w, 'a> {
         )
     }
 
-    /// Waits until all wishes are fulfilled.
+    /// Waits until all goals are fulfilled.
     pub fn fulfil(&mut self, span: Micros) -> Outcome {
         let pd = self.pd.clone();
         if self.world.run_until(span, |_| pd.borrow().is_content())? {
@@ -113,9 +113,9 @@ impl<'w, 'a> TestCluster<'w, 'a> {
         )
     }
 
-    /// Adds a wish, and waits until it is fulfilled.
-    pub fn make(&mut self, key: &[u8], wish: Wish) -> Outcome {
-        self.wish(key, wish);
+    /// Adds a goal, and waits until it is fulfilled.
+    pub fn make(&mut self, key: &[u8], goal: Goal) -> Outcome {
+        self.add_goal(key, goal);
         self.fulfil(15 * SECOND)
     }
 

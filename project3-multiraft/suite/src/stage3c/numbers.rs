@@ -23,7 +23,7 @@ fn alloc(pd: &mut Pd) -> Outcome<u64> {
     Ok(pd.done(AllocIdRequest::default())?.id)
 }
 
-// graded: 3C after 3C.ids, chapter-3c.md#numbers-that-nobody-has-had
+// graded: 3C after 3C.ids, chapter-3c.md#ids-and-timestamps
 /// Every id is larger than 0 and different from all earlier ids.
 ///
 /// If two regions had the same id, the scheduler would take them for one.
@@ -34,7 +34,7 @@ fn an_id_is_given_out_once(run: &mut World) -> Outcome {
     distinct(&mut pd, 2500, 0)
 }
 
-// graded: 3C after 3C.ids, seeds 3, chapter-3c.md#numbers-that-nobody-has-had
+// graded: 3C after 3C.ids, seeds 3, chapter-3c.md#ids-and-timestamps
 /// An id that was allocated before a crash is never allocated again after it.
 ///
 /// When the answer with an id is sent, a bound above this id must be on disk. It is too late to
@@ -74,7 +74,7 @@ fn distinct(pd: &mut Pd, many: usize, crash_percent: u32) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.ids, chapter-3c.md#numbers-that-nobody-has-had
+// graded: 3C after 3C.ids, chapter-3c.md#ids-and-timestamps
 /// A thousand ids cost only a few saves.
 ///
 /// With an fsync per id, every split would have to wait for the disk.
@@ -123,7 +123,7 @@ fn above(last: (i64, i64), new: (i64, i64), count: u32, when: &str) -> Outcome {
     ))
 }
 
-// graded: 3C after 3C.tso, chapter-3c.md#numbers-that-nobody-has-had
+// graded: 3C after 3C.tso, chapter-3c.md#ids-and-timestamps
 /// Each timestamp is larger than all before it, even if a millisecond's 2^18 timestamps are used
 /// up.
 ///
@@ -143,7 +143,7 @@ fn timestamps_grow(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.tso, seeds 4, chapter-3c.md#numbers-that-nobody-has-had
+// graded: 3C after 3C.tso, seeds 4, chapter-3c.md#ids-and-timestamps
 /// Timestamps keep growing after crashes, and after the machine's clock is set back by an hour.
 ///
 /// A bound must be on disk before any timestamp below it is sent. A restart continues at the bound.
@@ -178,7 +178,7 @@ fn timestamps_grow_across_restarts_and_clock_steps(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.tso, chapter-3c.md#numbers-that-nobody-has-had
+// graded: 3C after 3C.tso, chapter-3c.md#ids-and-timestamps
 /// The answer to a request for `count` timestamps is the largest of them, and all of them are new.
 ///
 /// A count of 0, or of more than a millisecond has, ends the stream with an error. Otherwise the
@@ -202,7 +202,7 @@ fn a_batch_of_timestamps_is_counted_from_its_end(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.tso, chapter-3c.md#numbers-that-nobody-has-had
+// graded: 3C after 3C.tso, chapter-3c.md#ids-and-timestamps
 /// The physical part of a timestamp is close to the wall clock, in milliseconds.
 ///
 /// It may be up to five seconds ahead. Locks expire by these timestamps.

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use multiraft_suite::stage3b::pd::{Pd, Wish};
+use multiraft_suite::stage3b::pd::{Goal, Pd};
 use prost::Message;
 use proto::errorpb;
 use proto::kvrpcpb::{Context, RawGetRequest};
@@ -136,7 +136,7 @@ fn commands_survive_leader_changes_and_power_cuts(run: &mut Run<'_, Cluster>) ->
         match replicas.rng.below(6) {
             0 => {
                 let store = 1 + replicas.rng.below(3) as u64;
-                replicas.pd.borrow_mut().wish(b"", Wish::Lead(store));
+                replicas.pd.borrow_mut().add_goal(b"", Goal::Lead(store));
             }
             1 => {
                 let lasts = 100 * MS + replicas.rng.below(400) as u64 * MS;

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use multiraft_suite::stage3b::pd::{Pd, Wish};
+use multiraft_suite::stage3b::pd::{Goal, Pd};
 use sim::cluster::faults::{Cut, Fault, Point, Who};
 use sim::cluster::protocol::{Cluster, NodeId, Role};
 use sim::cluster::setup::{MS, NetworkModel, SECOND, Setup};
@@ -42,7 +42,7 @@ fn cut_in_two<'w, 'a>(
     setup: Setup,
     pd: &Rc<RefCell<Pd>>,
 ) -> Outcome<World<'w, 'a>> {
-    pd.borrow_mut().wish(b"", Wish::Split(b"m".to_vec()));
+    pd.borrow_mut().add_goal(b"", Goal::Split(b"m".to_vec()));
     let dialect = Box::new(Oracle::beside(pd.clone()));
     let mut world = World::new(run, setup, dialect)?;
     let led = |world: &World<'_, '_>, key: &[u8]| {
@@ -259,7 +259,7 @@ fn a_new_leader_commits_nothing_in_the_past(run: &mut Run<'_, Cluster>) -> Outco
         // reader's other reads, so it would know the reader's timestamp.
         let (now, other) = (leads(b""), leads(b"z"));
         let next = (1..=3).find(|store| *store != now && *store != other).unwrap_or(1);
-        pd.borrow_mut().wish(b"", Wish::Lead(next));
+        pd.borrow_mut().add_goal(b"", Goal::Lead(next));
         let over = |world: &World<'_, '_>| {
             world.ended(older).is_some()
                 && world.ended(younger).is_some()

@@ -49,8 +49,10 @@ impl Chaos<'_> {
             if self.rng.chance(40) { members::add_learner(id) } else { members::add(id) }
         };
         self.say(format!("n{leader} is asked for {change:?}"));
-        let wish = Change::from(&change).proposed();
-        if self.order(leader, wish)? == Some(Ok(())) && !self.nodes.contains_key(&change.node_id) {
+        let proposal = Change::from(&change).proposed();
+        if self.order(leader, proposal)? == Some(Ok(()))
+            && !self.nodes.contains_key(&change.node_id)
+        {
             self.create_node(change.node_id)?;
         }
         Ok(())
