@@ -8,16 +8,16 @@ use sim::failure::Outcome;
 use sim::harness::{Run, Test};
 
 use super::config::StoreConfig;
-use super::pd::Wish;
+use super::pd::Goal;
 use super::test_cluster::{REGION, TestCluster, broke};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("idle.rs":
         idle_regions_are_silent,
-        a_region_at_work_does_not_sleep,
+        a_busy_region_does_not_sleep,
         a_region_waits_for_its_slowest_member,
         a_sleeping_region_serves_at_once,
-        a_dead_leader_wakes_its_regions,
+        sleeping_regions_replace_a_dead_leader,
     )
 }
 
@@ -26,7 +26,7 @@ fn asleep<'w, 'a>(run: &'w mut Run<'a, Cluster>) -> Outcome<TestCluster<'w, 'a>>
     let mut cluster = TestCluster::new(run, &config)?;
     cluster.settle()?;
     cluster.put(b"a", b"1")?;
-    cluster.make(b"", Wish::Split(b"k".to_vec()))?;
+    cluster.make(b"", Goal::Split(b"k".to_vec()))?;
     cluster.put(b"x", b"1")?;
     cluster.world.run_for(5 * SECOND)?;
     Ok(cluster)
@@ -73,7 +73,7 @@ fn idle_regions_are_silent(run: &mut Run<'_, Cluster>) -> Outcome {
 /// and would have no lease then.
 ///
 /// Hint: which conditions must hold, and for how long, before the leader asks the others to sleep?
-fn a_region_at_work_does_not_sleep(run: &mut Run<'_, Cluster>) -> Outcome {
+fn a_busy_region_does_not_sleep(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = asleep(run)?;
     cluster.put(b"a", b"2")?;
     let mut sent = 0;
@@ -106,7 +106,7 @@ fn a_region_waits_for_its_slowest_member(run: &mut Run<'_, Cluster>) -> Outcome 
     let mut setup = config.setup();
     setup.times.apply = (100 * MS, 120 * MS);
     let mut cluster = TestCluster::with(run, setup)?;
-    cluster.make(b"", Wish::Lead(1))?;
+    cluster.make(b"", Goal::Lead(1))?;
     cluster.put(b"a", b"1")?;
     // A commit of the data takes ten seconds on this store.
     let slow = cluster.world.fault(Fault::SlowDisk(Who::Node(3), 100), None)?;
@@ -163,7 +163,7 @@ fn a_sleeping_region_serves_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// Sleeping followers expect no heartbeats. So the other stores must notice the failure, and wake
 /// all regions that the dead store led.
-fn a_dead_leader_wakes_its_regions(run: &mut Run<'_, Cluster>) -> Outcome {
+fn sleeping_regions_replace_a_dead_leader(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = asleep(run)?;
     let leader = cluster.settle()?;
     cluster.world.fault(Fault::Crash(Who::Node(leader), Cut::Power), Some(20 * SECOND))?;

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use multiraft_suite::stage3b::pd::{Pd, Wish};
+use multiraft_suite::stage3b::pd::{Goal, Pd};
 use prost::Message;
 use proto::errorpb;
 use proto::kvrpcpb::{Context, RawGetRequest};
@@ -23,8 +23,8 @@ use crate::world::{Answers, Responds};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("commands.rs":
-        commands_over_raft_do_what_maps_would,
-        commands_survive_leaders_and_power_cuts,
+        commands_over_raft_match_the_model,
+        commands_survive_leader_changes_and_power_cuts,
     )
 }
 
@@ -122,7 +122,7 @@ impl Answers for Replicas<'_, '_> {
 ///
 /// Some commands are sent twice. A command sees all changes of earlier commands. A refused command
 /// changes nothing.
-fn commands_over_raft_do_what_maps_would(run: &mut Run<'_, Cluster>) -> Outcome {
+fn commands_over_raft_match_the_model(run: &mut Run<'_, Cluster>) -> Outcome {
     commands(run, |_| Ok(()))
 }
 
@@ -131,12 +131,12 @@ fn commands_over_raft_do_what_maps_would(run: &mut Run<'_, Cluster>) -> Outcome 
 ///
 /// A command that was computed under one leader is never written under the next. A client without
 /// an answer sends the command again. The store then finds it done, or runs it.
-fn commands_survive_leaders_and_power_cuts(run: &mut Run<'_, Cluster>) -> Outcome {
+fn commands_survive_leader_changes_and_power_cuts(run: &mut Run<'_, Cluster>) -> Outcome {
     commands(run, |replicas| {
         match replicas.rng.below(6) {
             0 => {
                 let store = 1 + replicas.rng.below(3) as u64;
-                replicas.pd.borrow_mut().wish(b"", Wish::Lead(store));
+                replicas.pd.borrow_mut().add_goal(b"", Goal::Lead(store));
             }
             1 => {
                 let lasts = 100 * MS + replicas.rng.below(400) as u64 * MS;
