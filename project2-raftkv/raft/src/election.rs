@@ -101,8 +101,9 @@ impl<S: Storage> Raft<S> {
     ///
     /// - The node is the leader, or not a voter.
     /// - The campaign gate is closed.
-    /// - The node has just restarted in a group with leases, and may have promised not to disturb
-    ///   the leader. This does not forbid a [`CampaignKind::Transfer`].
+    /// - The group uses leases, and the node has heard from a leader or restarted within the last
+    ///   election timeout. A lease may depend on its promise not to vote, even for itself. This
+    ///   does not forbid a [`CampaignKind::Transfer`].
     ///
     /// # Errors
     /// The storage failed.
@@ -110,7 +111,9 @@ impl<S: Storage> Raft<S> {
         if self.role == Role::Leader || !self.promotable || !self.gate_is_open()? {
             return Ok(());
         }
-        if kind != CampaignKind::Transfer && self.reads.may_have_promised(&self.config) {
+        let promised =
+            self.reads.lease.has_promised() || self.reads.may_have_promised(&self.config);
+        if kind != CampaignKind::Transfer && promised {
             return Ok(());
         }
         self.campaign(kind)
@@ -118,7 +121,7 @@ impl<S: Storage> Raft<S> {
 
     /// *Seam.* Returns whether `Config::campaign_gate` allows a campaign for every entry that is
     /// committed but not applied.
-    fn gate_is_open(&self) -> Result<bool> {
+    pub(crate) fn gate_is_open(&self) -> Result<bool> {
         let Some(gate) = self.config.campaign_gate else { return Ok(true) };
         let mut at = self.log.applied().max(self.log.first_index()? - 1);
         while at < self.log.committed() {
@@ -133,8 +136,8 @@ impl<S: Storage> Raft<S> {
         Ok(true)
     }
 
-    /// *Seam.* Starts a campaign without checking the campaign gate or promises from before a
-    /// restart.
+    /// *Seam.* Starts a campaign without checking the campaign gate or promises to a leader. With
+    /// leases, use [`hup`](Self::hup) instead.
     pub fn campaign(&mut self, kind: CampaignKind) -> Result<()> {
         if self.role == Role::Leader || !self.promotable || self.term >= LIMIT {
             return Ok(());

@@ -19,11 +19,14 @@
 //! - A node may have made a promise before a restart. So after a restart, it neither votes nor
 //!   campaigns for one election timeout, unless [`Config::age`](crate::Config::age) says that the
 //!   promise is older.
+//! - A candidate votes for itself. So a node refuses a call of `campaign` while its promise lasts.
+//! - A caller that stops ticking a leader suspends its lease, which would otherwise never end.
 //! - A leader suspends its lease before it tells another node to campaign at once (MsgTimeoutNow),
 //!   because voters do not ignore that campaign.
 
 use std::collections::VecDeque;
 
+use crate::config::Config;
 use crate::error::Result;
 use crate::raft::Raft;
 use crate::storage::Storage;
@@ -43,6 +46,8 @@ pub(crate) struct Lease {
     /// The lease is valid while `now` is before this time.
     until: u64,
     suspended: bool,
+    /// Another node's lease may depend on this node while `ticks` is before this time.
+    promised_until: u64,
 }
 
 impl Lease {
@@ -56,8 +61,21 @@ impl Lease {
         self.ticks
     }
 
+    /// Records that this node has just heard from its leader.
+    pub(crate) fn promise(&mut self, config: &Config) {
+        if config.lease_read {
+            self.promised_until = self.ticks + config.election_tick;
+        }
+    }
+
+    /// Returns whether a leader's lease may still depend on this node.
+    pub(crate) fn has_promised(&self) -> bool {
+        self.ticks < self.promised_until
+    }
+
     pub(crate) fn reset(&mut self) {
-        *self = Lease { ticks: self.ticks, now: self.now, ..Lease::default() };
+        let Lease { ticks, now, promised_until, .. } = *self;
+        *self = Lease { ticks, now, promised_until, ..Lease::default() };
     }
 
     pub(crate) fn round_begins(&mut self, round: u64) {

@@ -53,6 +53,7 @@
 //!  | [`snapshot`] | snapshots, which replace a compacted log | 2C |
 //!  | [`pre_vote`], [`check_quorum`], [`lease`] | extra credit | 2X |
 //!  | [`quorum`], [`members`] | the seams for membership changes | project 3 |
+//!  | `vote_commit` | the commit index in vote requests and refusals | project 3 |
 //!  | [`validate`] | message validation | |
 //!  | [`fmt`] | the notation of logs and traces | |
 //!
@@ -98,6 +99,7 @@ pub mod step;
 pub mod storage;
 pub mod unstable;
 pub mod validate;
+mod vote_commit;
 mod wire;
 mod writes;
 

@@ -251,6 +251,7 @@ impl<S: Storage> Raft<S> {
         if m.term == 0 && !matches!(kind, MessageType::MsgPropose | MessageType::MsgReadIndex) {
             m.term = self.term;
         }
+        self.attach_commit(&mut m);
         if kind == MessageType::MsgAppendResponse {
             // 5.3: the leader counts this acknowledgement, so it waits for the disk.
             self.persisted_messages.push(m);

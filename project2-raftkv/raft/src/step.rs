@@ -29,7 +29,9 @@ impl<S: Storage> Raft<S> {
         if asks_for_vote && self.config.check_quorum && self.refuses_to_hear(&m) {
             return Ok(());
         }
-        if !self.meet_term(kind, &m) {
+        let current = self.meet_term(kind, &m);
+        self.learn_commit(&m)?;
+        if !current {
             return Ok(());
         }
         match kind {
@@ -41,6 +43,7 @@ impl<S: Storage> Raft<S> {
             // Messages from a leader.
             T::MsgAppend | T::MsgHeartbeat | T::MsgSnapshot => {
                 if self.follow(m.from) {
+                    self.reads.lease.promise(&self.config);
                     match kind {
                         T::MsgAppend => self.handle_append_entries(m)?,
                         T::MsgHeartbeat => self.handle_heartbeat(m),

@@ -81,7 +81,9 @@ impl<S: Storage> MemberNode<S> {
     /// The storage failed.
     pub fn tick(&mut self) -> raftcore::Result<()> {
         if self.has_left() {
-            // A removed leader sends no heartbeats, so that a remaining member campaigns.
+            // A removed leader sends no heartbeats, so that a remaining member campaigns. Without
+            // ticks, its lease would never end.
+            self.raw.suspend_lease();
             return Ok(());
         }
         self.raw.tick()?;
