@@ -13,11 +13,14 @@
 //! # Invariants
 //!
 //! - Synced bytes survive every crash unchanged.
-//! - An unsynced write survives in units of [`SECTOR`] bytes. Each sector is old or new, never a
-//!   mixture.
+//! - A file is torn only at multiples of [`SECTOR`] bytes, wherever a write began. Each sector has
+//!   a content that it had at some moment since the last sync.
+//! - The length is also one that the file had since the last sync. Writes beyond it are lost.
 //!
-//! The disk never reports a false sync, and has no bit rot. redb's checksums protect against these.
+//! The disk never reports a false sync. Synced bytes change only if a test asks for it, with
+//! [`World::damage`](crate::world::World::damage).
 
+use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -256,37 +259,75 @@ impl DiskImage {
     /// Simulates a power cut, and returns the remaining bytes: all synced ones, and a random part
     /// of the unsynced sectors. The image continues with these bytes.
     pub fn crash(&mut self, rng: &mut Rng) -> Vec<u8> {
-        let mut pending = std::mem::take(&mut self.pending);
+        let pending = std::mem::take(&mut self.pending);
         self.failed = false;
-        // Sort by offset, not by the order of the calls. A disk may reorder writes, so every order
-        // is possible. With the order by offset, a seed gives the same result if the student's code
-        // only changes the order of its writes.
-        pending.sort_by_key(|op| match op {
-            DiskOp::Write { offset, .. } => (1, *offset),
-            _ => (0, 0),
-        });
-        for op in pending {
+        let newest = surviving_writes(&pending, rng);
+        // A file system records changes of the length in order, so the first few of them survive.
+        let resizes = pending.iter().filter(|op| matches!(op, DiskOp::SetLen(_))).count();
+        let mut kept_resizes = if resizes == 0 { 0 } else { rng.below(resizes + 1) };
+        let mut final_len = None;
+        for (number, op) in pending.iter().enumerate() {
             match op {
                 DiskOp::Write { offset, data } => {
-                    let kept_part = rng.below(3);
-                    for (i, sector) in data.chunks(SECTOR).enumerate() {
-                        let kept = match kept_part {
-                            0 => false,
-                            1 => true,
-                            _ => rng.chance(50),
-                        };
-                        if kept {
-                            let offset = offset + (i * SECTOR) as u64;
-                            let op = DiskOp::Write { offset, data: sector.to_vec() };
+                    for (offset, part) in sectors(*offset, data) {
+                        if newest.get(&(offset / SECTOR as u64)).is_some_and(|n| number <= *n) {
+                            let op = DiskOp::Write { offset, data: part.to_vec() };
                             write_all(&mut self.synced, &op);
                         }
                     }
                 }
-                op => write_all(&mut self.synced, &op),
+                DiskOp::SetLen(_) if kept_resizes > 0 => {
+                    kept_resizes -= 1;
+                    write_all(&mut self.synced, op);
+                }
+                DiskOp::SetLen(_) => final_len = final_len.or(Some(self.synced.len())),
+                DiskOp::Sync | DiskOp::Failed(_) => {}
             }
+        }
+        if let Some(len) = final_len {
+            self.synced.truncate(len);
         }
         self.synced.clone()
     }
+}
+
+// Draws the last write that has reached each sector. Returns positions in `pending`, by sector.
+fn surviving_writes(pending: &[DiskOp], rng: &mut Rng) -> BTreeMap<u64, usize> {
+    let writes = pending.iter().enumerate().filter_map(|(number, op)| match op {
+        DiskOp::Write { offset, data } => Some((*offset, number, data)),
+        _ => None,
+    });
+    let mut writes: Vec<_> = writes.collect();
+    // Draw in the order of the offsets, not of the calls. Then a seed gives the same result if the
+    // student's code only changes the order of its writes.
+    writes.sort_by_key(|(offset, ..)| *offset);
+    let mut newest = BTreeMap::new();
+    for (offset, number, data) in writes {
+        let kept_part = rng.below(3);
+        for (offset, _) in sectors(offset, data) {
+            let kept = match kept_part {
+                0 => false,
+                1 => true,
+                _ => rng.chance(50),
+            };
+            if kept {
+                let last = newest.entry(offset / SECTOR as u64).or_insert(number);
+                *last = number.max(*last);
+            }
+        }
+    }
+    newest
+}
+
+// Splits a write at the sector boundaries of the file. Returns each part with its offset.
+fn sectors(mut offset: u64, data: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
+    let used = usize::try_from(offset % SECTOR as u64).unwrap_or_default();
+    let (first, rest) = data.split_at(data.len().min(SECTOR - used));
+    first.chunks(SECTOR).chain(rest.chunks(SECTOR)).map(move |part| {
+        let start = offset;
+        offset = offset.saturating_add(part.len() as u64);
+        (start, part)
+    })
 }
 
 // Tolerates invalid operations. They come from the subject's process, and must not crash the judge.

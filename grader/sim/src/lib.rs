@@ -42,10 +42,10 @@
 //! - The judge does not trust the subject's data. Frames have a maximum size. Data that does not
 //!   decode ends the run with a message, not with a panic.
 //!
-//! The simulator leaves out disks that report a false sync, bit rot, and bytes that change in
-//! transit. The checksums of the engine and of gRPC protect against these. It also leaves out
-//! threads inside a store; their work is a job in a lane. The idea of driving the real code from
-//! one seeded loop is FoundationDB's. TigerBeetle's VOPR and `turmoil` use it, too.
+//! The simulator leaves out disks that report a false sync, files that change under a running
+//! store, and bytes that change in transit. It also leaves out threads inside a store; their work
+//! is a job in a lane. The idea of driving the real code from one seeded loop is FoundationDB's.
+//! TigerBeetle's VOPR and `turmoil` use it, too.
 
 pub mod cluster;
 pub mod coverage;

@@ -27,6 +27,7 @@ impl World<'_, '_> {
         let now = self.now;
         let Some(node) = self.nodes.get_mut(&id) else { return Ok(()) };
         node.life += 1;
+        (node.told, node.refusal) = (0, None);
         node.link = Some(link);
         let (life, files) = (node.life, node.disk());
         let config = ByteBuf::from(node.config.clone());
@@ -56,7 +57,12 @@ impl World<'_, '_> {
     pub(super) fn stopped(&mut self, id: NodeId, why: String) -> Outcome {
         self.trace.line(self.now, || Traced::Stop { n: id, why: why.clone() });
         self.coverage.hit(coverage::STOPS);
-        let Some(node) = self.nodes.get(&id) else { return Ok(()) };
+        let Some(node) = self.nodes.get_mut(&id) else { return Ok(()) };
+        if let Some(intact) = node.intact.take() {
+            (node.files, node.refusal) = (intact, Some(why));
+            self.ends(id, Cut::Kill);
+            return Ok(());
+        }
         if !node.doomed && node.failing.is_none() {
             return Err(Failure::broke(
                 format!("n{id} stopped by itself"),

@@ -12,6 +12,7 @@
 //! - `network`: latency, losses, duplicates, late messages, and cuts in one or both directions.
 //! - `clients`: sessions that retry as official clients do, and the history of their results.
 //! - `faults`: begins and ends the scheduled faults.
+//! - `operator`: missing, older and damaged files, and clocks that step.
 //! - `finish`: ends all faults and waits for recovery, with a deadline in virtual time. If the
 //!   cluster does not recover, the failure lists what each client and store waits for. Otherwise,
 //!   the checkers run.
@@ -28,6 +29,7 @@ mod finish;
 mod lives;
 mod network;
 mod node;
+mod operator;
 mod stores;
 mod traffic;
 
@@ -50,6 +52,7 @@ use clients::{Call, Client};
 pub use clients::{CallEnd, CallId};
 use network::Network;
 use node::{Clock, Node};
+pub use operator::Damage;
 
 /// The events of the queue.
 #[derive(Debug)]
@@ -85,6 +88,7 @@ pub struct World<'w, 'a> {
     struck: BTreeMap<usize, faults::Undo>,
     next_fault: usize,
     messages: u64,
+    max_message: usize,
     arrived: BTreeMap<(NodeId, NodeId, Channel), u64>,
     rng: Rng,
     inputs: u64,
@@ -132,6 +136,7 @@ impl<'w, 'a> World<'w, 'a> {
             struck: BTreeMap::new(),
             next_fault: 0,
             messages: 0,
+            max_message: usize::MAX,
             arrived: BTreeMap::new(),
             rng,
             inputs: 0,
@@ -157,6 +162,11 @@ impl<'w, 'a> World<'w, 'a> {
             world.guard(started)?;
         }
         Ok(world)
+    }
+
+    /// Makes the run fail if a store sends a message of more than this many bytes.
+    pub fn limit_messages(&mut self, bytes: usize) {
+        self.max_message = bytes;
     }
 
     /// The current virtual time.

@@ -12,7 +12,7 @@ use crate::disk::{DiskCall, DiskImage, DiskOp};
 use crate::link::Link;
 use crate::rng::{Draw, Rng};
 
-/// A clock with any initial value and a small error of its rate. It never goes back.
+/// A clock with any initial value and a small error of its rate.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Clock {
     shown: Micros,
@@ -39,6 +39,11 @@ impl Clock {
         *self = Clock { shown: self.at(now), since: now, ppm };
     }
 
+    /// Moves the clock's value forward or back at once.
+    pub fn step(&mut self, now: Micros, by: i64) {
+        (self.shown, self.since) = (self.at(now).saturating_add_signed(by), now);
+    }
+
     /// Returns the time that passes in the world while this clock advances by `span`.
     pub fn world(&self, span: Micros) -> Micros {
         let world = i128::from(span) * MILLION / (MILLION + i128::from(self.ppm)).max(1);
@@ -47,7 +52,7 @@ impl Clock {
 }
 
 /// A file of a store.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct File {
     pub image: DiskImage,
     /// The number of writes since the last sync.
@@ -120,8 +125,12 @@ pub(super) struct Node {
     pub life: u64,
     pub link: Option<Box<dyn Link<Cluster>>>,
     pub files: BTreeMap<String, File>,
+    /// The files as they were before a test damaged them, until the store has started or refused.
+    pub intact: Option<BTreeMap<String, File>>,
+    /// The store's reason for refusing damaged files.
+    pub refusal: Option<String>,
     pub clock: Clock,
-    /// The last clock value that the store has received.
+    /// The last clock value that the store has received in this life.
     pub told: Micros,
     pub inbox: VecDeque<Event>,
     pub effects: VecDeque<Effect>,
@@ -155,6 +164,8 @@ impl Node {
             life: 0,
             link: None,
             files: BTreeMap::new(),
+            intact: None,
+            refusal: None,
             clock,
             told: 0,
             inbox: VecDeque::new(),

@@ -153,6 +153,13 @@ impl World<'_, '_> {
                 node.files.remove(&file);
                 Ok(())
             }
+            Effect::Send { to, channel, bytes } if bytes.len() > self.max_message => {
+                Err(Failure::broke(
+                    "a message is too large for its receiver",
+                    format!("a message may have {} bytes", self.max_message),
+                    format!("n{id} sends {} bytes to n{to} on the {channel} channel", bytes.len()),
+                ))
+            }
             Effect::Send { to, channel, bytes } => self.send(id, to, channel, bytes),
             Effect::Reply { id: request, result } => self.reply(id, request, result),
             Effect::Job { id: job, lane } => {
@@ -160,6 +167,8 @@ impl World<'_, '_> {
                 Ok(())
             }
             Effect::Inspected(shown) => {
+                // The store has accepted its files.
+                node.intact = None;
                 let asked = std::mem::take(&mut node.input.asked);
                 self.inspected(id, &asked, &shown)
             }

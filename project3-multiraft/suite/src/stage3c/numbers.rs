@@ -144,7 +144,7 @@ fn timestamps_grow(run: &mut World) -> Outcome {
 }
 
 // graded: 3C after 3C.tso, seeds 4, chapter-3c.md#numbers-that-nobody-has-had
-/// Timestamps keep growing after crashes, and after the machine's clock is set back by an hour.
+/// Timestamps keep growing after crashes, and after the machine's clock is set back or forward.
 ///
 /// A bound must be on disk before any timestamp below it is sent. A restart continues at the bound.
 ///
@@ -169,6 +169,11 @@ fn timestamps_grow_over_restarts_and_clock_steps(run: &mut World) -> Outcome {
                 when = "after a crash, with the clock set back by an hour";
             }
             3 => pd.now.wall += 2_500,
+            4 => {
+                // Far enough to overtake the earlier steps back.
+                pd.now.wall += 3 * 3_600_000;
+                when = "with the clock set forward by three hours";
+            }
             _ => {}
         }
         let new = timestamp(&mut pd, 10)?;
