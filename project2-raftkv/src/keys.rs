@@ -90,6 +90,11 @@ pub fn raft_range(region: u64) -> KeyRange {
     KeyRange { start: key(RAFT, region, 0), end: key(RAFT, region, 0xff) }
 }
 
+/// Returns the region of a key in a [`raft_range`], or `None` for a key of another kind.
+pub(crate) fn region_of(key: &[u8]) -> Option<u64> {
+    Some(u64::from_be_bytes(*key.strip_prefix(&[LOCAL_PREFIX, RAFT])?.first_chunk()?))
+}
+
 /// Returns the key of a peer's `RaftApplyState`.
 pub fn apply_state_key(region: u64) -> Vec<u8> {
     key(RAFT, region, APPLY_STATE)

@@ -73,6 +73,7 @@ pub mod keys;
 pub mod log_store;
 pub mod node;
 pub mod observer;
+pub mod openings;
 pub mod peer;
 pub mod peer_storage;
 pub mod region;

@@ -67,7 +67,8 @@ impl WalLog {
     /// Any error of the disk, and [`Error::Corrupt`] if the table or the journal is damaged, or one
     /// of them is an older copy.
     pub fn open(table: RedbLog, file: impl StorageBackend, len: usize) -> Result<Self> {
-        let (journal, left) = if let Some(epoch) = table.epoch()? {
+        let epoch = table.epoch()?;
+        let (journal, left) = if let Some(epoch) = epoch {
             Journal::open(file, len, epoch)?
         } else {
             let created = Journal::create(file, len);
@@ -78,6 +79,11 @@ impl WalLog {
         let log =
             WalLog { table, journal: Mutex::new(journal), recent: Mutex::new(Arc::new(recent)) };
         log.fold(&mut lock(&log.journal))?;
+        if epoch.is_some() {
+            // A copy of the journal from before this start could pass for an empty journal of the
+            // next epoch, whose mark may be prepared or still unwritten. So skip that epoch.
+            log.fold(&mut lock(&log.journal))?;
+        }
         Ok(log)
     }
 

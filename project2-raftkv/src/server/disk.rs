@@ -3,7 +3,7 @@
 //! All three are created together, in a directory that is renamed to `store` when they are
 //! complete. If a file is missing in `store`, it was lost, and the store must not start. With an
 //! empty new file, it would have forgotten its votes. The same is true for an older copy of one
-//! file; see [`openings`](super::openings), and the journal's documentation in `log_store`.
+//! file; see [`openings`], and the journal's documentation in `log_store`.
 
 use std::fs::{self, File};
 use std::io;
@@ -14,17 +14,13 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use standalone::engine::{CF_DEFAULT, Engine, Options, sync_dir};
 use standalone::server::lost_file;
 
-use super::openings;
 use crate::Result;
 use crate::error::Error;
 use crate::log_store::{LogStore, RedbLog, WalLog};
+use crate::openings::{self, DATA, JOURNAL, LOG};
 
 /// The folder with the files below, in the data directory.
 pub const STORE: &str = "store";
-
-const DATA: &str = "kv.redb";
-const LOG: &str = "raft.redb";
-const JOURNAL: &str = "raft.wal";
 
 /// The length of the log's journal in bytes.
 const JOURNAL_BYTES: usize = 16 << 20;
@@ -75,10 +71,8 @@ pub fn open<S>(
         fs::rename(&making, &whole).map_err(failed)?;
         sync_dir(data).map_err(failed)?;
     }
-    for file in [DATA, LOG, JOURNAL].map(|name| whole.join(name)) {
-        if !file.exists() {
-            return Err(lost_file(&file).into());
-        }
+    if let Some(name) = openings::missing(|name| whole.join(name).exists()) {
+        return Err(lost_file(&whole.join(name)).into());
     }
     open_in(&whole, cache_bytes, &store)
 }
@@ -107,7 +101,8 @@ fn open_in<S>(
         .open(dir.join(JOURNAL))
         .map_err(|e| failed(e.to_string()))?;
     let journal = redb::backends::FileBackend::new(journal).map_err(|e| failed(e.to_string()))?;
-    let log = WalLog::open(RedbLog::new(table), journal, JOURNAL_BYTES).map_err(named)?;
+    let log = WalLog::open(RedbLog::new(table.clone()), journal, JOURNAL_BYTES).map_err(named)?;
+    openings::check_regions(&kv, &table).map_err(named)?;
     let log: Arc<dyn LogStore> = Arc::new(log);
     let store = store(&kv, &log).map_err(named)?;
     Ok(Opened { kv, log, store })

@@ -23,7 +23,7 @@
 //! - `service`: the calls from other stores.
 //! - [`endpoint`]: connections to other servers, encrypted or not.
 //! - `disk`: the files `kv.redb` (data), `raft.redb` (log) and `raft.wal` (the log's journal).
-//!   `openings`: checks that they belong together.
+//!   [`openings`](crate::openings) checks that they belong together.
 //! - `pd`: the solo PD of each member. The region's leader is also PD's leader.
 //!
 //! The loop, the workers, the transport and the service between stores do not depend on the number
@@ -61,7 +61,6 @@ mod frames;
 mod group;
 mod inputs;
 mod member;
-mod openings;
 mod pd;
 mod service;
 mod transport;

@@ -1,6 +1,7 @@
 //! The adapters between the suite and this crate.
 
 mod calls;
+mod files;
 mod look;
 pub mod parts;
 mod plain;

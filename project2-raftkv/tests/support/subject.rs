@@ -6,22 +6,19 @@ use std::sync::Arc;
 use bytes::Bytes;
 use prost::Message as _;
 use proto::raft_serverpb::{RaftMessage, SnapshotChunk};
-use raftkv::log_store::{LogStore, RedbLog, WalLog};
+use raftkv::log_store::LogStore;
 use raftkv::peer::GcLimits;
 use raftkv::store::{Config, Effect as Wanted, KvWrite, LogWrite, RegionJob, SnapStream, answer};
-use raftkv::{Error, Result, Store};
+use raftkv::{Result, Store};
 use raftkv_suite::config::StoreConfig;
-use redb::StorageBackend as _;
 use sim::cluster::protocol::{Channel, Cluster, Effect, Event, Input, Lane, Micros, Open, Status};
 use sim::cluster::recorder::Recorder;
 use sim::seam::Subject;
-use standalone::engine::{CF_DEFAULT, Engine, Options};
+use standalone::engine::Engine;
 
 use super::calls::Calls;
+use super::files;
 use super::look::inspect;
-
-/// A small size, so that the journal is often full.
-const JOURNAL_BYTES: usize = 4 << 10;
 
 /// Work that waits until the world runs it.
 enum Job {
@@ -79,15 +76,6 @@ impl Subject<Cluster> for Life {
     }
 }
 
-fn engine(recorder: &Recorder, name: &str, cfs: Option<Vec<&'static str>>) -> Result<Engine> {
-    let defaults = Options { cache_bytes: 4 << 20, verify: false, ..Options::default() };
-    let options = match cfs {
-        Some(cfs) => Options { cfs, ..defaults },
-        None => defaults,
-    };
-    Ok(Engine::with_backend(recorder.disk(name), &options)?)
-}
-
 fn config(open: &Open) -> Config {
     let wanted = StoreConfig::decode(&open.config).expect("the suite's own bytes");
     let mut config = Config::new(open.node, wanted.members);
@@ -107,42 +95,11 @@ fn config(open: &Open) -> Config {
     config
 }
 
-/// Marks the files of a store as complete.
-///
-/// The server creates a store in a directory with a temporary name, and renames it when it is
-/// complete. So a crash during the very first start leaves no store. A simulated world has no
-/// directories, so this file shows that the others are complete.
-const WHOLE: &str = "whole";
-
-fn forget_half_made(recorder: &Recorder) {
-    let whole = recorder.disk(WHOLE);
-    if whole.len().unwrap_or(0) == 0 {
-        recorder.remove("kv.redb");
-        recorder.remove("raft.redb");
-        recorder.remove("raft.wal");
-    }
-}
-
-fn note_whole(recorder: &Recorder) -> std::io::Result<()> {
-    let whole = recorder.disk(WHOLE);
-    if whole.len()? == 0 {
-        whole.set_len(1)?;
-        whole.write(0, &[1])?;
-        whole.sync_data()?;
-    }
-    Ok(())
-}
-
 impl Running {
     fn open(open: &Open, now: Micros, recorder: Recorder) -> Result<Running> {
-        forget_half_made(&recorder);
-        let kv = engine(&recorder, "kv.redb", None)?;
-        let table = RedbLog::new(engine(&recorder, "raft.redb", Some(vec![CF_DEFAULT]))?);
-        let log = WalLog::open(table, recorder.disk("raft.wal"), JOURNAL_BYTES)?;
-        let log: Arc<dyn LogStore> = Arc::new(log);
+        let (kv, log) = files::open(&recorder, true)?;
         let store = Store::open(kv.clone(), log.clone(), config(open), now)?;
-        let failed = |e: std::io::Error| Error::System { doing: "start", what: e.to_string() };
-        note_whole(&recorder).map_err(failed)?;
+        files::note_whole(&recorder)?;
         let (calls, jobs) = (Calls::new(open.seed), BTreeMap::new());
         Ok(Running { store, kv, log, calls, jobs, next_job: 0, recorder })
     }

@@ -189,6 +189,7 @@ impl<N: MembershipNode> MultiStore<N> {
             peer_storage::open(&view, self.log.clone(), region.clone())?;
         drop(view);
         let truncated = apply_state.truncated_state.unwrap_or_default().index;
+        raftkv::openings::check_log_start(&*self.log, id, truncated)?;
         let life = self.new_life();
         let node = self.node(me.id, apply_state.applied_index, storage)?;
         let peer = Peer::new(node, me, apply_state.applied_index, self.hint_ticks());

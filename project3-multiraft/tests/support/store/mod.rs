@@ -2,6 +2,8 @@
 //! its clients is a type parameter, so the tests of project 4 can run transactions on the same
 //! store.
 
+#[path = "../../../../project2-raftkv/tests/support/files.rs"]
+mod files;
 mod look;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,16 +18,15 @@ use prost::Message as _;
 use proto::metapb::Region;
 use proto::pdpb;
 use proto::raft_serverpb::{RaftMessage, SnapshotChunk};
-use raftkv::log_store::{LogStore, RedbLog};
+use raftkv::Result;
+use raftkv::log_store::LogStore;
 use raftkv::observer::PeerObserver;
 use raftkv::peer::GcLimits;
 use raftkv::store::{KvWrite, LogWrite, Request, SnapStream, answer};
-use raftkv::{Error, Result};
-use redb::StorageBackend as _;
 use sim::cluster::protocol::{Channel, Cluster, Effect, Event, Input, Lane, Micros, Open};
 use sim::cluster::recorder::Recorder;
 use sim::seam::Subject;
-use standalone::engine::{CF_DEFAULT, Engine, Options};
+use standalone::engine::Engine;
 
 pub use look::Shown;
 use look::inspect;
@@ -120,15 +121,6 @@ impl<S: Service, N: Shown> Subject<Cluster> for Life<S, N> {
     }
 }
 
-fn engine(recorder: &Recorder, name: &str, cfs: Option<Vec<&'static str>>) -> Result<Engine> {
-    let defaults = Options { cache_bytes: 4 << 20, verify: false, ..Options::default() };
-    let options = match cfs {
-        Some(cfs) => Options { cfs, ..defaults },
-        None => defaults,
-    };
-    Ok(Engine::with_backend(recorder.disk(name), &options)?)
-}
-
 fn config(open: &Open) -> Config {
     let wanted = StoreConfig::decode(&open.config).expect("the suite's own bytes");
     let mut config = Config::new(open.node, 1);
@@ -156,35 +148,11 @@ fn config(open: &Open) -> Config {
     config
 }
 
-/// A file that marks the others as complete. A crash during the very first start leaves no data.
-const WHOLE: &str = "whole";
-
-fn forget_half_made(recorder: &Recorder) {
-    if recorder.disk(WHOLE).len().unwrap_or(0) == 0 {
-        recorder.remove("kv.redb");
-        recorder.remove("raft.redb");
-    }
-}
-
-fn note_whole(recorder: &Recorder) -> std::io::Result<()> {
-    let whole = recorder.disk(WHOLE);
-    if whole.len()? == 0 {
-        whole.set_len(1)?;
-        whole.write(0, &[1])?;
-        whole.sync_data()?;
-    }
-    Ok(())
-}
-
 impl<S: Service, N: Shown> Running<S, N> {
     fn open(open: &Open, now: Micros, recorder: Recorder) -> Result<Self> {
-        forget_half_made(&recorder);
-        let kv = engine(&recorder, "kv.redb", None)?;
-        let log = RedbLog::new(engine(&recorder, "raft.redb", Some(vec![CF_DEFAULT]))?);
-        let log: Arc<dyn LogStore> = Arc::new(log);
+        let (kv, log) = files::open(&recorder, false)?;
         let mut store = MultiStore::open(&kv, log.clone(), config(open), N::make, now)?;
-        let failed = |e: std::io::Error| Error::System { doing: "start", what: e.to_string() };
-        note_whole(&recorder).map_err(failed)?;
+        files::note_whole(&recorder)?;
         let (calls, jobs) = (S::new(open.seed), BTreeMap::new());
         if let Some(observer) = calls.observer() {
             store.observe(observer);

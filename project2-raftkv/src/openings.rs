@@ -1,4 +1,6 @@
-//! A counter that shows whether the two databases of a store belong together: both contain the
+//! The checks of a store's files at its start, in the server and in the simulator.
+//!
+//! A counter shows whether the two databases of a store belong together: both contain the
 //! number of times that the store was opened.
 //!
 //! An operator may restore only one of them from a copy. An older log has forgotten votes and
@@ -17,12 +19,30 @@
 //!
 //! This check cannot detect two copies that were made at different times between the same two
 //! starts. Some of these cases are detected later: when a peer is opened, its applied index must be
-//! in the log (rule R1).
+//! in the log (rule R1), and so must its first entry ([`check_log_start`]). The data must also know
+//! each region of the log ([`check_regions`]).
 
-use standalone::engine::{CF_DEFAULT, Durability, Engine, WriteBatch};
+use proto::raft_serverpb::RaftLocalState;
+use standalone::engine::{CF_DEFAULT, Direction, Durability, Engine, WriteBatch};
 
 use crate::error::Error;
+use crate::log_store::LogStore;
+use crate::peer_storage::{INIT_INDEX, load, load_region};
 use crate::{Result, keys};
+
+/// The file with the data.
+pub const DATA: &str = "kv.redb";
+/// The file with the log.
+pub const LOG: &str = "raft.redb";
+/// The file with the log's journal.
+pub const JOURNAL: &str = "raft.wal";
+/// All files of a store.
+pub const FILES: [&str; 3] = [DATA, LOG, JOURNAL];
+
+/// Returns the first file that a store lacks. If the store was opened before, it must not start.
+pub fn missing(exists: impl Fn(&str) -> bool) -> Option<&'static str> {
+    FILES.into_iter().find(|name| !exists(name))
+}
 
 /// Checks that both databases were opened equally often, and counts this opening.
 ///
@@ -34,8 +54,7 @@ pub fn count(kv: &Engine, log: &Engine) -> Result<()> {
     let here = entries.first().copied().unwrap_or(0);
     let expected = data.first().copied().unwrap_or(0);
     if !data.contains(&here) && here != expected {
-        let (older, newer) =
-            if here < expected { ("raft.redb", "kv.redb") } else { ("kv.redb", "raft.redb") };
+        let (older, newer) = if here < expected { (LOG, DATA) } else { (DATA, LOG) };
         return Err(Error::Corrupt(format!(
             "{older} is an older copy than {newer}: the store was opened {} times according to one, and {} times according to the other",
             here.min(expected),
@@ -46,6 +65,53 @@ pub fn count(kv: &Engine, log: &Engine) -> Result<()> {
     write(kv, &[next, here])?;
     write(log, &[next])?;
     write(kv, &[next])
+}
+
+/// Checks that the data knows every region that has entries in the log. Call this after the journal
+/// was opened, when the table `log` is complete.
+///
+/// A split or a snapshot is durable in the data before its region gets entries (R3). A store whose
+/// data has lost that commit would create the region again, without its acknowledged entries.
+///
+/// # Errors
+/// [`Error::Corrupt`], which names the region, and any error of the disk.
+pub fn check_regions(kv: &Engine, log: &Engine) -> Result<()> {
+    let (data, entries) = (kv.snapshot()?, log.snapshot()?);
+    let mut rest = keys::raft_range(0);
+    rest.end = keys::raft_range(u64::MAX).end;
+    loop {
+        let mut cursor = entries.cursor(CF_DEFAULT, rest.clone(), Direction::Forward)?;
+        let next = if cursor.advance()? { keys::region_of(cursor.key()) } else { None };
+        let Some(region) = next else { return Ok(()) };
+        let state: Option<RaftLocalState> =
+            load(&entries, &keys::raft_state_key(region), "the raft state")?;
+        let has_entries = state.is_some_and(|state| state.last_index > INIT_INDEX);
+        if has_entries && load_region(&data, region)?.is_none() {
+            return Err(behind_the_log(&format!("it lacks region {region}")));
+        }
+        rest.start = keys::raft_range(region).end;
+    }
+}
+
+fn behind_the_log(what: &str) -> Error {
+    Error::Corrupt(format!("{DATA} is damaged or older than the log: {what}"))
+}
+
+/// Checks that a region's log still has all entries after the truncated state in the data.
+///
+/// After a crash, redb takes damage in its last commit for a torn write, and returns to the commit
+/// before. The log may already have dropped the entries that the lost commit had replaced (R4).
+///
+/// # Errors
+/// [`Error::Corrupt`] if the first entry is missing, and any error of the disk.
+pub fn check_log_start(log: &dyn LogStore, region: u64, truncated: u64) -> Result<()> {
+    if log.state(region)?.is_none_or(|state| state.last_index <= truncated) {
+        return Ok(());
+    }
+    log.entries(region, truncated + 1, truncated + 2, 0).map(drop).map_err(|error| match error {
+        Error::Corrupt(what) => behind_the_log(&what),
+        other => other,
+    })
 }
 
 /// Reads the counter. In the data, it may be followed by the previous number, which the log may

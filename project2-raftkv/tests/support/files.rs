@@ -1,0 +1,64 @@
+//! Opens the files of a simulated store. The stores of projects 2, 3 and 4 share this module.
+
+use std::sync::Arc;
+
+use raftkv::log_store::{LogStore, RedbLog, WalLog};
+use raftkv::openings::{self, DATA, FILES, JOURNAL, LOG};
+use raftkv::{Error, Result};
+use redb::StorageBackend as _;
+use sim::cluster::recorder::Recorder;
+use standalone::engine::{CF_DEFAULT, Engine, Options};
+
+/// A small size, so that the journal is often full.
+const JOURNAL_BYTES: usize = 4 << 10;
+
+/// Marks the files of a store as complete.
+///
+/// The server creates a store in a directory with a temporary name, and renames it when it is
+/// complete. So a crash during the very first start leaves no store. A simulated world has no
+/// directories, so this file shows that the others are complete.
+const WHOLE: &str = "whole";
+
+/// If a file with this name exists, the store has a journal and makes all checks of the server.
+/// Graded tests damage no files, so they save the time for these checks.
+pub const CHECKED: &str = "checked";
+
+/// Opens or creates the data and the log. Call [`note_whole`] once the store is open, too.
+pub fn open(recorder: &Recorder, with_journal: bool) -> Result<(Engine, Arc<dyn LogStore>)> {
+    let checked = recorder.files().iter().any(|name| name == CHECKED);
+    let exists = |name: &str| recorder.disk(name).len().is_ok_and(|len| len > 0);
+    if !exists(WHOLE) {
+        for name in FILES {
+            recorder.remove(name);
+        }
+    } else if checked && let Some(name) = openings::missing(exists) {
+        return Err(Error::Corrupt(format!("{name} is missing")));
+    }
+    let options = Options { cache_bytes: 4 << 20, verify: checked, ..Options::default() };
+    let kv = Engine::with_backend(recorder.disk(DATA), &options)?;
+    let options = Options { cfs: vec![CF_DEFAULT], ..options };
+    let table = Engine::with_backend(recorder.disk(LOG), &options)?;
+    if checked {
+        openings::count(&kv, &table)?;
+    }
+    if !with_journal && !checked {
+        return Ok((kv, Arc::new(RedbLog::new(table))));
+    }
+    let log = WalLog::open(RedbLog::new(table.clone()), recorder.disk(JOURNAL), JOURNAL_BYTES)?;
+    if checked {
+        openings::check_regions(&kv, &table)?;
+    }
+    Ok((kv, Arc::new(log)))
+}
+
+/// Records that the first start is complete.
+pub fn note_whole(recorder: &Recorder) -> Result<()> {
+    let failed = |e: std::io::Error| Error::System { doing: "start", what: e.to_string() };
+    let whole = recorder.disk(WHOLE);
+    if whole.len().map_err(failed)? == 0 {
+        whole.set_len(1).map_err(failed)?;
+        whole.write(0, &[1]).map_err(failed)?;
+        whole.sync_data().map_err(failed)?;
+    }
+    Ok(())
+}
