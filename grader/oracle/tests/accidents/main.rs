@@ -1,0 +1,53 @@
+//! Runs the stores of projects 2 and 3 with damaged files, stepping clocks and the largest items.
+//!
+//! These tests check given code, so they are not graded. `cargo test` runs two seeds of each.
+//! `docs/src/extending.md` has the command for more.
+
+#![allow(clippy::duplicate_mod, reason = "each project's adapter includes `files.rs`")]
+
+mod cases;
+mod group;
+
+#[path = "../../../../project2-raftkv/tests/support"]
+mod project2 {
+    mod calls;
+    pub mod files;
+    mod look;
+    pub mod subject;
+}
+
+#[path = "../../../../project3-multiraft/tests/support"]
+mod project3 {
+    pub mod calls;
+    pub mod store;
+}
+
+use std::process::ExitCode;
+
+use serde_bytes::ByteBuf;
+use sim::cluster::protocol::{Cluster, Effect, Event, Input};
+use sim::harness::{run_suites, suite};
+use sim::seam::Subject;
+
+/// A store that checks its files as the server does.
+#[derive(Default)]
+struct Checked<S>(S);
+
+impl<S: Subject<Cluster>> Subject<Cluster> for Checked<S> {
+    fn handle(&mut self, mut input: Input) -> Vec<Effect> {
+        if let Event::Open(open) = &mut input.event {
+            open.files.push((project2::files::CHECKED.into(), ByteBuf::new()));
+        }
+        self.0.handle(input)
+    }
+}
+
+fn main() -> ExitCode {
+    run_suites(vec![
+        suite(cases::tests::<2>(), Checked::<project2::subject::Life>::default),
+        suite(
+            cases::tests::<3>(),
+            Checked::<project3::store::Life<project3::calls::Calls>>::default,
+        ),
+    ])
+}
