@@ -2,6 +2,7 @@
 
 mod calls;
 mod jobs;
+mod files;
 mod look;
 pub mod parts;
 mod plain;
