@@ -94,7 +94,17 @@ impl<T: Topology, S: Storage> Inner<T, S> {
     }
 
     async fn timestamps(&self, count: u32) -> Result<Timestamp, Status> {
+        /// A warning is logged if the clock goes back by more milliseconds than this.
+        const CLOCK_STEP: u64 = 1_000;
+
         let mut tso = self.tso.lock().await;
+        let behind_ms = tso.set_back(SystemClock.unix_millis());
+        if behind_ms > CLOCK_STEP {
+            tracing::warn!(
+                behind_ms,
+                "the clock was set back: timestamps go on at half speed until it has caught up"
+            );
+        }
         loop {
             match tso.next(SystemClock.unix_millis(), count) {
                 Answer::Send(timestamp) => return Ok(timestamp),

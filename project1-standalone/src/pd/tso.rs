@@ -113,6 +113,11 @@ impl Tso {
         timestamp / u64::from(LOGICAL_LIMIT) > self.bound.max(now)
     }
 
+    /// Returns the milliseconds by which the clock was set back since the last answer, or 0.
+    pub fn set_back(&self, now: u64) -> u64 {
+        self.clock.saturating_sub(now)
+    }
+
     /// Reports that `bound` is durable now.
     pub fn saved(&mut self, bound: u64) {
         self.bound = self.bound.max(bound);

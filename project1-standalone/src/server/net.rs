@@ -1,8 +1,10 @@
 //! Listening and serving, in the same way for every gRPC server of the course.
 
+use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
 use proto::health::health_server::HealthServer;
 use tokio::net::TcpListener;
 use tonic::transport::Server;
@@ -27,10 +29,14 @@ const CONNECTION_WINDOW: u32 = 4 << 20;
 /// that lost power would stay open forever.
 const KEEPALIVE: Duration = Duration::from_secs(20);
 
+/// The pause after a connection could not be accepted.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(500);
+
 /// A listening socket that does not serve anything yet.
 pub struct Listener {
     socket: TcpListener,
     addr: SocketAddr,
+    advertised: String,
     security: Security,
 }
 
@@ -43,13 +49,42 @@ impl Listener {
     /// unspecified, such as `0.0.0.0`. Clients are told this address, and they cannot connect to an
     /// unspecified one.
     pub async fn bind(flag: &'static str, addr: &str) -> Result<Listener> {
+        let listener = Self::listen(flag, addr).await?;
+        if listener.addr.ip().is_unspecified() {
+            let why = "clients are told this address, and cannot dial it".into();
+            return Err(Error::CannotListen { flag, addr: addr.to_owned(), why });
+        }
+        Ok(listener)
+    }
+
+    /// Listens like [`Listener::bind`], for a server with the options `--addr` and
+    /// `--advertise-addr`. If clients are told another address, `addr` may be unspecified.
+    ///
+    /// # Errors
+    /// [`Error::CannotListen`], or [`Error::Refused`] if clients cannot dial the address that they
+    /// would be told.
+    pub async fn bind_advertised(addr: &str, advertised: Option<&str>) -> Result<Listener> {
+        let listener = Self::listen("--addr", addr).await?;
+        let advertised = advertised.unwrap_or(&listener.advertised).to_owned();
+        if !can_be_dialed(&advertised) {
+            return Err(Error::Refused(format!(
+                "clients would be told the address {advertised}, and cannot dial it: give \
+                 --advertise-addr the HOST:PORT at which they reach this server"
+            )));
+        }
+        Ok(Listener { advertised, ..listener })
+    }
+
+    async fn listen(flag: &'static str, addr: &str) -> Result<Listener> {
         let refused = |why: String| Error::CannotListen { flag, addr: addr.to_owned(), why };
         let socket = TcpListener::bind(addr).await.map_err(|e| refused(e.to_string()))?;
         let addr = socket.local_addr().map_err(|e| refused(e.to_string()))?;
-        if addr.ip().is_unspecified() {
-            return Err(refused("clients are told this address, and cannot dial it".into()));
-        }
-        Ok(Listener { socket, addr, security: Security::default() })
+        Ok(Listener { socket, addr, advertised: addr.to_string(), security: Security::default() })
+    }
+
+    /// Returns the address to tell clients, as `host:port`.
+    pub fn advertised(&self) -> &str {
+        &self.advertised
     }
 
     /// Encrypts the connections, if `security` is on.
@@ -73,7 +108,7 @@ impl Listener {
         let health = HealthServer::new(HealthService::new(stop.clone()));
         let service = Fork { takes: about_health, first: health, second: service };
         let service = TimeLimit::new(Named::new(service, addr));
-        let incoming = TcpIncoming::from(self.socket).with_nodelay(Some(true));
+        let incoming = TcpIncoming::from(self.socket).with_nodelay(Some(true)).then(pause_on_error);
         self.security.warn_if_open(addr);
         let server = match protect(Server::builder(), &self.security) {
             Ok(server) => server,
@@ -96,4 +131,28 @@ impl Listener {
             () = too_late => tracing::warn!(%addr, "gave up on calls that did not end in time"),
         }
     }
+}
+
+/// Returns true if the address has a specific host and a specific port.
+fn can_be_dialed(address: &str) -> bool {
+    if let Ok(address) = address.parse::<SocketAddr>() {
+        return !address.ip().is_unspecified() && address.port() != 0;
+    }
+    let in_name = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
+    address.split_once(':').is_some_and(|(host, port)| {
+        !host.is_empty() && host.chars().all(in_name) && matches!(port.parse::<u16>(), Ok(1..))
+    })
+}
+
+/// Delays the next `accept` after a failure. Without a free file descriptor, the connection stays
+/// in the socket's queue, so the server would fail again at once and use a whole core.
+async fn pause_on_error<T>(accepted: io::Result<T>) -> io::Result<T> {
+    use io::ErrorKind::{ConnectionAborted, ConnectionReset};
+    if let Err(error) = &accepted
+        && !matches!(error.kind(), ConnectionAborted | ConnectionReset)
+    {
+        tracing::warn!(%error, "cannot accept a connection: close clients, or raise `ulimit -n`");
+        tokio::time::sleep(ACCEPT_PAUSE).await;
+    }
+    accepted
 }
