@@ -14,6 +14,8 @@
 
 mod failpoints;
 pub mod membership;
+#[cfg(feature = "server")]
+mod pages;
 pub mod raftstore;
 pub mod scheduler;
 #[cfg(feature = "server")]

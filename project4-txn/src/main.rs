@@ -4,6 +4,7 @@ mod cli;
 mod dashboard;
 
 use std::io;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
@@ -16,7 +17,7 @@ type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A transactional key-value database that official TiKV clients can use.
 #[derive(Parser)]
-#[command(version)]
+#[command(name = "tinykv", version)]
 struct Cli {
     /// The command to run [default: playground]
     #[command(subcommand)]
@@ -28,9 +29,28 @@ enum Command {
     /// Run a whole cluster in this process, to try it out
     Playground(cli::playground::Args),
     /// Run the scheduler of a cluster (PD, in TiKV's words)
-    Scheduler(scheduler::Flags),
+    Scheduler {
+        #[command(flatten)]
+        flags: scheduler::Flags,
+        #[command(flatten)]
+        options: scheduler::Options,
+    },
     /// Run a store of a cluster
-    Store(store::Flags),
+    Store {
+        #[command(flatten)]
+        flags: store::Flags,
+        #[command(flatten)]
+        options: store::Options,
+    },
+    /// Rebuild a lost scheduler directory from the directories of stores
+    RecoverScheduler {
+        /// The scheduler's new data directory
+        #[arg(long, value_name = "DIR")]
+        data: PathBuf,
+        /// The data directories of one or more stores, which may be running
+        #[arg(long, value_name = "DIR", required = true, num_args = 1..)]
+        from: Vec<PathBuf>,
+    },
     /// Inspect and change a running cluster
     Ctl(cli::ctl::Args),
     /// Measure a running cluster
@@ -44,6 +64,10 @@ fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         // The reader has closed the pipe, as in `tinykv ctl scan | head -1`.
         Err(error) if is_hung_up(&error) => ExitCode::SUCCESS,
+        Err(error) if error.is::<cli::ctl::Degraded>() => {
+            eprintln!("{error}");
+            ExitCode::from(cli::ctl::Degraded::EXIT_CODE)
+        }
         Err(error) => {
             eprintln!("error: {error}");
             ExitCode::FAILURE
@@ -53,7 +77,7 @@ fn main() -> ExitCode {
 
 fn run(command: Command) -> Result<(), AnyError> {
     let runtime = match command {
-        Command::Store(_) => raftkv::server::runtime()?,
+        Command::Store { .. } => raftkv::server::runtime()?,
         _ => tokio::runtime::Builder::new_multi_thread().enable_all().build()?,
     };
     match command {
@@ -61,16 +85,19 @@ fn run(command: Command) -> Result<(), AnyError> {
             log_to_stderr(&args.log)?;
             runtime.block_on(cli::playground::run(&args))
         }
-        Command::Scheduler(flags) => {
+        Command::Scheduler { flags, options } => {
+            let options = options.read(&flags)?;
             let settings = scheduler::Settings::read(flags)?;
             log_to_stderr(&settings.log)?;
-            runtime.block_on(cli::process::scheduler(&settings))
+            runtime.block_on(cli::process::scheduler(&settings, &options))
         }
-        Command::Store(flags) => {
+        Command::Store { flags, options } => {
+            let options = options.read(&flags)?;
             let settings = store::Settings::read(flags)?;
             log_to_stderr(&settings.log)?;
-            runtime.block_on(cli::process::store(&settings))
+            runtime.block_on(cli::process::store(&settings, &options))
         }
+        Command::RecoverScheduler { data, from } => cli::process::recover_scheduler(&data, &from),
         Command::Ctl(args) => runtime.block_on(cli::ctl::run(args)),
         Command::Bench(args) => runtime.block_on(cli::bench::command(args)),
     }
@@ -82,7 +109,9 @@ fn is_hung_up(error: &AnyError) -> bool {
 }
 
 fn log_to_stderr(filter: &str) -> Result<(), String> {
-    let targets = filter.parse::<Targets>().map_err(|e| format!("`log` is \"{filter}\": {e}"))?;
+    let targets = filter
+        .parse::<Targets>()
+        .map_err(|e| format!("`log` is \"{filter}\": {e}. Try `--log info`"))?;
     let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_filter(targets);
     tracing_subscriber::registry().with(log).init();
     Ok(())

@@ -44,7 +44,7 @@ async fn a_store_that_has_lost_a_file_does_not_start() {
     client.put("before".to_owned(), "1").await.expect("the store serves");
     cluster.kill(0);
     let files = ["store/kv.redb", "store/raft.redb", "store/raft.wal", "store", "identity"];
-    let steps = ["start a new store with an empty `data` and another `addr`", "/remove"];
+    let steps = ["start a new store with an empty `data` and another `addr`", "remove-store"];
     let disk = cluster.disk(0);
     refuses_without(&disk, &files, &steps, || cluster.refusal(0, &[]));
 

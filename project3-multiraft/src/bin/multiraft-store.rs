@@ -5,7 +5,9 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::Parser;
-use multiraft::raftstore::server::{Clients, Flags, Handles, Served, Settings, StoreServer};
+use multiraft::raftstore::server::{
+    Clients, Flags, Handles, Options, Served, Settings, StoreServer,
+};
 use raftkv::server::runtime;
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
@@ -18,21 +20,24 @@ use tracing_subscriber::prelude::*;
 /// The store holds replicas of many regions and serves TiKV's raw API. It needs a running
 /// scheduler: start `multiraft-scheduler` first.
 #[derive(Parser)]
-#[command(version)]
+#[command(name = "multiraft-store", version)]
 struct Args {
     #[command(flatten)]
     flags: Flags,
+    #[command(flatten)]
+    options: Options,
 }
 
 /// Runs the program. `multiraft-store-failpoints` calls this, too.
 pub fn main() -> ExitCode {
-    let flags = Args::parse().flags;
+    let Args { flags, options } = Args::parse();
+    let options = options.read(&flags);
     let done = Settings::read(flags).map_err(Into::into).and_then(|settings| {
         let filter = settings.log.parse::<Targets>();
         let filter = filter.map_err(|e| format!("`log` is \"{}\": {e}", settings.log))?;
         let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_filter(filter);
         tracing_subscriber::registry().with(log).init();
-        runtime()?.block_on(run(&settings))
+        runtime()?.block_on(run(&settings, &options?))
     });
     match done {
         Ok(()) => ExitCode::SUCCESS,
@@ -43,9 +48,19 @@ pub fn main() -> ExitCode {
     }
 }
 
-async fn run(settings: &Settings) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+async fn run(
+    settings: &Settings,
+    options: &Options,
+) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let interrupted = interrupted()?;
-    let mut store = StoreServer::start(settings, Vec::new(), raw_calls).await?;
+    tokio::pin!(interrupted);
+    // The start waits for the scheduler without a limit. It may end at any point, like a crash.
+    let starting =
+        Box::pin(StoreServer::start_with_options(settings, options, Vec::new(), raw_calls));
+    let mut store = tokio::select! {
+        started = starting => started?,
+        () = &mut interrupted => return Ok(()),
+    };
     let (id, addr, status_addr) = (store.id(), store.addr(), store.status_addr());
     // Programs that start the store read this line from stdout; the log goes to stderr. If the
     // reader has closed the pipe, ignore the error.

@@ -34,7 +34,7 @@ const REGION: &[u8] = b"region/";
 #[derive(Debug, thiserror::Error)]
 #[error(
     "the scheduler's data is damaged: {key} does not hold {expected}. Restore the newest copy of its \
-     directory; an empty one would begin another cluster"
+     directory, or rebuild it with `tinykv recover-scheduler`"
 )]
 pub struct Corrupt {
     key: String,

@@ -7,8 +7,8 @@ use multiraft::raftstore::server::Pd;
 use proto::metapb::Store;
 use proto::pdpb::pd_client::PdClient;
 use proto::pdpb::{
-    GetAllStoresRequest, GetMembersRequest, GetRegionByIdRequest, GetRegionRequest,
-    GetRegionResponse,
+    GetAllStoresRequest, GetClusterConfigRequest, GetMembersRequest, GetRegionByIdRequest,
+    GetRegionRequest, GetRegionResponse, Region, ScanRegionsRequest,
 };
 use raftkv::server::endpoint;
 use standalone::server::Security;
@@ -84,6 +84,43 @@ impl Scheduler {
     pub async fn stores(&self) -> Result<Vec<Store>, String> {
         let ask = GetAllStoresRequest { header: Some(self.pd.header()), ..Default::default() };
         Ok(self.ask(self.pd.client().get_all_stores(ask)).await?.stores)
+    }
+
+    /// Returns the regions that PD knows, in order. There may be gaps between them.
+    ///
+    /// # Errors
+    /// The errors of [`Scheduler::region_at`].
+    pub async fn known_regions(&self) -> Result<Vec<Region>, String> {
+        let mut ask = ScanRegionsRequest { header: Some(self.pd.header()), ..Default::default() };
+        let mut all = Vec::new();
+        loop {
+            let page = self.ask(self.pd.client().scan_regions(ask.clone())).await?.regions;
+            let last = page.last().and_then(|last| last.region.as_ref());
+            let end = last.map(|last| last.end_key.clone()).unwrap_or_default();
+            all.extend(page);
+            if end <= ask.start_key {
+                return Ok(all);
+            }
+            ask.start_key = end;
+        }
+    }
+
+    /// Returns the number of copies that each region should have.
+    ///
+    /// # Errors
+    /// The errors of [`Scheduler::region_at`].
+    pub async fn replicas(&self) -> Result<usize, String> {
+        let ask = GetClusterConfigRequest { header: Some(self.pd.header()) };
+        let asking = async {
+            match self.pd.client().get_cluster_config(ask).await {
+                // A single store without a scheduler has no such setting.
+                Err(status) if status.code() == Code::Unimplemented => {
+                    Ok(tonic::Response::new(None))
+                }
+                answer => answer.map(|answer| answer.map(|config| config.cluster)),
+            }
+        };
+        Ok(self.ask(asking).await?.map_or(1, |cluster| cluster.max_peer_count as usize))
     }
 
     async fn ask<T>(

@@ -30,6 +30,10 @@ pub struct Args {
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2381")]
     status_addr: String,
 
+    /// The address of the first store's status pages; the others use the next ports
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:0")]
+    store_status_addr: String,
+
     /// The data directory, created if missing
     #[arg(long, value_name = "DIR", default_value = "./tinykv-data")]
     data: PathBuf,
@@ -74,7 +78,7 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
     let config = PlaygroundConfig {
         pd_addr: args.pd_addr.clone(),
         status_addr: args.status_addr.clone(),
-        addrs: (0..args.stores).map(|n| behind(&args.addr, n)).collect::<Result<_, _>>()?,
+        addrs: (0..args.stores).map(|n| behind("addr", &args.addr, n)).collect::<Result<_, _>>()?,
         data: data.to_owned(),
         cache_bytes: usize::from(args.cache_mib) << 20,
         links: links.clone(),
@@ -85,7 +89,9 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
         scheduler: Box::new(move |driver| dashboard::of_playground(driver, served)),
         store: dashboard::of_store,
     };
-    let mut playground = Playground::start(config, pages).await?;
+    let status = (0..args.stores).map(|n| behind("store-status-addr", &args.store_status_addr, n));
+    let status = status.collect::<Result<_, _>>()?;
+    let mut playground = Playground::start_with_status_addrs(config, pages, status).await?;
     let pd = playground.scheduler().addr().to_string();
     control.told(&pd, playground.slots());
     let what = if args.memory { "memory".into() } else { data.display().to_string() };
@@ -139,8 +145,9 @@ async fn solo(args: &Args, interrupted: impl Future<Output = ()>) -> Result<(), 
 }
 
 /// Returns the address with a port that is higher by `n`. Port 0 stays 0.
-fn behind(addr: &str, n: u16) -> Result<String, String> {
-    let wrong = || format!("`addr` is {addr}: it must be HOST:PORT, with {n} more ports after it");
+fn behind(flag: &str, addr: &str, n: u16) -> Result<String, String> {
+    let wrong =
+        || format!("`{flag}` is {addr}: it must be HOST:PORT, with {n} more ports after it");
     let (host, port) = addr.rsplit_once(':').ok_or_else(wrong)?;
     let port: u16 = port.parse().map_err(|_| wrong())?;
     let port = if port == 0 { 0 } else { port.checked_add(n).ok_or_else(wrong)? };

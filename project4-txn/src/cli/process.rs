@@ -1,20 +1,27 @@
 //! `tinykv scheduler` and `tinykv store`: one server of a cluster, in a separate process.
+//! `tinykv recover-scheduler` prepares the directory of one.
 
 use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
 
 use multiraft::raftstore::server as store;
 use multiraft::scheduler::server::{self as scheduler, Scheduler};
-use txn::server::start_store;
+use txn::server::start_store_with_options;
 
+use super::show::say;
 use crate::{AnyError, dashboard};
 use standalone::server::interrupted;
 
 /// Runs a scheduler.
-pub async fn scheduler(settings: &scheduler::Settings) -> Result<(), AnyError> {
+pub async fn scheduler(
+    settings: &scheduler::Settings,
+    options: &scheduler::Options,
+) -> Result<(), AnyError> {
     // Watch for signals before anything is open. Then a signal during the start also causes a clean
     // shutdown.
     let interrupted = interrupted()?;
-    let scheduler = Scheduler::start_with(settings, dashboard::of_scheduler).await?;
+    let scheduler =
+        Scheduler::start_with_options(settings, options, dashboard::of_scheduler).await?;
     let (addr, status_addr) = (scheduler.addr(), scheduler.status_addr());
     // One line for programs that start this one; everything else is log output. Ignore a closed
     // pipe.
@@ -25,13 +32,34 @@ pub async fn scheduler(settings: &scheduler::Settings) -> Result<(), AnyError> {
         () = interrupted => false,
     };
     scheduler.shutdown().await;
-    if failed { Err("the disk has failed: see the log".into()) } else { Ok(()) }
+    if failed {
+        Err("the disk has failed: free some space or repair it, then start the scheduler again"
+            .into())
+    } else {
+        Ok(())
+    }
+}
+
+/// Rebuilds the directory of a scheduler, and prints the next step.
+pub fn recover_scheduler(data: &Path, from: &[PathBuf]) -> Result<(), AnyError> {
+    let stores = scheduler::recover(data, from)?;
+    Ok(say(format_args!(
+        "rebuilt {0} for the stores {stores:?}. Start all of them, and run \
+         `tinykv scheduler --data {0}` with its usual options",
+        data.display()
+    ))?)
 }
 
 /// Runs a store.
-pub async fn store(settings: &store::Settings) -> Result<(), AnyError> {
+pub async fn store(settings: &store::Settings, options: &store::Options) -> Result<(), AnyError> {
     let interrupted = interrupted()?;
-    let mut store = start_store(settings, dashboard::of_store).await?;
+    tokio::pin!(interrupted);
+    // The start waits for the scheduler without a limit. It may end at any point, like a crash.
+    let starting = Box::pin(start_store_with_options(settings, options, dashboard::of_store));
+    let mut store = tokio::select! {
+        started = starting => started?,
+        () = &mut interrupted => return Ok(()),
+    };
     let (id, addr, status_addr) = (store.id(), store.addr(), store.status_addr());
     let data = settings.data.display();
     let _ =

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use axum::Router;
-use multiraft::raftstore::server::{Clients, Handles, Served, Settings, StoreServer};
+use multiraft::raftstore::server::{Clients, Handles, Options, Served, Settings, StoreServer};
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
 use standalone::server::{SystemClock, TikvService};
@@ -28,12 +28,24 @@ pub async fn start_store(
     settings: &Settings,
     pages: impl FnOnce(Watch) -> Router,
 ) -> Result<StoreServer, AnyError> {
+    start_store_with_options(settings, &Options::default(), pages).await
+}
+
+/// Works like [`start_store`], with more settings.
+///
+/// # Errors
+/// The errors of [`StoreServer::start`].
+pub async fn start_store_with_options(
+    settings: &Settings,
+    options: &Options,
+    pages: impl FnOnce(Watch) -> Router,
+) -> Result<StoreServer, AnyError> {
     let concurrency = Concurrency::new();
     let leaderships = Leaderships::new(concurrency.clone());
     let observer = Box::new(leaderships.clone());
     let data = settings.data.clone();
     let serve = |handles| serve(handles, data, concurrency, leaderships, pages);
-    StoreServer::start(settings, vec![observer], serve).await
+    Box::pin(StoreServer::start_with_options(settings, options, vec![observer], serve)).await
 }
 
 /// Creates the services for all calls, over the replicated storage. `data` is the store's data

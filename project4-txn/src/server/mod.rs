@@ -37,7 +37,7 @@ mod solo;
 mod timer;
 mod watch;
 
-pub use cluster::start_store;
+pub use cluster::{start_store, start_store_with_options};
 pub use leaderships::timestamp;
 pub use playground::{Pages, Playground, PlaygroundConfig, Slot, State};
 pub use service::TxnService;

@@ -80,6 +80,7 @@ pub struct Playground {
     config: PlaygroundConfig,
     scheduler: Scheduler,
     store_pages: fn(Watch) -> Router,
+    status_addrs: Vec<String>,
     places: Vec<Place>,
 }
 
@@ -91,6 +92,19 @@ impl Playground {
     /// The errors of [`Scheduler::start`] and [`StoreServer::start`]. Everything that was already
     /// started is shut down.
     pub async fn start(config: PlaygroundConfig, pages: Pages) -> Result<Playground, AnyError> {
+        Self::start_with_status_addrs(config, pages, Vec::new()).await
+    }
+
+    /// Works like [`Playground::start`], with the addresses of the stores' status pages. Stores
+    /// without an address get a free port.
+    ///
+    /// # Errors
+    /// As [`Playground::start`].
+    pub async fn start_with_status_addrs(
+        config: PlaygroundConfig,
+        pages: Pages,
+        status_addrs: Vec<String>,
+    ) -> Result<Playground, AnyError> {
         // The number of replicas is odd.
         let max_replicas = config.addrs.len().min(3).saturating_sub(1) / 2 * 2 + 1;
         let settings = SchedulerSettings {
@@ -104,7 +118,8 @@ impl Playground {
         let scheduler = Scheduler::start_with(&settings, pages.scheduler).await?;
         let store_pages = pages.store;
         let addrs = config.addrs.clone();
-        let mut playground = Playground { config, scheduler, store_pages, places: Vec::new() };
+        let mut playground =
+            Playground { config, scheduler, store_pages, status_addrs, places: Vec::new() };
         for addr in addrs {
             if let Err(error) = playground.open(&addr).await {
                 let n = playground.places.len() + 1;
@@ -129,7 +144,9 @@ impl Playground {
 
     /// Starts the next store and returns its id.
     async fn open(&mut self, addr: &str) -> Result<u64, AnyError> {
+        let status_addr = self.status_addrs.get(self.places.len());
         let settings = Settings {
+            status_addr: status_addr.map_or("127.0.0.1:0", String::as_str).into(),
             scheduler: self.scheduler.addr().to_string(),
             addr: addr.into(),
             cache_bytes: self.config.cache_bytes,

@@ -17,6 +17,7 @@ use crate::security::SecurityTable;
 struct FileConfig {
     scheduler: Option<String>,
     addr: Option<String>,
+    advertise_addr: Option<String>,
     status_addr: Option<String>,
     data: Option<PathBuf>,
     cache_mib: Option<usize>,
@@ -76,6 +77,34 @@ pub struct Flags {
     /// The certificates of encrypted connections.
     #[command(flatten)]
     pub security: SecurityFlags,
+}
+
+/// The settings that were added after [`Flags`] and [`Settings`], whose fields are fixed because
+/// callers build them. Start from the default value.
+#[derive(Debug, Default, Clone, Args)]
+#[non_exhaustive]
+pub struct Options {
+    /// The address that clients and stores are told, if it differs from --addr, as in a container
+    /// or behind NAT
+    #[arg(long, value_name = "HOST:PORT")]
+    pub advertise_addr: Option<String>,
+
+    /// Start even if the directory is an older copy. This can lose acknowledged writes in the whole
+    /// cluster: use it only if most stores are lost
+    #[arg(long)]
+    pub accept_older_copy: bool,
+}
+
+impl Options {
+    /// Takes the options that are not set from the file that `flags` name.
+    ///
+    /// # Errors
+    /// As [`Settings::read`].
+    pub fn read(mut self, flags: &Flags) -> Result<Options, String> {
+        let file = flags.config.as_deref().map(FileConfig::read).transpose()?.unwrap_or_default();
+        self.advertise_addr = self.advertise_addr.or(file.advertise_addr);
+        Ok(self)
+    }
 }
 
 /// The complete settings of a store.
@@ -165,8 +194,9 @@ impl Settings {
 
 impl FileConfig {
     fn read(path: &Path) -> Result<Self, String> {
-        let text = std::fs::read_to_string(path)
-            .map_err(|e| format!("--config {} cannot be read: {e}", path.display()))?;
+        let text = std::fs::read_to_string(path).map_err(|e| {
+            format!("--config {} cannot be read: {e}. Correct the path", path.display())
+        })?;
         toml::from_str(&text).map_err(|e| format!("--config {}: {e}", path.display()))
     }
 }

@@ -66,7 +66,9 @@ pub(super) async fn identify(data: &DataDir, pd: &Pd) -> Result<Identity, AnyErr
     let cluster = known.header.map_or(0, |header| header.cluster_id);
     if cluster != pd.cluster() {
         return Err(format!(
-            "`data` is {}: it belongs to cluster {cluster}, and the scheduler to cluster {}",
+            "`data` is {0}: it belongs to cluster {cluster}, and the scheduler to cluster {1}. \
+             Correct --scheduler. If the scheduler has lost its directory, stop it and run \
+             `tinykv recover-scheduler --data SCHEDULER-DIR --from {0}`",
             path.display(),
             pd.cluster()
         )
@@ -99,8 +101,8 @@ pub(super) async fn announce(store: &Store, pd: &Pd) -> Result<(), AnyError> {
     let error = answer.header.as_ref().and_then(|header| header.error.as_ref());
     if let Some(error) = error.filter(|error| error.r#type() == ErrorType::DuplicatedEntry) {
         return Err(format!(
-            "the scheduler says: {}. Give this store another `addr`; or, if the other one is lost for good, remove it and \
-             wait until it is a tombstone: {}",
+            "the scheduler says: {}. Start this store with another --addr. If the other store is \
+             lost, then run {}. Its address is free when `tinykv ctl store` shows a tombstone",
             error.message,
             removal("ID")
         )

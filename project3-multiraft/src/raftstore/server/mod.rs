@@ -10,6 +10,8 @@
 //!
 //! - [`StoreServer`]: the process of a store.
 //! - `identity`: the store's id. The scheduler assigns it once; the disk stores it.
+//! - `record`, `stamps`: the store's file about its cluster, which exposes an older copy of the
+//!   store and rebuilds a lost scheduler.
 //! - `replace`: instructions for replacing a store that has lost data.
 //! - `driver`: passes inputs to the store and carries out its effects. The loop, the log writer,
 //!   the transport and the service between stores are project 2's (`raftkv::server`). They do not
@@ -41,12 +43,14 @@ mod driver;
 mod identity;
 mod links;
 mod neighbours;
+pub(crate) mod record;
 mod replace;
 mod reports;
+mod stamps;
 mod start;
 mod status;
 
-pub use config::{Flags, Settings};
+pub use config::{Flags, Options, Settings};
 pub use driver::{Inputs, Order};
 pub use links::Links;
 pub use reports::Pd;

@@ -4,66 +4,88 @@
 //! This store remembers the latest addresses of all stores. Suppose that two members have only
 //! followed the third, and have never exchanged a message. When the third fails, the two must find
 //! each other, even if the scheduler is down. They cannot vote without an address. The addresses
-//! are not stored on the disk. A store that starts needs the scheduler anyway, to announce its own
-//! address, and gets the others at once.
+//! are part of the store's [`Record`].
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use proto::pdpb::{GetAllStoresRequest, GetStoreRequest};
+use proto::pdpb::{
+    GetAllStoresRequest, GetGcSafePointRequest, GetStoreRequest, UpdateGcSafePointRequest,
+};
+use proto::tikvpb::tikv_client::TikvClient;
 use raftkv::server::{Neighbours, number};
-use standalone::server::Stop;
 use tokio::time::timeout;
-use tonic::Status;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Endpoint;
+use tonic::{Code, Request, Status};
 
 use super::driver::Order;
+use super::record::Record;
 use super::reports::{Pd, refused};
 
-/// The interval between two requests for all stores, and the time limit for each request.
-const EVERY: Duration = Duration::from_secs(2);
+/// The time limit for a question to the scheduler.
 const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The time limit for a starting store's question to another store. A busy store must have time to
+/// answer. Stores that start together wait this long for each other.
+const WITNESS_TIMEOUT: Duration = Duration::from_secs(3);
 
 const STORE: &str = "multiraft-store";
 const CLUSTER: &str = "multiraft-cluster";
+/// The stamp that a starting store has found in its directory.
+const STAMP: &str = "multiraft-stamp";
 
 /// The stores of one cluster. The scheduler assigns each store id once, to one disk. So stores do
 /// not compare disk ids, as in project 2.
 #[derive(Clone)]
 pub(super) struct Stores {
-    me: u64,
-    pd: Pd,
-    // A lock because each connection has a task; held for one operation of the map.
-    known: Arc<Mutex<BTreeMap<u64, String>>>,
+    pub(super) me: u64,
+    pub(super) pd: Pd,
+    // A lock because each connection has a task; never held across a wait.
+    record: Arc<Mutex<Record>>,
 }
 
 impl Stores {
-    /// Creates the list for store `me`, with this scheduler as its source.
-    pub(super) fn new(me: u64, pd: Pd) -> Self {
-        Stores { me, pd, known: Arc::default() }
+    /// Creates the list for store `me`, from its saved record.
+    pub(super) fn new(me: u64, pd: Pd, record: Record) -> Self {
+        Stores { me, pd, record: Arc::new(Mutex::new(record)) }
     }
 
-    fn known(&self) -> MutexGuard<'_, BTreeMap<u64, String>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn record(&self) -> MutexGuard<'_, Record> {
+        self.record.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Updates the addresses of all stores regularly, until this store ends.
-    pub(super) async fn remember(self, stop: Stop) {
-        let mut beats = stop.beats(EVERY);
-        while beats.wait().await {
-            let ask = GetAllStoresRequest { header: Some(self.pd.header()), ..Default::default() };
-            let Ok(Ok(answer)) = timeout(TIMEOUT, self.pd.client().get_all_stores(ask)).await
-            else {
-                continue;
-            };
-            let answer = answer.into_inner();
-            if refused(answer.header.as_ref()).is_none() {
-                let stores = answer.stores.into_iter();
-                *self.known() = stores.map(|store| (store.id, store.address)).collect();
-            }
+    /// Adds the scheduler's stores and its safe point to the record in memory. A scheduler that was
+    /// restored from an older copy gets the later safe point back.
+    pub(super) async fn update(&self) -> Result<(), Status> {
+        let (mut client, header) = (self.pd.client(), Some(self.pd.header()));
+        let ask = GetAllStoresRequest { header, ..Default::default() };
+        let answer = client.get_all_stores(ask).await?.into_inner();
+        let theirs = client.get_gc_safe_point(GetGcSafePointRequest { header }).await?.into_inner();
+        if let Some(why) = refused(answer.header.as_ref()).or(refused(theirs.header.as_ref())) {
+            return Err(Status::failed_precondition(why));
         }
+        let safe_point = {
+            let mut record = self.record();
+            record.learn(answer.stores);
+            record.gc_safe_point = record.gc_safe_point.max(theirs.safe_point);
+            record.gc_safe_point
+        };
+        if safe_point > theirs.safe_point {
+            client.update_gc_safe_point(UpdateGcSafePointRequest { header, safe_point }).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns true if the store at `address` answers, and knows a later stamp of this store.
+    pub(super) async fn knows_later_stamp(&self, address: &str, stamp: i64) -> bool {
+        let Ok(endpoint) = self.pd.endpoint(address) else { return false };
+        let mut request = Request::new(tokio_stream::empty());
+        self.introduce(request.metadata_mut());
+        request.metadata_mut().insert(STAMP, stamp.into());
+        let mut client = TikvClient::new(endpoint.connect_lazy());
+        let answer = timeout(WITNESS_TIMEOUT, client.raft(request)).await;
+        matches!(answer, Ok(Err(status)) if status.code() == Code::DataLoss)
     }
 
     /// Asks the scheduler for a store's current address.
@@ -80,11 +102,13 @@ impl Neighbours for Stores {
     type Word = Order;
 
     async fn address_of(&self, store: u64) -> Result<String, Status> {
+        let known = || self.record().stores.get(&store).map(|known| known.address.clone());
         let address = match self.ask(store).await {
-            Ok(address) => address,
+            // A scheduler on an empty or older directory does not know all stores.
+            Ok(address) => address.or_else(known),
             // The store may have moved since. Then the old address has no server, or another store,
             // which refuses this store's messages.
-            Err(away) => Some(self.known().get(&store).cloned().ok_or(away)?),
+            Err(away) => Some(known().ok_or(away)?),
         };
         let address = address.filter(|known| !known.is_empty());
         address.ok_or_else(|| Status::not_found("the scheduler has no address for the store"))
@@ -107,6 +131,10 @@ impl Neighbours for Stores {
         };
         let own = self.pd.cluster();
         if cluster == own {
+            let known = self.record().stamp(store).cast_unsigned();
+            if number(metadata, STAMP).is_some_and(|stamp| stamp < known) {
+                return Err(Status::data_loss(format!("store {store} starts on an older copy")));
+            }
             return Ok(store);
         }
         Err(Status::failed_precondition(format!(

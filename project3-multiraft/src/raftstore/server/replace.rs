@@ -15,7 +15,26 @@ type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Returns the command that removes a store permanently.
 pub(super) fn removal(store: &str) -> String {
-    format!("curl -X POST http://STATUS-ADDR/stores/{store}/remove (the scheduler's `status-addr`)")
+    format!("`tinykv ctl remove-store {store}`")
+}
+
+/// The next step after a failure of the disk.
+const CHECK_DISK: &str = "Free some space or repair the disk, then start the store again";
+
+/// Adds the next step to an error that a start has passed on from the network or the disk.
+pub(super) fn advise_start(data: &Path, error: AnyError) -> AnyError {
+    if let Some(status) = error.downcast_ref::<tonic::Status>() {
+        let why = status.message();
+        format!(
+            "a call to the scheduler failed ({why}): check it with `tinykv ctl health`, then start \
+             the store again"
+        )
+        .into()
+    } else if error.is::<std::io::Error>() {
+        format!("cannot write to {}: {error}. {CHECK_DISK}", data.display()).into()
+    } else {
+        error
+    }
 }
 
 /// Adds the next step to an error of the store in `data`.
@@ -37,6 +56,9 @@ pub(super) fn advise(data: &Path, error: Error) -> AnyError {
             data.display()
         )
         .into(),
+        error @ (Error::Engine(standalone::Error::Io { .. }) | Error::System { .. }) => {
+            format!("{error}. {CHECK_DISK}").into()
+        }
         other => other.into(),
     }
 }

@@ -31,7 +31,10 @@ const QUEUE: usize = 4096;
 /// The pause between two attempts to reach the scheduler.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// The maximum time that a starting store waits for its scheduler.
+/// The number of attempts to reach the scheduler per line in the log.
+const ATTEMPTS_PER_LINE: u64 = 20;
+
+/// The maximum time that [`Pd::connect`] waits for the scheduler.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The interval between two heartbeats of a store.
@@ -59,33 +62,36 @@ impl Pd {
     /// # Errors
     /// As [`Pd::connect`].
     pub async fn connect_with(address: &str, security: &Security) -> Result<Pd, String> {
-        let bare = address.trim_start_matches("http://").trim_start_matches("https://");
-        let endpoint = endpoint(bare, security)
-            .map_err(|e| format!("`scheduler` is {address}: {e}"))?
-            .connect_timeout(Duration::from_secs(1))
-            .tcp_nodelay(true);
-        let mut client = PdClient::new(endpoint.connect_lazy());
-        let asking = async {
-            loop {
-                match client.get_members(GetMembersRequest::default()).await {
-                    Ok(answer) => return answer.into_inner().header,
-                    Err(status) => {
-                        tracing::info!(
-                            address,
-                            error = status.message(),
-                            "waiting for the scheduler"
-                        );
-                        sleep(PAUSE).await;
-                    }
-                }
-            }
-        };
-        let header = tokio::time::timeout(TIMEOUT, asking).await.map_err(|_| {
+        tokio::time::timeout(TIMEOUT, Self::wait_for(address, security)).await.map_err(|_| {
             format!(
                 "`scheduler` is {address}: no response for {} s. Check that it runs there",
                 TIMEOUT.as_secs()
             )
-        })?;
+        })?
+    }
+
+    /// Connects without a time limit, so that servers can be started in any order.
+    pub(super) async fn wait_for(address: &str, security: &Security) -> Result<Pd, String> {
+        let bare = address.trim_start_matches("http://").trim_start_matches("https://");
+        let endpoint = endpoint(bare, security)
+            .map_err(|e| format!("`scheduler` is {address}: {e}. Give it as HOST:PORT"))?
+            .connect_timeout(Duration::from_secs(1))
+            .tcp_nodelay(true);
+        let mut client = PdClient::new(endpoint.connect_lazy());
+        let mut attempts = 0_u64;
+        let header = loop {
+            match client.get_members(GetMembersRequest::default()).await {
+                Ok(answer) => break answer.into_inner().header,
+                Err(status) if attempts.is_multiple_of(ATTEMPTS_PER_LINE) => tracing::warn!(
+                    address,
+                    error = status.message(),
+                    "waiting for the scheduler: run `tinykv scheduler`, or correct --scheduler"
+                ),
+                Err(_) => {}
+            }
+            attempts += 1;
+            sleep(PAUSE).await;
+        };
         let cluster = header.map_or(0, |header| header.cluster_id);
         Ok(Pd { client, cluster, security: security.clone() })
     }
@@ -259,7 +265,9 @@ async fn beat(pd: &Pd, store: &Store, stats: StoreStats, inputs: &Inputs) -> Res
         let request = PutStoreRequest { header: Some(pd.header()), store: Some(store.clone()) };
         let announced = client.put_store(request).await?.into_inner();
         if let Some(why) = refused(announced.header.as_ref()) {
-            tracing::warn!(why, "the scheduler refuses this store");
+            let ours = announced.header.is_some_and(|header| header.cluster_id == pd.cluster);
+            let next = if ours { "tinykv ctl store" } else { "tinykv recover-scheduler --help" };
+            tracing::warn!(why, "the scheduler refuses this store: see `{next}`");
             return Ok(());
         }
         answer = client.store_heartbeat(beat.clone()).await?.into_inner();

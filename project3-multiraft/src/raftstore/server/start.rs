@@ -17,18 +17,18 @@ use standalone::pd::TIKV_VERSION;
 pub use standalone::server::GrpcService as Clients;
 use standalone::server::net::Listener;
 use standalone::server::{DataDir, Fork, Layout, Stop};
-use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
 use super::commits::Commits;
-use super::config::Settings;
+use super::config::{Options, Settings};
 use super::driver::{Counts, Driver, Inputs, Order};
-use super::identity::{self, announce, identify};
+use super::identity::{self, identify};
 use super::neighbours::Stores;
-use super::replace::advise;
+use super::record::Record;
+use super::replace::{advise, advise_start};
 use super::reports::{Pd, Reports, live};
-use super::status;
+use super::{stamps, status};
 use crate::failpoints;
 use crate::membership::Node;
 use crate::raftstore::{Config, Job, Store};
@@ -81,28 +81,44 @@ pub struct StoreServer {
 }
 
 impl StoreServer {
-    /// Starts a store. It locks the data directory, connects to the scheduler, opens the data and
+    /// Starts a store. It locks the data directory, waits for the scheduler, opens the data and
     /// announces the store. Clients may connect as soon as this returns. `clients` builds the
     /// service for them, and `observers` are told of each change of a peer.
     ///
     /// # Errors
-    /// The scheduler cannot be reached, the data cannot be opened, or an address cannot be used.
+    /// The scheduler refuses the store, the data cannot be opened, or an address cannot be used.
     /// Each error says what to do.
     pub async fn start<C: Clients>(
         settings: &Settings,
         observers: Vec<Box<dyn PeerObserver>>,
         clients: impl FnOnce(Handles) -> Served<C>,
     ) -> Result<StoreServer, AnyError> {
+        Self::start_with_options(settings, &Options::default(), observers, clients).await
+    }
+
+    /// Works like [`StoreServer::start`], with more settings.
+    ///
+    /// # Errors
+    /// As [`StoreServer::start`].
+    pub async fn start_with_options<C: Clients>(
+        settings: &Settings,
+        options: &Options,
+        observers: Vec<Box<dyn PeerObserver>>,
+        clients: impl FnOnce(Handles) -> Served<C>,
+    ) -> Result<StoreServer, AnyError> {
+        let failed = |error| advise_start(&settings.data, error);
         let lost = |error| advise(&settings.data, error);
         let mut data = DataDir::open(&settings.data, &LAYOUT).map_err(|e| lost(e.into()))?;
-        let listener = Listener::bind("addr", &settings.addr).await?;
+        let advertised = options.advertise_addr.as_deref();
+        let listener = Listener::bind_advertised(&settings.addr, advertised).await?;
         let listener = listener.with_security(settings.security.clone());
-        let pages = TcpListener::bind(&settings.status_addr).await.map_err(|e| {
-            format!("`status-addr` is {}: cannot listen there: {e}", settings.status_addr)
-        })?;
+        let pages = crate::pages::bind(&settings.status_addr).await?;
         let (addr, status_addr) = (listener.addr(), pages.local_addr()?);
-        let pd = Pd::connect_with(&settings.scheduler, &settings.security).await?;
-        let identity = identify(&data, &pd).await?;
+        let pd = Pd::wait_for(&settings.scheduler, &settings.security).await?;
+        let identity = identify(&data, &pd).await.map_err(failed)?;
+        let record = Record::load(data.path()).map_err(lost)?;
+        let neighbours = Stores::new(identity.store, pd.clone(), record);
+        stamps::check(&neighbours, data.path(), options.accept_older_copy).await.map_err(failed)?;
 
         let id = identity.store;
         let mut config = Config::new(id, pd.cluster());
@@ -121,14 +137,14 @@ impl StoreServer {
         });
         let Opened { kv, log, mut store } = opened.map_err(lost)?;
         data.complete()?;
-        let about = metapb::Store {
+        let mut about = metapb::Store {
             id,
-            address: addr.to_string(),
-            status_address: status_addr.to_string(),
+            address: listener.advertised().to_owned(),
+            status_address: advertised_status(status_addr, listener.advertised()),
             version: TIKV_VERSION.into(),
             ..Default::default()
         };
-        announce(&about, &pd).await?;
+        stamps::renew(&neighbours, data.path(), &mut about).await.map_err(failed)?;
         for observer in observers {
             store.observe(observer);
         }
@@ -137,8 +153,12 @@ impl StoreServer {
         let (inputs, incoming) = Inputs::new();
         let (done, dones) = mpsc::unbounded_channel();
         let (counts, counted) = watch::channel(Counts::default());
-        let neighbours = Stores::new(id, pd.clone());
-        let remember = neighbours.clone().remember(stop.clone());
+        let maintain = stamps::maintain(
+            neighbours.clone(),
+            settings.data.clone(),
+            about.clone(),
+            stop.clone(),
+        );
         let metrics = status::Metrics::new(id)?;
         let log = Arc::new(status::Timed { log, took: metrics.append.clone() });
         let (scanned, measured) = (kv.clone(), metrics.clone());
@@ -184,8 +204,16 @@ impl StoreServer {
         serving.spawn(listener.serve(all, stop.clone()));
         serving.spawn(inputs.clone().tick(stop.clone()));
         let (disk, counted_too) = (settings.data.clone(), counted.clone());
-        serving.spawn(live(pd, about, disk, counted_too, inputs.clone(), stop.clone()));
-        serving.spawn(remember);
+        let live = live(pd, about, disk, counted_too, inputs.clone(), stop.clone());
+        let stopped = stop.clone().thrown();
+        // A call to a scheduler that hangs must not delay the shutdown.
+        serving.spawn(async move {
+            tokio::select! {
+                () = live => {}
+                () = maintain => {}
+                () = stopped => {}
+            }
+        });
         let router = status::router(metrics, counted).merge(more);
         let stopped = stop.clone().thrown();
         serving.spawn(async move {
@@ -245,5 +273,14 @@ impl StoreServer {
         // Ignore the result: the store may have ended before, or its error is reported already.
         let _ = self.ended.await;
         tracing::info!(id = self.id, "stopped");
+    }
+}
+
+/// Returns the address at which others find the status pages. Pages that listen on all interfaces
+/// are on the store's advertised host.
+fn advertised_status(status: SocketAddr, store: &str) -> String {
+    match store.rsplit_once(':') {
+        Some((host, _)) if status.ip().is_unspecified() => format!("{host}:{}", status.port()),
+        _ => status.to_string(),
     }
 }

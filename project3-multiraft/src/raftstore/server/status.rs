@@ -9,8 +9,7 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 use axum::{Json, Router};
 use prometheus::{
-    Encoder as _, Histogram, HistogramOpts, IntCounterVec, IntGaugeVec, Opts, Registry,
-    TextEncoder, exponential_buckets,
+    Histogram, HistogramOpts, IntCounterVec, IntGaugeVec, Opts, Registry, exponential_buckets,
 };
 use proto::eraftpb::Entry;
 use proto::raft_serverpb::RaftLocalState;
@@ -19,7 +18,7 @@ use serde_json::json;
 use tokio::sync::watch;
 
 use super::driver::Counts;
-use crate::failpoints;
+use crate::{failpoints, pages};
 
 /// The metrics of the loop and its workers. Clones share them. Times are in seconds, sizes in
 /// bytes.
@@ -224,9 +223,7 @@ async fn scrape(State(seen): State<Seen>) -> Result<impl IntoResponse, (StatusCo
     };
     state("hibernated", counts.asleep);
     state("awaken", counts.regions - counts.asleep);
-    let mut text = Vec::new();
-    TextEncoder::new()
-        .encode(&metrics.registry.gather(), &mut text)
+    let text = pages::metrics(&metrics.registry)
         .map_err(|e| (StatusCode::SERVICE_UNAVAILABLE, e.to_string()))?;
     Ok(([("content-type", "text/plain; version=0.0.4")], text))
 }

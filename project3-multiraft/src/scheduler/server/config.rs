@@ -26,6 +26,11 @@ pub struct FileConfig {
     pub schedule: Schedule,
     // Private, because its type is.
     security: SecurityTable,
+    advertise_addr: Option<String>,
+    // Each flag is also a field at the top of the file. These override the table `[schedule]`.
+    max_replicas: Option<usize>,
+    max_store_down_time: Option<String>,
+    region_schedule_policy: Option<String>,
 }
 
 /// The table `[schedule]`. The fields are those of [`Config`].
@@ -86,6 +91,29 @@ pub struct Flags {
     pub security: SecurityFlags,
 }
 
+/// The settings that were added after [`Flags`] and [`Settings`], whose fields are fixed because
+/// callers build them. Start from the default value.
+#[derive(Debug, Default, Clone, Args)]
+#[non_exhaustive]
+pub struct Options {
+    /// The address that clients and stores are told, if it differs from --addr, as in a container
+    /// or behind NAT
+    #[arg(long, value_name = "HOST:PORT")]
+    pub advertise_addr: Option<String>,
+}
+
+impl Options {
+    /// Takes the options that are not set from the file that `flags` name.
+    ///
+    /// # Errors
+    /// As [`Settings::read`].
+    pub fn read(mut self, flags: &Flags) -> Result<Options, String> {
+        let file = flags.config.as_deref().map(FileConfig::read).transpose()?.unwrap_or_default();
+        self.advertise_addr = self.advertise_addr.or(file.advertise_addr);
+        Ok(self)
+    }
+}
+
 /// The complete settings.
 #[derive(Debug, Clone)]
 pub struct Settings {
@@ -118,10 +146,13 @@ impl Settings {
         };
         let data = flags.data.or(file.data);
         let mut schedule = file.schedule;
-        schedule.max_replicas = flags.max_replicas.or(schedule.max_replicas);
-        schedule.max_store_down_time = flags.max_store_down_time.or(schedule.max_store_down_time);
-        schedule.region_schedule_policy =
-            flags.region_schedule_policy.or(schedule.region_schedule_policy);
+        schedule.max_replicas = flags.max_replicas.or(file.max_replicas).or(schedule.max_replicas);
+        schedule.max_store_down_time =
+            flags.max_store_down_time.or(file.max_store_down_time).or(schedule.max_store_down_time);
+        schedule.region_schedule_policy = flags
+            .region_schedule_policy
+            .or(file.region_schedule_policy)
+            .or(schedule.region_schedule_policy);
         Ok(Settings {
             addr: or(flags.addr, file.addr, "127.0.0.1:2379"),
             status_addr: or(flags.status_addr, file.status_addr, "127.0.0.1:2381"),
@@ -135,8 +166,9 @@ impl Settings {
 
 impl FileConfig {
     fn read(path: &Path) -> Result<Self, String> {
-        let text = std::fs::read_to_string(path)
-            .map_err(|e| format!("--config {} cannot be read: {e}", path.display()))?;
+        let text = std::fs::read_to_string(path).map_err(|e| {
+            format!("--config {} cannot be read: {e}. Correct the path", path.display())
+        })?;
         toml::from_str(&text).map_err(|e| format!("--config {}: {e}", path.display()))
     }
 }

@@ -17,12 +17,14 @@
 mod config;
 mod disk;
 mod driver;
+mod recover;
 mod service;
 mod start;
 mod status;
 
-pub use config::{FileConfig, Flags, Settings};
+pub use config::{FileConfig, Flags, Options, Settings};
 pub use disk::Disk;
 pub use driver::{Driver, Times};
+pub use recover::recover;
 pub use service::Service;
 pub use start::Scheduler;

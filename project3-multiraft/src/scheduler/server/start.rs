@@ -9,10 +9,9 @@ use proto::pdpb::Member;
 use standalone::Error;
 use standalone::server::net::Listener;
 use standalone::server::{Stop, SystemClock};
-use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-use super::{Disk, Driver, Service, Settings, status};
+use super::{Disk, Driver, Options, Service, Settings, status};
 use crate::scheduler::{Cluster, Config};
 
 /// The time between two ticks of the cluster.
@@ -47,21 +46,32 @@ impl Scheduler {
         settings: &Settings,
         pages_of: impl FnOnce(Arc<Driver>) -> Router,
     ) -> Result<Scheduler, AnyError> {
+        Self::start_with_options(settings, &Options::default(), pages_of).await
+    }
+
+    /// Works like [`Scheduler::start_with`], with more settings.
+    ///
+    /// # Errors
+    /// As [`Scheduler::start`].
+    pub async fn start_with_options(
+        settings: &Settings,
+        options: &Options,
+        pages_of: impl FnOnce(Arc<Driver>) -> Router,
+    ) -> Result<Scheduler, AnyError> {
         // The disk comes first. So an accidental second start reports that the data is in use,
         // whatever its address.
         let disk = Disk::open(&settings.data).map_err(advise)?;
-        let listener = Listener::bind("addr", &settings.addr).await?;
+        let advertised = options.advertise_addr.as_deref();
+        let listener = Listener::bind_advertised(&settings.addr, advertised).await?;
         let listener = listener.with_security(settings.security.clone());
-        let pages = TcpListener::bind(&settings.status_addr).await.map_err(|e| {
-            format!("`status-addr` is {}: cannot listen there: {e}", settings.status_addr)
-        })?;
+        let pages = crate::pages::bind(&settings.status_addr).await?;
         let (addr, status_addr) = (listener.addr(), pages.local_addr()?);
 
         let now = SystemClock.unix_millis();
         let config = Config { seed: now, ..settings.schedule.clone() };
-        let cluster = Cluster::open(config, disk.load()?, now, 0)?;
+        let cluster = Cluster::open(config, disk.load().map_err(advise)?, now, 0)?;
         let (id, stop) = (cluster.id(), Stop::new());
-        let url = settings.security.url(&addr.to_string());
+        let url = settings.security.url(listener.advertised());
         let member = Member {
             name: "scheduler".into(),
             member_id: id,
@@ -110,13 +120,16 @@ impl Scheduler {
 }
 
 /// Adds advice for a scheduler with damaged data.
-fn advise(error: Error) -> AnyError {
+pub(super) fn advise(error: Error) -> AnyError {
     match error {
-        Error::Corrupt { .. } => format!(
-            "{error}. Restore the newest copy. Do not use an empty directory: it would start \
-             another cluster, which the stores of this one refuse"
+        Error::Corrupt { file, what } => format!(
+            "the database {file} is corrupt ({what}). Restore the newest copy of the directory, or \
+             move it away and run `tinykv recover-scheduler --data DIR --from STORE-DIR`"
         )
         .into(),
+        Error::Io { .. } => {
+            format!("{error}. Free some space or repair the disk, then start again").into()
+        }
         other => other.into(),
     }
 }

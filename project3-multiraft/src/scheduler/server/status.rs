@@ -10,10 +10,11 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use prometheus::{Encoder as _, IntGaugeVec, Opts, Registry, TextEncoder};
+use prometheus::{IntGaugeVec, Opts, Registry};
 use serde_json::{Value, json};
 
 use super::driver::{Driver, Times};
+use crate::pages;
 use crate::scheduler::{Change, Cluster, Kind};
 
 /// Returns all routes.
@@ -57,13 +58,13 @@ async fn status(State(driver): State<Arc<Driver>>) -> Page {
 
 async fn metrics(State(driver): State<Arc<Driver>>) -> Page {
     let registry = driver.call(|cluster, times| gauges(cluster, times)).map_err(|e| failed(&e))?;
-    let mut text = Vec::new();
-    let families = registry.map_err(|e| failed(&e))?.gather();
-    TextEncoder::new().encode(&families, &mut text).map_err(|e| failed(&e))?;
+    let text = registry.and_then(|all| pages::metrics(&all)).map_err(|e| failed(&e))?;
     Ok(([("content-type", "text/plain; version=0.0.4")], text).into_response())
 }
 
 async fn remove(State(driver): State<Arc<Driver>>, Path(store): Path<u64>) -> Page {
+    // Before the stores have reported, a store with peers may look empty and become a tombstone.
+    driver.wait_for_ids().await.map_err(|e| failed(&e))?;
     change(driver.tell(|cluster, _| cluster.remove_store(store)))
 }
 

@@ -1,6 +1,5 @@
-//! The commands that show and change regions and stores.
+//! The commands that show and change regions, and those for playgrounds.
 
-use std::collections::BTreeMap;
 use std::num::IntErrorKind;
 
 use proto::kvrpcpb::SplitRegionRequest;
@@ -61,28 +60,6 @@ impl Session {
                 return Ok(regions);
             }
         }
-    }
-
-    pub(super) async fn stores(&self) -> Result<(), AnyError> {
-        let (mut peers, mut leaders) = (BTreeMap::new(), BTreeMap::new());
-        for found in self.regions().await? {
-            for peer in found.region.iter().flat_map(|region| &region.peers) {
-                *peers.entry(peer.store_id).or_insert(0) += 1;
-            }
-            *leaders.entry(found.leader.map_or(0, |leader| leader.store_id)).or_insert(0) += 1;
-        }
-        for store in self.client.pd().stores().await? {
-            let of = |counts: &BTreeMap<u64, u32>| counts.get(&store.id).copied().unwrap_or(0);
-            say(format_args!(
-                "store {}  {}  {}  regions {}, leads {}",
-                store.id,
-                store.address,
-                store.state().as_str_name(),
-                of(&peers),
-                of(&leaders)
-            ))?;
-        }
-        Ok(())
     }
 
     pub(super) async fn split(&self, at: Vec<u8>) -> Result<(), AnyError> {

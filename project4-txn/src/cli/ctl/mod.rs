@@ -12,6 +12,7 @@ mod cluster;
 mod data;
 mod mvcc;
 mod repl;
+mod stores;
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -23,6 +24,7 @@ use super::client::Client;
 use super::show;
 use super::txn::Txn;
 use crate::AnyError;
+pub use stores::Degraded;
 
 /// The options of `tinykv ctl`.
 #[derive(clap::Args)]
@@ -79,8 +81,14 @@ enum Command {
         #[arg(long, requires = "key_or_id")]
         raw: bool,
     },
-    /// Show all stores, with the number of their regions and leaders
+    /// Show all stores, whether they answer, and the number of their regions and leaders
     Store,
+    /// Check all stores and regions. Exit code 0: healthy, 3: degraded, 1: unavailable
+    Health,
+    /// Move all peers of a store to other stores, and then remove it permanently
+    RemoveStore { store: u64 },
+    /// Cancel the removal of a store that still has peers
+    KeepStore { store: u64 },
     /// Split a region at this transactional key
     Split { key: Bytes },
     /// Make the peer on another store the leader of a region
@@ -170,6 +178,9 @@ impl Session {
             Command::Mvcc { key } => self.mvcc(key.0).await,
             Command::Region { key_or_id, raw } => self.region(key_or_id.as_deref(), raw).await,
             Command::Store => self.stores().await,
+            Command::Health => self.health().await,
+            Command::RemoveStore { store } => self.remove_store(store).await,
+            Command::KeepStore { store } => self.keep_store(store).await,
             Command::Split { key } => self.split(key.0).await,
             Command::TransferLeader { region, store } => {
                 self.plan("transfer-leader", region, store).await

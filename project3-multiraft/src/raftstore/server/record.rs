@@ -1,0 +1,113 @@
+//! A store's record of its cluster: the file `store/cluster.json`. It has two uses.
+//!
+//! **It exposes an older copy of the store's directory.** Such a copy is consistent in itself, but
+//! has forgotten votes and acknowledged entries. Only other servers can know that. So each store
+//! has a *stamp*, a number that grows at each start and every few seconds. The store first saves
+//! the stamp here, and then announces it to the scheduler. The other stores copy it from there into
+//! their records. If any server knows a larger stamp than the directory has, the directory is an
+//! older copy. A crash cannot cause this, and neither can a backup of a whole stopped cluster.
+//!
+//! A store announces a new stamp before it sends its first Raft message. So a copy of a stopped
+//! store is outdated as soon as the store runs again. A snapshot of a running store is outdated
+//! only by the next stamp. Closing that gap would cost a call to the scheduler for each write.
+//!
+//! **It rebuilds a lost scheduler directory.** Heartbeats bring back regions, ids and timestamps.
+//! The record adds the stores to wait for, the removed stores, and the GC safe point.
+//!
+//! Older releases neither write nor read the file. Without it, all stamps are 0.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::Path;
+
+use proto::metapb::{Store, StoreState};
+use raftkv::Error;
+use raftkv::server::STORE;
+use serde::{Deserialize, Serialize};
+use standalone::engine::sync_dir;
+
+use super::identity;
+
+/// The name of the file. It is next to the databases, so that it is copied with them.
+pub(super) const FILE: &str = "cluster.json";
+
+/// The facts about a cluster that must outlive its scheduler's disk.
+///
+/// - Stamps and the safe point never go back, and a removed store stays removed.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Record {
+    pub(crate) gc_safe_point: u64,
+    pub(crate) stores: BTreeMap<u64, KnownStore>,
+}
+
+/// One store in a [`Record`].
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct KnownStore {
+    pub(crate) address: String,
+    /// The store's clock in nanoseconds since 1970, or more if that clock was set back. On the wire
+    /// it is the store's `last_heartbeat`.
+    pub(crate) stamp: i64,
+    pub(crate) removed: bool,
+}
+
+impl Record {
+    /// Reads the record in a data directory. Returns an empty one if there is no file.
+    pub(super) fn load(data: &Path) -> raftkv::Result<Record> {
+        let path = data.join(STORE).join(FILE);
+        match fs::read(&path) {
+            Ok(bytes) => serde_json::from_slice(&bytes)
+                .map_err(|e| Error::Corrupt(format!("{} is damaged: {e}", path.display()))),
+            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(Record::default()),
+            Err(e) => Err(standalone::Error::Unusable { path, what: e.to_string() }.into()),
+        }
+    }
+
+    /// Returns the cluster id and the record of the store in `data`, which may be running. The
+    /// record lists at least that store. Returns `None` if `data` is not a store's directory.
+    pub(crate) fn of_store(data: &Path) -> raftkv::Result<Option<(u64, Record)>> {
+        let Some(identity) = identity::read(data)? else { return Ok(None) };
+        let mut record = Record::load(data)?;
+        record.stores.entry(identity.store.unwrap_or_default().id).or_default();
+        Ok(Some((identity.header.unwrap_or_default().cluster_id, record)))
+    }
+
+    /// Replaces the file atomically and durably.
+    pub(super) fn save(&self, data: &Path) -> io::Result<()> {
+        let dir = data.join(STORE);
+        let making = dir.join("cluster.new");
+        let mut file = File::create(&making)?;
+        file.write_all(&serde_json::to_vec_pretty(self)?)?;
+        file.sync_all()?;
+        fs::rename(&making, dir.join(FILE))?;
+        sync_dir(&dir)
+    }
+
+    /// Returns the largest known stamp of a store, or 0.
+    pub(super) fn stamp(&self, store: u64) -> i64 {
+        self.stores.get(&store).map_or(0, |known| known.stamp)
+    }
+
+    /// Adds descriptions of stores, which may be outdated.
+    pub(crate) fn learn(&mut self, stores: impl IntoIterator<Item = Store>) {
+        for store in stores {
+            let known = self.stores.entry(store.id).or_default();
+            known.removed |= store.state() == StoreState::Tombstone;
+            if store.last_heartbeat >= known.stamp {
+                (known.stamp, known.address) = (store.last_heartbeat, store.address);
+            }
+        }
+    }
+
+    /// Describes the stores as the scheduler would. A store that is being emptied counts as `Up`:
+    /// a scheduler without regions would take it for empty, and remove it with its peers.
+    pub(crate) fn describe(&self) -> impl Iterator<Item = Store> {
+        self.stores.iter().map(|(&id, known)| Store {
+            id,
+            address: known.address.clone(),
+            state: if known.removed { StoreState::Tombstone } else { StoreState::Up }.into(),
+            last_heartbeat: known.stamp,
+            ..Default::default()
+        })
+    }
+}

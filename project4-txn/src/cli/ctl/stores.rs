@@ -1,0 +1,212 @@
+//! The commands that observe and remove stores: `store`, `health`, `remove-store`, `keep-store`.
+//!
+//! PD's state of a store is a decision, and PD notices a dead store or leader late. So these
+//! commands call the stores themselves, as a client would.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use proto::health::HealthCheckRequest;
+use proto::health::health_client::HealthClient;
+use proto::kvrpcpb::RawGetRequest;
+use proto::metapb::{Peer, PeerRole, Region, Store, StoreState};
+use proto::pdpb;
+use standalone::keys::TAIL_START;
+use tokio::time::timeout;
+
+use super::super::http;
+use super::super::show::say;
+use super::Session;
+use crate::AnyError;
+
+/// The time limit for the answer of a store or a region.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The maximum number of regions that are read at a time.
+const READS: usize = 256;
+
+/// The maximum number of region ids in one line.
+const LISTED: usize = 10;
+
+/// The result of `health` for a cluster that serves all keys but needs attention.
+#[derive(Debug, thiserror::Error)]
+#[error("degraded: all keys are served, but the cluster needs attention")]
+pub struct Degraded;
+
+impl Degraded {
+    /// The exit code. 1 stands for all errors, and 2 for a wrong command line.
+    pub const EXIT_CODE: u8 = 3;
+}
+
+/// A store as PD lists it, and the result of a call to it.
+struct Observed {
+    store: Store,
+    answers: bool,
+}
+
+impl Session {
+    pub(super) async fn stores(&self) -> Result<(), AnyError> {
+        let regions = self.client.pd().known_regions().await?;
+        for Observed { store, answers } in self.observe().await? {
+            let here = |peer: &&Peer| peer.store_id == store.id;
+            let peers = regions.iter().flat_map(peers).filter(here).count();
+            let leaders = regions.iter().filter_map(|region| region.leader.as_ref());
+            let leads = if answers { leaders.filter(here).count() } else { 0 };
+            let (state, note) = match (store.state(), answers) {
+                (StoreState::Up, false) => ("Down", "  (does not answer)"),
+                (StoreState::Offline, false) => ("Offline", "  (being removed, does not answer)"),
+                (StoreState::Offline, true) => ("Offline", "  (being removed)"),
+                (state, _) => (state.as_str_name(), ""),
+            };
+            say(format_args!(
+                "store {}  {}  {state}  regions {peers}, leads {leads}{note}",
+                store.id, store.address
+            ))?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn health(&self) -> Result<(), AnyError> {
+        let stores = self.observe().await?;
+        let regions = self.client.pd().known_regions().await?;
+        let replicas = self.client.pd().replicas().await?;
+        let mut warnings: Vec<String> = stores.iter().filter_map(warning).collect();
+        let short = regions.iter().filter(|region| copies(region, &stores) < replicas);
+        let short: Vec<u64> = short.filter_map(|found| Some(found.region.as_ref()?.id)).collect();
+        warnings
+            .extend(list(&format!("regions with fewer than {replicas} working copies"), &short));
+        warnings.extend(shortage(&stores, replicas));
+        let outages = self.outages(&regions).await;
+        for line in warnings.iter().chain(&outages) {
+            say(line)?;
+        }
+        if !outages.is_empty() {
+            return Err("unavailable: start all stores, and check again in a few seconds".into());
+        }
+        if !warnings.is_empty() {
+            return Err(Degraded.into());
+        }
+        let up = stores.iter().filter(|store| store.answers).count();
+        Ok(say(format_args!("healthy: stores {up}, regions {}, copies {replicas}", regions.len()))?)
+    }
+
+    pub(super) async fn remove_store(&self, store: u64) -> Result<(), AnyError> {
+        self.change_store(store, "remove").await?;
+        say(format_args!(
+            "store {store} is being removed: wait until `tinykv ctl store` shows it as Tombstone"
+        ))?;
+        if let Some(line) = shortage(&self.observe().await?, self.client.pd().replicas().await?) {
+            say(format_args!("the removal cannot finish yet, because {line}"))?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn keep_store(&self, store: u64) -> Result<(), AnyError> {
+        self.change_store(store, "restore").await?;
+        Ok(say(format_args!("store {store} stays in the cluster"))?)
+    }
+
+    async fn change_store(&self, store: u64, route: &str) -> Result<(), AnyError> {
+        // With only --pd given, the default of --status may be another cluster with the same ids.
+        let page = http::ask("GET", &self.status, "/status", None).await?;
+        let page: serde_json::Value = serde_json::from_str(&page).unwrap_or_default();
+        if page["cluster_id"].as_u64() != Some(self.client.pd().line().cluster()) {
+            return Err(format!(
+                "the status pages at {} do not belong to PD at {}: name the scheduler's with --status",
+                self.status,
+                self.client.pd().address()
+            )
+            .into());
+        }
+        let asked =
+            http::ask("POST", &self.status, &format!("/stores/{store}/{route}"), None).await;
+        asked.map(drop).map_err(|why| format!("{why}. `tinykv ctl store` shows all stores").into())
+    }
+
+    /// Calls all stores that are not removed.
+    async fn observe(&self) -> Result<Vec<Observed>, AnyError> {
+        let calls = self.client.pd().stores().await?.into_iter().map(async |store| {
+            let answers = store.state() != StoreState::Tombstone && self.answers(&store).await;
+            Observed { store, answers }
+        });
+        Ok(join_all(calls).await)
+    }
+
+    async fn answers(&self, store: &Store) -> bool {
+        let Ok(endpoint) = self.client.pd().line().endpoint(&store.address) else { return false };
+        let mut client = HealthClient::new(endpoint.connect_lazy());
+        matches!(timeout(TIMEOUT, client.check(HealthCheckRequest::default())).await, Ok(Ok(_)))
+    }
+
+    /// Returns a line for each reason why requests of clients would fail now.
+    async fn outages(&self, regions: &[pdpb::Region]) -> Vec<String> {
+        let regions: Vec<&Region> = regions.iter().filter_map(|r| r.region.as_ref()).collect();
+        let mut lines = Vec::new();
+        let bound: &[u8] = &[];
+        let starts = regions.iter().map(|region| &region.start_key[..]).chain([bound]);
+        let ends = [bound].into_iter().chain(regions.iter().map(|region| &region.end_key[..]));
+        if regions.is_empty() || !starts.eq(ends) {
+            lines.push("some regions have not reported to the scheduler".to_owned());
+        }
+        let mut silent = Vec::new();
+        for batch in regions.chunks(READS) {
+            let served = join_all(batch.iter().map(|region| self.serves(region))).await;
+            silent.extend(batch.iter().zip(served).filter(|(_, ok)| !ok).map(|(r, _)| r.id));
+        }
+        lines.extend(list("regions that do not answer a read", &silent));
+        if !matches!(timeout(TIMEOUT, self.client.timestamp()).await, Ok(Ok(_))) {
+            lines.push("the scheduler hands out no timestamps: see its log".to_owned());
+        }
+        lines
+    }
+
+    /// Returns true if the region answers a read, or is the tail, which has no keys.
+    async fn serves(&self, region: &Region) -> bool {
+        let key = [&region.start_key[..], &[0]].concat();
+        let read = RawGetRequest { key: key.clone().into(), ..Default::default() };
+        region.start_key[..] == TAIL_START[..]
+            || matches!(timeout(TIMEOUT, self.client.ask(&key, read)).await, Ok(Ok(_)))
+    }
+}
+
+fn peers(found: &pdpb::Region) -> &[Peer] {
+    found.region.as_ref().map_or(&[], |region| &region.peers)
+}
+
+/// Counts the voters of a region that follow their leader, on stores that answer.
+fn copies(region: &pdpb::Region, stores: &[Observed]) -> usize {
+    let works = |peer: &&Peer| {
+        peer.role() != PeerRole::Learner
+            && stores.iter().any(|seen| seen.answers && seen.store.id == peer.store_id)
+            && !region.pending_peers.contains(peer)
+            && !region.down_peers.iter().any(|down| down.peer == Some(**peer))
+    };
+    peers(region).iter().filter(works).count()
+}
+
+fn warning(Observed { store, answers }: &Observed) -> Option<String> {
+    let (id, address) = (store.id, &store.address);
+    match store.state() {
+        StoreState::Up if !answers => Some(format!(
+            "store {id} at {address} does not answer: start it. If its data is lost, run \
+             `tinykv ctl remove-store {id}`"
+        )),
+        StoreState::Offline => Some(format!("store {id} at {address} is being removed")),
+        StoreState::Up | StoreState::Tombstone => None,
+    }
+}
+
+/// Returns a line if there are too few stores for all copies of a region.
+fn shortage(stores: &[Observed], replicas: usize) -> Option<String> {
+    let up = stores.iter().filter(|seen| seen.answers && seen.store.state() == StoreState::Up);
+    let up = up.count();
+    (up < replicas).then(|| {
+        format!("only {up} of {replicas} necessary stores are up: start one with `tinykv store`")
+    })
+}
+
+/// Returns a line with the number of regions and the first ids, unless there are none.
+fn list(title: &str, ids: &[u64]) -> Option<String> {
+    let first = &ids[..ids.len().min(LISTED)];
+    (!ids.is_empty()).then(|| format!("{title}: {}, such as {first:?}", ids.len()))
+}
