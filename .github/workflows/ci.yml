@@ -12,6 +12,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: rustup update stable && rustup default stable
       - run: rustup component add clippy rustfmt
+      - run: sudo apt-get update -q && sudo apt-get install -y -q libfaketime
       - run: bash .ci/run
 
   student:

@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""Makes random operator mistakes in a real cluster under load, and repairs each by the manual.
+
+After each repair, the cluster must become healthy and still have all acknowledged writes. The seed
+decides the mistakes, but not the timing of the processes. Needs Linux and libfaketime.
+"""
+
+import argparse
+import collections
+import random
+import shutil
+import signal
+import sys
+import tempfile
+import time
+import traceback
+from pathlib import Path
+
+from cluster import HEALTHY, Cluster
+from load import PREFIXES, Load
+from mistakes import MISTAKES, Clock
+
+
+def schedule(names, rng, seconds):
+    """Yields each name once, and then more shuffled rounds until the time is over."""
+    deadline = time.monotonic() + seconds
+    yield from rng.sample(names, len(names))
+    while True:
+        for name in rng.sample(names, len(names)):
+            if time.monotonic() >= deadline:
+                return
+            yield name
+
+
+def run(cluster, load, args, counts):
+    rng, began = random.Random(args.seed), time.monotonic()
+    cluster.create()
+    for prefix in PREFIXES[1:]:
+        cluster.split(prefix)
+    with load:
+        load.progress()
+        for name in schedule(args.only, rng, args.seconds):
+            print(f"{time.monotonic() - began:6.0f} s  {name}", flush=True)
+            MISTAKES[name][0](cluster, load, rng)
+            cluster.health(HEALTHY)
+            load.progress()
+            load.audit()
+            counts[name] += 1
+    load.audit()
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--binary", type=Path, required=True, help="the path of tinykv")
+    parser.add_argument("--seconds", type=int, default=0,
+                        help="the duration; each kind of mistake is made at least once")
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--only", nargs="+", choices=MISTAKES, default=list(MISTAKES),
+                        metavar="MISTAKE", help=", ".join(MISTAKES))
+    args = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    Clock.library()
+    root, counts = Path(tempfile.mkdtemp(prefix="tinykv-chaos-")), collections.Counter()
+    print(f"seed {args.seed}, data and logs in {root}")
+    # Use a copy, because a build may replace the binary during the run.
+    with Cluster(shutil.copy(args.binary, root), root) as cluster:
+        load, passed = Load(cluster), False
+        try:
+            run(cluster, load, args, counts)
+            passed = True
+        except (Exception, KeyboardInterrupt):
+            traceback.print_exc()
+    print("\n| mistake | count | the cluster came back with |\n|---|---|---|")
+    for name in args.only:
+        print(f"| {name} | {counts[name]} | {MISTAKES[name][1]} |")
+    checker = load.checker
+    print(f"\n{checker.writes} acknowledged writes, {checker.reads} values checked, "
+          f"{len(checker.violations)} violations")
+    if not passed:
+        sys.exit(f"FAILED: the data and the logs are in {root}")
+    shutil.rmtree(root)
+    print("passed")
+
+
+if __name__ == "__main__":
+    main()

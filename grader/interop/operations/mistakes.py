@@ -1,0 +1,240 @@
+"""The mistakes of an operator, each followed by its repair from docs/src/operations.md.
+
+A mistake gets a healthy cluster under load, and a random generator.
+"""
+
+import glob
+import json
+import resource
+import shutil
+import time
+
+from cluster import HEALTHY, Server, expect, wait
+
+MISTAKES = {}
+
+START = "the same tinykv store / tinykv scheduler again"
+REPLACE = "tinykv ctl remove-store ID; tinykv store --data NEW --addr NEW"
+RECOVER = "tinykv recover-scheduler --data DIR --from STORE-DIR; tinykv scheduler"
+DATABASES = ["store/kv.redb", "store/raft.redb", "store/raft.wal"]
+
+
+def mistake(repair):
+    def register(function):
+        MISTAKES[function.__name__.replace("_", "-")] = (function, repair)
+        return function
+    return register
+
+
+class Clock:
+    """The wall clock of one server's next start, faked by libfaketime in that process only."""
+
+    @staticmethod
+    def library():
+        found = glob.glob("/usr/lib*/**/faketime/libfaketimeMT.so.1")
+        expect(found, "libfaketime is missing: run `apt-get install libfaketime`")
+        return found[0]
+
+    def __init__(self, server, seconds=0):
+        self.file = server.data.with_suffix(".clock")
+        self.set(seconds)
+        server.env = {"LD_PRELOAD": self.library(), "FAKETIME_TIMESTAMP_FILE": str(self.file),
+                      "FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+
+    def set(self, seconds):
+        making = self.file.with_suffix(".new")
+        making.write_text(f"{seconds:+d}\n")
+        making.rename(self.file)
+
+
+def record(store):
+    return json.loads((store.data / "store/cluster.json").read_text())
+
+
+def stamp(store, witness):
+    return record(witness)["stores"].get(store.id, {"stamp": 0})["stamp"]
+
+
+def wait_for_witness(store, witness):
+    """Waits until `witness` knows a later stamp than the store has now."""
+    now = stamp(store, store)
+    wait("a new stamp", lambda: stamp(store, witness) > now)
+
+
+def refused_and_replaced(cluster, store, *parts):
+    store.refuses("tinykv ctl remove-store", *parts)
+    cluster.replace(store)
+    shutil.rmtree(store.data)
+
+
+@mistake(START)
+def kill_one(cluster, _, rng):
+    server = rng.choice(cluster.members())
+    server.kill()
+    time.sleep(rng.uniform(0, 6))
+    server.start()
+
+
+@mistake(START)
+def kill_several(cluster, _, rng):
+    servers = rng.sample(cluster.members(), rng.randint(2, 4))
+    for server in servers:
+        server.process.kill()
+    for server in servers:
+        server.kill()
+    time.sleep(rng.uniform(0, 3))
+    cluster.start()
+
+
+@mistake("kill -CONT PID")
+def sigstop(cluster, _, rng):
+    servers = rng.sample(cluster.members(), rng.randint(1, 2))
+    for server in servers:
+        server.freeze()
+    time.sleep(rng.uniform(1, 25))
+    for server in servers:
+        server.thaw()
+
+
+@mistake("none: the second process is refused")
+def double_start(cluster, _, rng):
+    first = rng.choice(cluster.members())
+    second = Server(cluster, first.kind)
+    second.data, second.addr = first.data, rng.choice([first.addr, second.addr])
+    second.refuses("in use by another process")
+
+
+@mistake(REPLACE)
+def missing_file(cluster, _, rng):
+    store = rng.choice(cluster.stores)
+    name = rng.choice([*DATABASES, "store/cluster.json", "identity"])
+    store.kill()
+    (store.data / name).unlink()
+    refused_and_replaced(cluster, store, name)
+
+
+@mistake(REPLACE)
+def empty_disk(cluster, _, rng):
+    store = rng.choice(cluster.stores)
+    store.kill()
+    shutil.rmtree(store.data)
+    refused_and_replaced(cluster, store, "another --addr")
+
+
+def outdated_copy(server, load):
+    """Copies a stopped server, lets it work, and kills it."""
+    server.stop()
+    copy = server.back_up()
+    server.start()
+    load.progress()
+    server.kill()
+    return copy
+
+
+@mistake(REPLACE)
+def old_file(cluster, load, rng):
+    store, name = rng.choice(cluster.stores), rng.choice(DATABASES)
+    copy = outdated_copy(store, load)
+    shutil.copy(copy / name, store.data / name)
+    shutil.rmtree(copy)
+    refused_and_replaced(cluster, store, "copy")
+
+
+@mistake(REPLACE)
+def old_store(cluster, load, rng):
+    store = rng.choice(cluster.stores)
+    outdated_copy(store, load)
+    store.restore()
+    refused_and_replaced(cluster, store, "older copy")
+
+
+@mistake(REPLACE)
+def old_machine(cluster, _, rng):
+    """Restores a snapshot of a running machine with a store and the scheduler."""
+    store, witness = rng.sample(cluster.stores, 2)
+    for step in [Server.freeze, Server.back_up, Server.thaw]:
+        step(cluster.scheduler)
+        step(store)
+    wait_for_witness(store, witness)
+    for server in [store, cluster.scheduler]:
+        server.kill()
+        server.restore()
+    cluster.scheduler.start()
+    refused_and_replaced(cluster, store, "older copy")
+
+
+@mistake("tinykv scheduler")
+def old_scheduler(cluster, load, rng):
+    scheduler = cluster.scheduler
+    scheduler.stop()
+    scheduler.back_up()
+    scheduler.start()
+    cluster.split(f"g{rng.randrange(10**6)}")
+    load.progress()
+    scheduler.kill()
+    scheduler.restore()
+    scheduler.start()
+
+
+@mistake(RECOVER)
+def lost_scheduler(cluster, _, rng):
+    scheduler = cluster.scheduler
+    for server in [scheduler, *rng.sample(cluster.stores, rng.randint(0, 3))]:
+        server.kill()
+    (scheduler.data / "scheduler.redb").unlink()
+    scheduler.refuses("tinykv recover-scheduler")
+    shutil.rmtree(scheduler.data)
+    done = cluster.recover_scheduler(*cluster.stores)
+    expect(done.returncode == 0, done.stdout)
+    for server in cluster.members():
+        if not server.runs():
+            server.start()
+    # The records may lack the latest removal.
+    for _, store, _, state, *_ in map(str.split, cluster.ctl("store").splitlines()):
+        if state == "Down" and all(store != member.id for member in cluster.stores):
+            cluster.ctl("remove-store", store)
+
+
+def fill_disk(server, rng):
+    """Fails all writes of a process beyond the first pages of a file."""
+    limit = rng.choice([0, 4096, 10_000])
+    resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (limit, limit))
+    server.ends(1, "some space")
+    server.start()
+
+
+@mistake("free some space; tinykv store")
+def full_store_disk(cluster, _, rng):
+    fill_disk(rng.choice(cluster.stores), rng)
+
+
+@mistake("free some space; tinykv scheduler")
+def full_scheduler_disk(cluster, _, rng):
+    fill_disk(cluster.scheduler, rng)
+
+
+def step_clock(cluster, server, load, rng):
+    server.stop()
+    clock = Clock(server)
+    server.start()
+    cluster.health(HEALTHY)
+    for seconds in [rng.choice([-3600, -30, 30, 3600]), 0]:
+        clock.set(seconds)
+        time.sleep(rng.uniform(2, 7))
+        load.progress()
+    if server is cluster.scheduler:
+        server.logs("the clock was set back")
+    # The faked clock is slow, because it reads its file at each call.
+    server.env = {}
+    server.stop()
+    server.start()
+
+
+@mistake("correct the clock")
+def store_clock_step(cluster, load, rng):
+    step_clock(cluster, rng.choice(cluster.stores), load, rng)
+
+
+@mistake("correct the clock")
+def scheduler_clock_step(cluster, load, rng):
+    step_clock(cluster, cluster.scheduler, load, rng)
