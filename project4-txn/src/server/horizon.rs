@@ -18,7 +18,7 @@
 use std::time::{Duration, Instant};
 
 use multiraft::raftstore::server::Pd;
-use standalone::server::Stop;
+use standalone::server::{Stop, SystemClock};
 
 use super::leaderships::timestamp;
 use super::seen::Seen;
@@ -73,7 +73,14 @@ pub(super) async fn follow(concurrency: Concurrency, mut oracle: Oracle, stop: S
                     seen.note(ts).await;
                 }
             }
-            Oracle::Here(horizon) => last = Some(*horizon),
+            Oracle::Here(horizon) => {
+                // The oracle follows a clock that jumps ahead, and stays there if it jumps back.
+                let by_clock = Horizon::at(SystemClock.unix_millis());
+                if by_clock.now() > horizon.now() {
+                    *horizon = by_clock;
+                }
+                last = Some(*horizon);
+            }
         }
         if let Some(horizon) = last {
             concurrency.raise_horizon(horizon.now());
