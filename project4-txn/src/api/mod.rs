@@ -73,8 +73,15 @@ pub struct TxnApi<S> {
 
 impl<S> Clone for TxnApi<S> {
     fn clone(&self) -> Self {
+        self.over(|storage| storage)
+    }
+}
+
+impl<S> TxnApi<S> {
+    /// Returns handlers that share all state with these, over a view of the same storage.
+    pub(crate) fn over<V>(&self, view: impl FnOnce(Arc<S>) -> Arc<V>) -> TxnApi<V> {
         TxnApi {
-            storage: self.storage.clone(),
+            storage: view(self.storage.clone()),
             latches: self.latches.clone(),
             concurrency: self.concurrency.clone(),
             waits: self.waits.clone(),
@@ -160,6 +167,7 @@ impl<S: Storage> TxnApi<S> {
 
     /// Refuses to lock keys for a transaction that is older than the collected garbage. The
     /// transaction may have been rolled back, and its rollback record may have been collected.
+    /// Check again after the reader is open, because a collection may run during any wait.
     ///
     /// # Errors
     /// `abort`, if the transaction started at or below the safe point.

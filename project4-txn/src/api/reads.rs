@@ -119,7 +119,7 @@ impl<S: Storage> TxnApi<S> {
     }
 
     /// Opens a reader for calls that do not read at a timestamp.
-    pub(super) async fn open(&self, context: &Context) -> Result<S::Reader> {
+    pub(crate) async fn open(&self, context: &Context) -> Result<S::Reader> {
         Ok(self.storage.reader(context).await?)
     }
 

@@ -64,6 +64,7 @@ impl<S: Storage> TxnApi<S> {
         reader: &crate::mvcc::MvccReader,
         request: &PessimisticLockRequest,
     ) -> Result<Decided<Attempt>> {
+        self.check_age(request.start_version)?;
         if commands::reads_values(request) {
             let keys = request.mutations.iter().map(|mutation| &mutation.key[..]);
             self.read_in_write(request.start_version, request.for_update_ts, keys)?;

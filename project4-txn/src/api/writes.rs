@@ -52,9 +52,11 @@ impl<S: Storage> TxnApi<S> {
         .await
     }
 
-    /// Registers the read of a prewrite that checks whether keys exist.
+    /// Registers the read of a prewrite that checks whether keys exist. Refuses a transaction that
+    /// the safe point has passed in the meantime.
     fn read_in_prewrite(&self, request: &PrewriteRequest) -> Result<()> {
         let (start, at) = (request.start_version, request.for_update_ts);
+        self.check_age(start)?;
         self.read_in_write(start, at, commands::keys_read(request))
     }
 

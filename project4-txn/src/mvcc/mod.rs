@@ -33,7 +33,7 @@
 //! # Left out
 //!
 //! - TiKV collapses the rollback records of a key into the last one. Ours stay until garbage
-//!   collection.
+//!   collection. The server hides them from readers (`server/tracked`).
 //! - TiKV stores hints to the last `Put` or `Delete`, to skip long runs of `Lock` and `Rollback`
 //!   records. Our readers step over each record.
 //! - TiKV collects garbage inside RocksDB's compaction and needs *GC fences* to protect overlapped

@@ -14,6 +14,7 @@ use super::leaderships::Leaderships;
 use super::measured::Measured;
 use super::regions::Regions;
 use super::seen::Seen;
+use super::tracked::Tracker;
 use super::{TokioTimer, TxnService, Watch, gc, horizon};
 use crate::{Concurrency, TimeStamp, TxnApi};
 
@@ -48,6 +49,8 @@ fn serve(
     let Handles { storage, inputs, pd, stop, store, registry } = handles;
     // With a scheduler, only its safe point counts, even before the store knows it.
     concurrency.learn_safe_point(TimeStamp::ZERO).expect("zero has passed");
+    let tracker = Tracker::default();
+    let storage = tracker.track(storage);
     let latches = Latches::new();
     let raw = RawApi::new(storage.clone(), latches.clone(), Arc::new(SystemClock));
     let txn = TxnApi::new(storage, latches, concurrency.clone(), Arc::new(TokioTimer))
@@ -55,8 +58,8 @@ fn serve(
     tokio::spawn(leaderships.clone().synchronise(pd.clone(), stop.clone()));
     let oracle = horizon::Oracle::Scheduler(Box::new(pd.clone()), Seen::load(data, store));
     tokio::spawn(horizon::follow(concurrency.clone(), oracle, stop.clone()));
-    let (led, collected) = (leaderships.clone(), txn.clone());
-    tokio::spawn(gc::collect(collected, concurrency, led, pd.clone(), stop.clone()));
+    let (led, sweeper) = (leaderships.clone(), gc::Sweeper::new(txn.clone(), tracker.clone()));
+    tokio::spawn(gc::collect(sweeper, concurrency, led, pd.clone(), stop.clone()));
     let pages = pages(Watch {
         store,
         stop: stop.clone(),
@@ -67,8 +70,10 @@ fn serve(
         counted: Arc::default(),
     });
     let regions = Regions { inputs, pd, leaderships };
-    let clients =
-        TxnService::new(TikvService::new(raw), txn, stop).with_regions(regions).into_server();
+    let clients = TxnService::new(TikvService::new(raw), txn, stop)
+        .with_regions(regions)
+        .with_tracker(tracker)
+        .into_server();
     let clients = Measured::new(clients, &registry).expect("a store's registry is its own");
     Served { clients, pages }
 }

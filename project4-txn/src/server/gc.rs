@@ -1,32 +1,37 @@
-//! Garbage collection. A client decides how far it goes: it resolves all older locks and then sends
-//! the scheduler a *safe point*. Each store regularly reads this safe point and collects the
-//! regions that it leads.
+//! A store's part of garbage collection. The collector of `tinykv`, or a client, resolves old locks
+//! and then sends the scheduler a *safe point*. Each store regularly reads this safe point and
+//! collects the regions that it leads.
+//!
+//! A collection reads the whole region and wakes it. New garbage appears only when the safe point
+//! passes a record. So the store remembers each region's next record, and skips it until then.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multiraft::raftstore::server::Pd;
-use proto::kvrpcpb::GcRequest;
-use standalone::Storage;
+use proto::kvrpcpb::{Context, GcRequest, ScanLockRequest};
+use standalone::engine::{CF_WRITE, Direction};
 use standalone::server::Stop;
+use standalone::{Storage, StorageReader as _};
+use tokio::task::consume_budget;
 
 use super::leaderships::{Leaderships, context, safe_point};
-use crate::{Concurrency, TxnApi};
+use super::tracked::Tracker;
+use crate::mvcc::{MvccReader, key};
+use crate::{Concurrency, Result, TimeStamp, TxnApi, commands};
 
 /// The interval between two reads of the scheduler's safe point.
 const EVERY: Duration = Duration::from_secs(5);
 
 /// Collects garbage until the store stops.
 pub(super) async fn collect<S: Storage>(
-    txn: TxnApi<S>,
+    mut sweeper: Sweeper<S>,
     concurrency: Concurrency,
     leaderships: Leaderships,
     pd: Pd,
     stop: Stop,
 ) {
     let mut beats = stop.beats(EVERY);
-    // The safe point up to which each region is collected.
-    let mut clear = BTreeMap::new();
     while beats.wait().await {
         let safe_point = match safe_point(&pd).await {
             Ok(safe_point) => safe_point,
@@ -35,26 +40,74 @@ pub(super) async fn collect<S: Storage>(
                 continue;
             }
         };
-        if safe_point.is_zero() {
-            continue;
-        }
         // Even without garbage, older transactions must not create new locks.
         if let Err(error) = concurrency.learn_safe_point(safe_point) {
             tracing::warn!(%error, "ignored the scheduler's safe point");
             continue;
         }
-        let led = leaderships.all();
-        clear.retain(|region, _| led.iter().any(|view| view.region.id == *region));
-        for view in led {
-            let region = view.region.id;
-            if clear.get(&region).is_some_and(|done| *done >= safe_point) {
-                continue;
-            }
-            let request = GcRequest { context: Some(context(&view)), safe_point: safe_point.get() };
-            match txn.kv_gc(request).await {
-                Ok(_) => drop(clear.insert(region, safe_point)),
-                Err(error) => tracing::debug!(region, %error, "collection failed: will retry"),
-            }
+        let led = leaderships.all().iter().map(|view| (context(view), view.term)).collect();
+        sweeper.sweep(led, safe_point).await;
+    }
+}
+
+/// Collects the regions that may have garbage.
+pub(super) struct Sweeper<S> {
+    txn: TxnApi<S>,
+    tracker: Tracker,
+    /// The lowest safe point at which there may be new garbage, by region and term.
+    due: BTreeMap<(u64, u64), TimeStamp>,
+}
+
+impl<S: Storage> Sweeper<S> {
+    /// Creates a sweeper. `tracker` must track the storage of `txn`.
+    pub(super) fn new(txn: TxnApi<S>, tracker: Tracker) -> Self {
+        Sweeper { txn, tracker, due: BTreeMap::new() }
+    }
+
+    /// Collects up to the safe point. `led` has the regions that the store leads, with their terms.
+    /// The next call retries a region that fails.
+    pub(super) async fn sweep(&mut self, led: Vec<(Context, u64)>, safe_point: TimeStamp) {
+        if safe_point.is_zero() {
+            return;
         }
+        let known = std::mem::take(&mut self.due);
+        for (context, term) in led {
+            let region = context.region_id;
+            let written = self.tracker.take_oldest_record(&context).unwrap_or(TimeStamp::MAX);
+            let mut due = known.get(&(region, term)).copied().unwrap_or_default().min(written);
+            if due <= safe_point {
+                match self.collect(context, safe_point).await {
+                    Ok(next) => due = next,
+                    Err(error) => tracing::debug!(region, %error, "collection failed: will retry"),
+                }
+            }
+            self.due.insert((region, term), due);
+        }
+    }
+
+    /// Collects one region, and returns the safe point at which it is due again.
+    async fn collect(&self, context: Context, safe_point: TimeStamp) -> Result<TimeStamp> {
+        let due = self.next_due(&context, safe_point).await?;
+        self.txn.kv_gc(GcRequest { context: Some(context), safe_point: safe_point.get() }).await?;
+        Ok(due)
+    }
+
+    async fn next_due(&self, context: &Context, safe_point: TimeStamp) -> Result<TimeStamp> {
+        let reader = self.txn.open(context).await?;
+        // A key with an old lock keeps its garbage for now.
+        let old = ScanLockRequest { max_version: safe_point.get(), limit: 1, ..Default::default() };
+        if !commands::scan_lock(&MvccReader::new(&reader), &old)?.locks.is_empty() {
+            return Ok(safe_point.next());
+        }
+        let mut records = reader.iter_cf(CF_WRITE, key::range(&[], &[]), Direction::Forward)?;
+        let mut due = TimeStamp::MAX;
+        while records.advance()? {
+            let (_, ts) = key::key_of_version(records.key())?;
+            if ts > safe_point {
+                due = due.min(ts);
+            }
+            consume_budget().await;
+        }
+        Ok(due)
     }
 }

@@ -6,6 +6,7 @@
 //! - `leaderships`: the regions that the store leads, and whether `max_ts` covers their earlier
 //!   reads.
 //! - `gc`: collects garbage in these regions, up to the scheduler's safe point.
+//! - `tracked`: lets readers skip the rollbacks of hot keys, and `gc` skip idle regions.
 //! - `elsewhere`: calls to the leaders of other regions.
 //! - `horizon`: the highest timestamp that the oracle can have issued.
 //! - `seen`: the largest timestamp that the scheduler gave to this store. It protects against a
@@ -35,6 +36,7 @@ mod seen;
 mod service;
 mod solo;
 mod timer;
+mod tracked;
 mod watch;
 
 pub use cluster::start_store;

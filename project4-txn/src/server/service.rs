@@ -42,6 +42,7 @@ use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::regions::Regions;
+use super::tracked::{SkipRollbacks, Tracker};
 use crate::api::{self, TxnApi, respond};
 
 /// The service `tikvpb.Tikv` over a storage: the raw calls of project 1, and the transactional
@@ -51,6 +52,7 @@ pub struct TxnService<S> {
     txn: TxnApi<S>,
     /// The calls about regions. `None` for a store without regions.
     regions: Option<Arc<Regions>>,
+    tracker: Option<Tracker>,
     stop: Stop,
 }
 
@@ -60,6 +62,7 @@ impl<S> Clone for TxnService<S> {
             raw: self.raw.clone(),
             txn: self.txn.clone(),
             regions: self.regions.clone(),
+            tracker: self.tracker.clone(),
             stop: self.stop.clone(),
         }
     }
@@ -68,13 +71,26 @@ impl<S> Clone for TxnService<S> {
 impl<S: Storage> TxnService<S> {
     /// Creates the service from these handlers. Its streams end at `stop`.
     pub fn new(raw: TikvService<S>, txn: TxnApi<S>, stop: Stop) -> Self {
-        TxnService { raw: Arc::new(raw), txn, regions: None, stop }
+        TxnService { raw: Arc::new(raw), txn, regions: None, tracker: None, stop }
     }
 
     /// Adds the calls about regions.
     #[must_use]
     pub(super) fn with_regions(self, regions: Regions) -> Self {
         TxnService { regions: Some(Arc::new(regions)), ..self }
+    }
+
+    /// Adds the tracker of the storage, with which readers skip long runs of rollbacks.
+    #[must_use]
+    pub(super) fn with_tracker(self, tracker: Tracker) -> Self {
+        TxnService { tracker: Some(tracker), ..self }
+    }
+
+    /// Returns handlers that see no rollbacks except those of the transaction `own`. Do not commit
+    /// locks with them: such a commit must see the rollback that it overlaps.
+    fn skipping_rollbacks(&self, own: Option<u64>) -> TxnApi<SkipRollbacks<S>> {
+        let tracker = self.tracker.clone();
+        self.txn.over(|storage| Arc::new(SkipRollbacks { storage, tracker, own }))
     }
 
     /// Converts this to a tonic service with our limit for the size of requests.
@@ -198,15 +214,15 @@ impl<S: Storage> Tikv for TxnService<S> {
     }
 
     async fn kv_get(&self, request: Request<GetRequest>) -> Answer<GetResponse> {
-        answer(self.txn.kv_get(request.into_inner()).await)
+        answer(self.skipping_rollbacks(None).kv_get(request.into_inner()).await)
     }
 
     async fn kv_batch_get(&self, request: Request<BatchGetRequest>) -> Answer<BatchGetResponse> {
-        answer(self.txn.kv_batch_get(request.into_inner()).await)
+        answer(self.skipping_rollbacks(None).kv_batch_get(request.into_inner()).await)
     }
 
     async fn kv_scan(&self, request: Request<ScanRequest>) -> Answer<ScanResponse> {
-        let txn = self.txn.clone();
+        let txn = self.skipping_rollbacks(None);
         answer(long(async move { txn.kv_scan(request.into_inner()).await }).await)
     }
 
@@ -223,7 +239,7 @@ impl<S: Storage> Tikv for TxnService<S> {
     }
 
     async fn kv_prewrite(&self, request: Request<PrewriteRequest>) -> Answer<PrewriteResponse> {
-        let txn = self.txn.clone();
+        let txn = self.skipping_rollbacks(Some(request.get_ref().start_version));
         answer(to_the_end(async move { txn.kv_prewrite(request.into_inner()).await }).await)
     }
 
@@ -236,7 +252,7 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<BatchRollbackRequest>,
     ) -> Answer<BatchRollbackResponse> {
-        let txn = self.txn.clone();
+        let txn = self.skipping_rollbacks(Some(request.get_ref().start_version));
         answer(to_the_end(async move { txn.kv_batch_rollback(request.into_inner()).await }).await)
     }
 
@@ -244,7 +260,7 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<PessimisticLockRequest>,
     ) -> Answer<PessimisticLockResponse> {
-        let txn = self.txn.clone();
+        let txn = self.skipping_rollbacks(Some(request.get_ref().start_version));
         answer(to_the_end(async move { txn.kv_pessimistic_lock(request.into_inner()).await }).await)
     }
 

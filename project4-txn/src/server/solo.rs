@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use proto::kvrpcpb::Context;
 use standalone::latches::Latches;
 use standalone::pd::{Cluster, Entry, Ledger, PdService, SoloRegions, with_etcd};
 use standalone::raw::RawApi;
@@ -13,7 +14,9 @@ use standalone::server::{DataDir, GroupCommit, Stop, SystemClock, TikvService, o
 use standalone::{Result, StandaloneStorage, Storage};
 use tokio::task::JoinSet;
 
+use super::gc::Sweeper;
 use super::horizon::{self, Horizon, Oracle};
+use super::tracked::Tracker;
 use super::{TokioTimer, TxnService};
 use crate::{Concurrency, TimeStamp, TxnApi};
 
@@ -52,6 +55,18 @@ async fn follow_safe_point<S: Storage>(ledger: Ledger<S>, concurrency: Concurren
     }
 }
 
+/// Collects garbage up to the known safe point, until the server stops.
+async fn collect<S: Storage>(mut sweeper: Sweeper<S>, concurrency: Concurrency, stop: Stop) {
+    let mut beats = stop.clone().beats(SAFE_POINT_EVERY);
+    while beats.wait().await {
+        // The first region has all data.
+        tokio::select! {
+            () = sweeper.sweep(vec![(Context::default(), 0)], concurrency.safe_point()) => {}
+            () = stop.clone().thrown() => {}
+        }
+    }
+}
+
 /// A running server.
 pub struct Solo {
     addr: SocketAddr,
@@ -86,6 +101,8 @@ impl Solo {
         learn_safe_point(&ledger, &concurrency).await?;
 
         let regions = Arc::new(SoloRegions::new(storage.clone(), cluster.regions()));
+        let tracker = Tracker::default();
+        let regions = tracker.track(regions);
         let latches = Latches::new();
         let raw = RawApi::new(regions.clone(), latches.clone(), Arc::new(SystemClock));
         let stop = Stop::new();
@@ -95,9 +112,12 @@ impl Solo {
         tokio::spawn(horizon::follow(concurrency.clone(), here, stop.clone()));
         let ledger = Ledger::new(storage.clone());
         tokio::spawn(follow_safe_point(ledger, concurrency.clone(), stop.clone()));
-        let txn = TxnApi::new(regions, latches, concurrency, Arc::new(TokioTimer));
-        let service = TxnService::new(TikvService::new(raw), txn, stop.clone());
+        let txn = TxnApi::new(regions, latches, concurrency.clone(), Arc::new(TokioTimer));
+        let sweeper = Sweeper::new(txn.clone(), tracker.clone());
+        let service =
+            TxnService::new(TikvService::new(raw), txn, stop.clone()).with_tracker(tracker);
         let mut serving = JoinSet::new();
+        serving.spawn(collect(sweeper, concurrency, stop.clone()));
         serving.spawn(store.serve(service.into_server(), stop.clone()));
         serving.spawn(pd.serve(with_etcd(scheduler), stop.clone()));
         let place = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());

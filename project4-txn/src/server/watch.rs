@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 
 use super::leaderships::{Leaderships, context};
 use super::regions::bounds;
+use super::tracked::Tracked;
 use crate::{TimeStamp, TxnApi};
 
 /// The maximum age of the lock count. Each count reads the regions that the store leads, which
@@ -33,7 +34,7 @@ pub struct Watch {
     pub(super) registry: Registry,
     pub(super) inputs: Inputs,
     pub(super) leaderships: Leaderships,
-    pub(super) txn: TxnApi<RaftStorage<Inputs>>,
+    pub(super) txn: TxnApi<Tracked<RaftStorage<Inputs>>>,
     /// A mutex, because several users may look at once. It is locked only to copy the value.
     pub(super) counted: Arc<Mutex<Option<(Instant, u64)>>>,
 }

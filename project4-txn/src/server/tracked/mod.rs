@@ -1,0 +1,165 @@
+//! A storage that tracks the changes of commit records, so that the server can avoid repeated work.
+//!
+//! - **Hot keys.** Each failed transaction leaves a rollback record, which stays until garbage
+//!   collection. A reader would step over all of them to reach the newest commit. So the store
+//!   remembers long *runs* of rollbacks (`runs`), and readers pass each with one seek (`skip`).
+//! - **Idle regions.** A region without new records has no new garbage. The collector asks for the
+//!   oldest new record ([`Tracker::take_oldest_record`]), and lets the other regions sleep.
+//!
+//! Both rely on one fact: while this store leads a region in one term, all writes of the region go
+//! through [`Tracked`]. Knowledge from one term is never used in another.
+//!
+//! Everything is kept in memory. After a restart or a change of leader, the first reader of a hot
+//! key steps over its rollbacks once. TiKV deletes older rollbacks instead, and must then refuse
+//! every prewrite that started before the newest one.
+
+mod runs;
+mod skip;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use proto::kvrpcpb::Context;
+use raftkv::region::FIRST_REGION;
+use standalone::engine::CF_WRITE;
+use standalone::{Modify, Result, Storage};
+
+use crate::TimeStamp;
+use crate::mvcc::key::TXN_PREFIX;
+use crate::mvcc::{Write, WriteKind};
+use runs::Runs;
+pub(super) use skip::SkipRollbacks;
+
+/// One term of one region.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Leadership {
+    region: u64,
+    term: u64,
+}
+
+/// Returns the region of a request. A request without a region goes to the first one.
+fn region_of(context: &Context) -> u64 {
+    if context.region_id == 0 { FIRST_REGION } else { context.region_id }
+}
+
+/// Splits the engine key of a record into the part that all versions share, and the timestamp.
+/// Returns `None` for raw data.
+fn split_version(engine_key: &[u8]) -> Option<(&[u8], TimeStamp)> {
+    let (shared, inverted) = engine_key.split_last_chunk()?;
+    let ts = TimeStamp::new(!u64::from_be_bytes(*inverted));
+    shared.starts_with(&[TXN_PREFIX]).then_some((shared, ts))
+}
+
+/// Returns true for a rollback record. A damaged record is not one, so its reader reports it.
+fn is_rollback(record: &[u8]) -> bool {
+    Write::parse(record).is_ok_and(|write| write.kind == WriteKind::Rollback)
+}
+
+/// The knowledge that a [`Tracked`] storage keeps up to date. Clones share it.
+#[derive(Clone, Default)]
+pub(super) struct Tracker {
+    // A mutex, because handlers run on several threads. It is never held during I/O.
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Default)]
+struct State {
+    runs: Runs,
+    /// The lowest timestamp among the new records of each region.
+    oldest_records: BTreeMap<u64, TimeStamp>,
+}
+
+impl Tracker {
+    fn state(&self) -> MutexGuard<'_, State> {
+        // No code panics while it holds the mutex.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Wraps a storage. All of the store's transactional writes must go through the result.
+    pub(super) fn track<S>(&self, storage: Arc<S>) -> Arc<Tracked<S>> {
+        Arc::new(Tracked { storage, tracker: self.clone() })
+    }
+
+    /// Returns the lowest timestamp of the records that a region has written since the last call.
+    pub(super) fn take_oldest_record(&self, context: &Context) -> Option<TimeStamp> {
+        self.state().oldest_records.remove(&region_of(context))
+    }
+}
+
+/// A storage that reports its writes to a [`Tracker`].
+pub(super) struct Tracked<S> {
+    storage: Arc<S>,
+    tracker: Tracker,
+}
+
+impl<S: Storage> Storage for Tracked<S> {
+    type Reader = S::Reader;
+
+    async fn write(&self, context: &Context, batch: Vec<Modify>) -> Result<()> {
+        let mut in_flight = InFlight::begin(&self.tracker, context, &batch);
+        let result = self.storage.write(context, batch).await;
+        in_flight.is_definite = result.as_ref().err().is_none_or(standalone::Error::is_definite);
+        drop(in_flight);
+        result
+    }
+
+    async fn reader(&self, context: &Context) -> Result<S::Reader> {
+        // A local storage never waits. Without this, a collection could not be stopped.
+        tokio::task::consume_budget().await;
+        self.storage.reader(context).await
+    }
+}
+
+/// A write in progress. Dropping this reports its end.
+struct InFlight<'t> {
+    tracker: &'t Tracker,
+    leadership: Leadership,
+    stripes: Vec<usize>,
+    oldest_record: Option<TimeStamp>,
+    /// False if the write may still take effect later.
+    is_definite: bool,
+}
+
+impl<'t> InFlight<'t> {
+    fn begin(tracker: &'t Tracker, context: &Context, batch: &[Modify]) -> Self {
+        let (mut stripes, mut oldest_record) = (Vec::new(), None);
+        for modify in batch {
+            match modify {
+                Modify::Put { cf: CF_WRITE, key, value } => {
+                    let Some((_, ts)) = split_version(key) else { continue };
+                    oldest_record = Some(ts.min(oldest_record.unwrap_or(ts)));
+                    if !is_rollback(value) {
+                        stripes.push(tracker.state().runs.begin_change(key));
+                    }
+                }
+                Modify::Delete { cf: CF_WRITE, key } if split_version(key).is_some() => {
+                    stripes.push(tracker.state().runs.begin_change(key));
+                }
+                Modify::DeleteRange { cf: CF_WRITE, range }
+                    if range.start.starts_with(&[TXN_PREFIX]) =>
+                {
+                    stripes.extend(tracker.state().runs.begin_change_of_all());
+                }
+                _ => {}
+            }
+        }
+        let leadership = Leadership { region: region_of(context), term: context.term };
+        InFlight { tracker, leadership, stripes, oldest_record, is_definite: false }
+    }
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        if !self.stripes.is_empty() {
+            let uncertain = (!self.is_definite).then_some(self.leadership);
+            self.tracker.state().runs.end_change(&self.stripes, uncertain);
+        }
+        if let Some(ts) = self.oldest_record {
+            let mut state = self.tracker.state();
+            let oldest = state.oldest_records.entry(self.leadership.region).or_insert(ts);
+            *oldest = ts.min(*oldest);
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! The known *runs*: ranges of one key's records that contain only rollbacks.
+//!
+//! A commit can land in the middle of a run, because its timestamp may be older than later
+//! rollbacks. A reader that skipped this commit would return an old value. Three rules prevent
+//! that. A *change* is any write of a record except a new rollback.
+//!
+//! - A change removes the run around it, before it goes to the storage.
+//! - A reader adds a run only if its snapshot contains every change of the key that has begun.
+//! - A reader uses a run only if its snapshot contains the changes from before the run was added.
+//!
+//! Changes are counted per *stripe*, a hash of the key, so that memory is bounded. A collision only
+//! leaves a run to the next reader.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::ops::Bound::{Included, Unbounded};
+use std::ops::Range;
+
+use super::{Leadership, split_version};
+
+/// The number of stripes.
+const STRIPES: usize = 4096;
+
+/// The maximum number of runs. At this limit all are dropped, and readers add the hot ones again.
+const MAX_RUNS: usize = 4096;
+
+/// The moment at which a reader was opened.
+#[derive(Clone, Copy)]
+pub(super) struct Opened {
+    pub(super) leadership: Leadership,
+    /// The value of [`Runs::clock`] before the snapshot was taken.
+    pub(super) clock: u64,
+}
+
+struct Run {
+    /// The engine key of the newest rollback.
+    first: Vec<u8>,
+    /// The earliest reader that may use the run.
+    since: Opened,
+}
+
+#[derive(Default)]
+struct Stripe {
+    in_flight: usize,
+    /// The clock at the end of the last change.
+    changed: u64,
+    /// For each region, the last term that had a change with an unknown outcome.
+    uncertain: BTreeMap<u64, u64>,
+}
+
+/// The runs of a store. They never overlap.
+#[derive(Default)]
+pub(super) struct Runs {
+    /// The runs, by the engine key of their oldest rollback.
+    by_last: BTreeMap<Vec<u8>, Run>,
+    stripes: BTreeMap<usize, Stripe>,
+    clock: u64,
+}
+
+fn stripe_of(engine_key: &[u8]) -> usize {
+    let shared = split_version(engine_key).map(|(shared, _)| shared);
+    let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(shared);
+    usize::try_from(hash % STRIPES as u64).unwrap_or_default()
+}
+
+impl Runs {
+    /// Returns the number of writes with changes that have ended.
+    pub(super) fn clock(&self) -> u64 {
+        self.clock
+    }
+
+    /// Returns the first and last engine key of the run around a record, if the reader may use it.
+    pub(super) fn around(&self, record: &[u8], reader: Opened) -> Option<(Vec<u8>, Vec<u8>)> {
+        let (last, run) = self.overlapping(record, record)?;
+        let usable = run.since.leadership == reader.leadership && run.since.clock <= reader.clock;
+        usable.then(|| (run.first.clone(), last.clone()))
+    }
+
+    /// Adds a run that a reader has found, unless the reader may have missed a change.
+    pub(super) fn add(&mut self, first: Vec<u8>, last: Vec<u8>, reader: Opened) {
+        let Leadership { region, term } = reader.leadership;
+        let stripe = self.stripes.entry(stripe_of(&first)).or_default();
+        let is_uncertain = stripe.uncertain.get(&region).is_some_and(|last| *last >= term);
+        if stripe.in_flight > 0 || stripe.changed > reader.clock || is_uncertain {
+            return;
+        }
+        let since = Opened { clock: stripe.changed, ..reader };
+        self.remove(&first, &last);
+        if self.by_last.len() == MAX_RUNS {
+            self.by_last.clear();
+        }
+        self.by_last.insert(last, Run { first, since });
+    }
+
+    /// Begins the change of a record. Pass the returned stripe to [`Runs::end_change`].
+    pub(super) fn begin_change(&mut self, record: &[u8]) -> usize {
+        self.remove(record, record);
+        let stripe = stripe_of(record);
+        self.stripes.entry(stripe).or_default().in_flight += 1;
+        stripe
+    }
+
+    /// Works like [`Runs::begin_change`], for a write that may change any record.
+    pub(super) fn begin_change_of_all(&mut self) -> Range<usize> {
+        self.by_last.clear();
+        for stripe in 0..STRIPES {
+            self.stripes.entry(stripe).or_default().in_flight += 1;
+        }
+        0..STRIPES
+    }
+
+    /// Ends the changes of one write. `uncertain` is its term if it may still take effect there.
+    pub(super) fn end_change(&mut self, stripes: &[usize], uncertain: Option<Leadership>) {
+        self.clock += 1;
+        for &stripe in stripes {
+            let stripe = self.stripes.entry(stripe).or_default();
+            stripe.in_flight -= 1;
+            stripe.changed = self.clock;
+            if let Some(Leadership { region, term }) = uncertain {
+                let last = stripe.uncertain.entry(region).or_default();
+                *last = term.max(*last);
+            }
+        }
+    }
+
+    fn overlapping(&self, first: &[u8], last: &[u8]) -> Option<(&Vec<u8>, &Run)> {
+        let next = self.by_last.range::<[u8], _>((Included(first), Unbounded)).next();
+        next.filter(|(_, run)| &run.first[..] <= last)
+    }
+
+    fn remove(&mut self, first: &[u8], last: &[u8]) {
+        while let Some(key) = self.overlapping(first, last).map(|(key, _)| key.clone()) {
+            self.by_last.remove(&key);
+        }
+    }
+}
