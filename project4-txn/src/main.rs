@@ -28,7 +28,12 @@ enum Command {
     /// Run a whole cluster in this process, to try it out
     Playground(cli::playground::Args),
     /// Run the scheduler of a cluster (PD, in TiKV's words)
-    Scheduler(scheduler::Flags),
+    Scheduler {
+        #[command(flatten)]
+        flags: scheduler::Flags,
+        #[command(flatten)]
+        gc: cli::gc::GcFlags,
+    },
     /// Run a store of a cluster
     Store(store::Flags),
     /// Inspect and change a running cluster
@@ -61,10 +66,12 @@ fn run(command: Command) -> Result<(), AnyError> {
             log_to_stderr(&args.log)?;
             runtime.block_on(cli::playground::run(&args))
         }
-        Command::Scheduler(flags) => {
+        Command::Scheduler { flags, gc } => {
+            let file = flags.config.as_deref().map(scheduler::FileConfig::read).transpose()?;
+            let collector = cli::gc::Collector::new(&gc, &file.unwrap_or_default())?;
             let settings = scheduler::Settings::read(flags)?;
             log_to_stderr(&settings.log)?;
-            runtime.block_on(cli::process::scheduler(&settings))
+            runtime.block_on(cli::process::scheduler(&settings, collector))
         }
         Command::Store(flags) => {
             let settings = store::Settings::read(flags)?;

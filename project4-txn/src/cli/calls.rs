@@ -4,11 +4,12 @@ use proto::errorpb;
 use proto::kvrpcpb::{
     BatchGetRequest, BatchGetResponse, BatchRollbackRequest, BatchRollbackResponse,
     CheckTxnStatusRequest, CheckTxnStatusResponse, CommitRequest, CommitResponse, Context,
-    MvccGetByKeyRequest, MvccGetByKeyResponse, PrewriteRequest, PrewriteResponse,
-    RawBatchPutRequest, RawBatchPutResponse, RawDeleteRequest, RawDeleteResponse, RawGetRequest,
-    RawGetResponse, RawPutRequest, RawPutResponse, RawScanRequest, RawScanResponse,
-    ResolveLockRequest, ResolveLockResponse, ScanRequest, ScanResponse, SplitRegionRequest,
-    SplitRegionResponse,
+    GcRequest, GcResponse, MvccGetByKeyRequest, MvccGetByKeyResponse, PessimisticRollbackRequest,
+    PessimisticRollbackResponse, PrewriteRequest, PrewriteResponse, RawBatchPutRequest,
+    RawBatchPutResponse, RawDeleteRequest, RawDeleteResponse, RawGetRequest, RawGetResponse,
+    RawPutRequest, RawPutResponse, RawScanRequest, RawScanResponse, ResolveLockRequest,
+    ResolveLockResponse, ScanLockRequest, ScanLockResponse, ScanRequest, ScanResponse,
+    SplitRegionRequest, SplitRegionResponse,
 };
 use proto::tikvpb::tikv_client::TikvClient;
 use tonic::Status;
@@ -68,6 +69,9 @@ calls!(
     BatchRollbackRequest => kv_batch_rollback -> BatchRollbackResponse,
     CheckTxnStatusRequest => kv_check_txn_status -> CheckTxnStatusResponse,
     ResolveLockRequest => kv_resolve_lock -> ResolveLockResponse,
+    ScanLockRequest => kv_scan_lock -> ScanLockResponse,
+    PessimisticRollbackRequest => kv_pessimistic_rollback -> PessimisticRollbackResponse,
+    GcRequest => kv_gc -> GcResponse,
     MvccGetByKeyRequest => mvcc_get_by_key -> MvccGetByKeyResponse,
     SplitRegionRequest => split_region -> SplitRegionResponse,
 );

@@ -4,7 +4,7 @@
 //! corrected. Any other wrong entry is removed, and the next request asks PD again.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use multiraft::raftstore::server::Pd;
@@ -22,6 +22,7 @@ use txn::TimeStamp;
 use txn::client::{Request, Response};
 
 use super::calls::{self, Call};
+use super::gc::holds::Holds;
 use super::pd::{Scheduler, said};
 use super::tso::Tso;
 use crate::AnyError;
@@ -40,6 +41,7 @@ const CONNECTIONS: usize = 4;
 pub struct Client {
     pd: Scheduler,
     tso: Tso,
+    holds: Arc<Holds>,
     // Mutexes, because many tasks share these fields. They are held for a few operations, never
     // across a wait.
     /// Background work of commits and rollbacks.
@@ -97,7 +99,8 @@ impl Client {
     pub async fn connect(address: &str, security: &Security) -> Result<Client, AnyError> {
         let pd = Scheduler::connect(address, security).await?;
         let tso = Tso::new(pd.line().clone());
-        Ok(Client { pd, tso, behind: Mutex::default(), map: Mutex::default() })
+        let holds = Holds::new(pd.clone())?;
+        Ok(Client { pd, tso, holds, behind: Mutex::default(), map: Mutex::default() })
     }
 
     /// Starts work in the background.
@@ -113,6 +116,12 @@ impl Client {
         let behind =
             std::mem::take(&mut *self.behind.lock().unwrap_or_else(PoisonError::into_inner));
         behind.join_all().await;
+        self.holds.update().await;
+    }
+
+    /// Returns the open transactions, which hold back garbage collection.
+    pub fn holds(&self) -> &Holds {
+        &self.holds
     }
 
     /// Returns the connection to PD.

@@ -4,6 +4,7 @@ pub mod bench;
 mod calls;
 pub mod client;
 pub mod ctl;
+pub mod gc;
 pub mod http;
 mod pd;
 pub mod playground;

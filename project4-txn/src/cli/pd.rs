@@ -7,8 +7,9 @@ use multiraft::raftstore::server::Pd;
 use proto::metapb::Store;
 use proto::pdpb::pd_client::PdClient;
 use proto::pdpb::{
-    GetAllStoresRequest, GetMembersRequest, GetRegionByIdRequest, GetRegionRequest,
-    GetRegionResponse,
+    GcState, GetAllStoresRequest, GetGcStateRequest, GetMembersRequest, GetRegionByIdRequest,
+    GetRegionRequest, GetRegionResponse, ResponseHeader, UpdateGcSafePointRequest,
+    UpdateServiceGcSafePointRequest,
 };
 use raftkv::server::endpoint;
 use standalone::server::Security;
@@ -23,6 +24,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 const START: &str = "Start a cluster (`cargo playground`), or name its PD with --pd";
 
 /// A connection to PD.
+#[derive(Clone)]
 pub struct Scheduler {
     address: String,
     pd: Pd,
@@ -84,6 +86,35 @@ impl Scheduler {
     pub async fn stores(&self) -> Result<Vec<Store>, String> {
         let ask = GetAllStoresRequest { header: Some(self.pd.header()), ..Default::default() };
         Ok(self.ask(self.pd.client().get_all_stores(ask)).await?.stores)
+    }
+
+    /// Returns the safe points of garbage collection, and the holds.
+    pub async fn gc_state(&self) -> Result<GcState, String> {
+        let ask = GetGcStateRequest { header: Some(self.pd.header()), ..Default::default() };
+        let answer = self.ask(self.pd.client().get_gc_state(ask)).await?;
+        self.accepted(answer.header)?;
+        Ok(answer.gc_state.unwrap_or_default())
+    }
+
+    /// Raises the safe point as far as the holds allow, and returns it. Unlike the newer calls,
+    /// this one accepts that another client has already gone further.
+    pub async fn raise_safe_point(&self, safe_point: u64) -> Result<u64, String> {
+        let ask = UpdateGcSafePointRequest { header: Some(self.pd.header()), safe_point };
+        let answer = self.ask(self.pd.client().update_gc_safe_point(ask)).await?;
+        self.accepted(answer.header)?;
+        Ok(answer.new_safe_point)
+    }
+
+    /// Holds the safe point for `ttl` seconds. A `ttl` of 0 ends the service's hold.
+    pub async fn hold(&self, service: &str, safe_point: u64, ttl: i64) -> Result<(), String> {
+        let (header, service_id) = (Some(self.pd.header()), service.to_owned().into());
+        let ask = UpdateServiceGcSafePointRequest { header, service_id, ttl, safe_point };
+        self.accepted(self.ask(self.pd.client().update_service_gc_safe_point(ask)).await?.header)
+    }
+
+    fn accepted(&self, header: Option<ResponseHeader>) -> Result<(), String> {
+        let error = header.and_then(|header| header.error);
+        error.map_or(Ok(()), |error| Err(format!("PD at {}: {}", self.address, error.message)))
     }
 
     async fn ask<T>(

@@ -2,12 +2,15 @@
 
 use std::io::{self, Write as _};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use multiraft::raftstore::server::{Links, StoreServer};
-use standalone::server::interrupted;
+use multiraft::scheduler::server::FileConfig;
+use standalone::server::{Security, interrupted};
 use tempfile::TempDir;
 use txn::server::{Config, Pages, Playground, PlaygroundConfig, Solo};
 
+use super::gc::{Collector, GcFlags};
 use crate::dashboard::control::{Control, Order};
 use crate::{AnyError, dashboard};
 
@@ -42,6 +45,9 @@ pub struct Args {
     #[arg(long, value_name = "N", default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..))]
     cache_mib: u16,
 
+    #[command(flatten)]
+    gc: GcFlags,
+
     /// The log output on standard error: error, warn, info, debug, trace, or a filter like
     /// `txn=debug`
     #[arg(long, value_name = "FILTER", default_value = "warn")]
@@ -65,8 +71,9 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
     // Watch for signals before anything is open. Then a signal during the start also causes a clean
     // shutdown.
     let interrupted = interrupted()?;
+    let collector = Collector::new(&args.gc, &FileConfig::default())?;
     if args.stores == 1 {
-        return solo(args, interrupted).await;
+        return solo(args, collector, interrupted).await;
     }
     let scratch = args.memory.then(scratch).transpose()?;
     let data = scratch.as_ref().map_or(args.data.as_path(), TempDir::path);
@@ -80,9 +87,9 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
         links: links.clone(),
     };
     let (control, mut orders) = Control::new(links)?;
-    let served = control.clone();
+    let (served, shown) = (control.clone(), collector.clone());
     let pages = Pages {
-        scheduler: Box::new(move |driver| dashboard::of_playground(driver, served)),
+        scheduler: Box::new(move |driver| dashboard::of_playground(driver, served, shown)),
         store: dashboard::of_store,
     };
     let mut playground = Playground::start(config, pages).await?;
@@ -90,6 +97,7 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
     control.told(&pd, playground.slots());
     let what = if args.memory { "memory".into() } else { data.display().to_string() };
     tell(&welcome(&playground, &what));
+    let collecting = collector.start(pd.clone(), Security::default());
     tokio::pin!(interrupted);
     let done = loop {
         tokio::select! {
@@ -103,6 +111,7 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
             }
         }
     };
+    drop(collecting);
     playground.shutdown().await;
     done
 }
@@ -121,7 +130,11 @@ async fn obey(playground: &mut Playground, order: Order) -> Result<String, Strin
     }
 }
 
-async fn solo(args: &Args, interrupted: impl Future<Output = ()>) -> Result<(), AnyError> {
+async fn solo(
+    args: &Args,
+    collector: Arc<Collector>,
+    interrupted: impl Future<Output = ()>,
+) -> Result<(), AnyError> {
     let data = (!args.memory).then(|| args.data.join("solo"));
     let what = data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
     let config = Config {
@@ -133,7 +146,9 @@ async fn solo(args: &Args, interrupted: impl Future<Output = ()>) -> Result<(), 
     let server = Solo::start(&config).await?;
     let (addr, pd_addr) = (server.addr(), server.pd_addr());
     tell(&format!("ready addr={addr} pd-addr={pd_addr} data={what}\n"));
+    let collecting = collector.start(pd_addr.to_string(), Security::default());
     interrupted.await;
+    drop(collecting);
     server.shutdown().await;
     Ok(())
 }

@@ -105,6 +105,7 @@ impl Txn {
         match txn.outcome().await {
             Outcome::Began(start) => {
                 txn.start = start;
+                txn.shared.holds().begin(start);
                 Ok(txn)
             }
             other => Err(txn.failed(other)),
@@ -424,6 +425,12 @@ impl Txn {
             Outcome::Aborted(text) | Outcome::Failed(text) => Failed::Stuck(why(text)),
             other => Failed::Stuck(format!("unexpected outcome of the transaction: {other:?}")),
         }
+    }
+}
+
+impl Drop for Txn {
+    fn drop(&mut self) {
+        self.shared.holds().end(self.start);
     }
 }
 

@@ -44,6 +44,7 @@ use tokio::sync::watch;
 use tokio_stream::wrappers::WatchStream;
 use txn::server::Watch;
 
+use crate::cli::gc::{self, Collector};
 use control::Control;
 
 /// The time between two views.
@@ -70,25 +71,37 @@ const FILES: [(&str, &str, &str); 10] = [
 ];
 
 /// Returns the pages of a scheduler.
-pub fn of_scheduler(driver: Arc<Driver>) -> Router {
+pub fn of_scheduler(driver: Arc<Driver>, collector: Arc<Collector>) -> Router {
+    let gc = gc_page(driver.clone(), collector.clone());
     let stop = driver.stop();
-    let views = publish(stop.clone(), move || view::of_cluster(driver.clone()));
-    pages(views, "", stop)
+    let views = publish(stop.clone(), move || view::of_cluster(driver.clone(), collector.clone()));
+    pages(views, "", stop).merge(gc)
 }
 
 /// Returns the pages of a playground: those of its scheduler, with buttons.
-pub fn of_playground(driver: Arc<Driver>, control: Arc<Control>) -> Router {
+pub fn of_playground(
+    driver: Arc<Driver>,
+    control: Arc<Control>,
+    collector: Arc<Collector>,
+) -> Router {
+    let gc = gc_page(driver.clone(), collector.clone());
     let stop = driver.stop();
     let (asked, seen) = (driver.clone(), control.clone());
     let views = publish(stop.clone(), move || {
-        let (asked, seen) = (asked.clone(), seen.clone());
+        let (asked, seen, collector) = (asked.clone(), seen.clone(), collector.clone());
         async move {
-            let mut view = view::of_cluster(asked).await;
+            let mut view = view::of_cluster(asked, collector).await;
             seen.add_to(&mut view);
             view
         }
     });
-    pages(views, control.token(), stop).merge(control::routes(control, driver))
+    pages(views, control.token(), stop).merge(control::routes(control, driver)).merge(gc)
+}
+
+/// Returns the page with the state of garbage collection.
+fn gc_page(driver: Arc<Driver>, collector: Arc<Collector>) -> Router {
+    let page = move || std::future::ready(Json(view::of_gc(&driver, &collector)));
+    Router::new().route(gc::PATH, get(page))
 }
 
 /// Returns the pages of a store.

@@ -8,13 +8,16 @@ use multiraft::raftstore::PeerReport;
 use multiraft::scheduler::server::{Driver, Times};
 use multiraft::scheduler::{Cluster, RegionInfo, StoreInfo};
 use proto::metapb::{Peer, PeerRole, Region};
+use proto::pdpb::{GetGcSafePointRequest, RequestHeader};
 use serde_json::{Value, json};
 use standalone::keys::TAIL_START;
 use standalone::server::SystemClock;
+use txn::TimeStamp;
 use txn::mvcc::key;
 use txn::server::Watch;
 
 use super::numbers;
+use crate::cli::gc::Collector;
 use crate::cli::show::show;
 
 // The sizes of regions are in bytes here. The leaders report them, and the scheduler adds them up.
@@ -23,7 +26,7 @@ use crate::cli::show::show;
 const REGIONS: usize = 2_000;
 
 /// Returns the scheduler's state with the metrics of each store.
-pub(super) async fn of_cluster(driver: Arc<Driver>) -> Value {
+pub(super) async fn of_cluster(driver: Arc<Driver>, collector: Arc<Collector>) -> Value {
     let pages = driver.call(|cluster, _| {
         let known = cluster.stores().filter(|info| !info.is_tombstone());
         known.map(|info| (info.id(), info.store.status_address.clone())).collect::<Vec<_>>()
@@ -33,9 +36,27 @@ pub(super) async fn of_cluster(driver: Arc<Driver>) -> Value {
     let told: BTreeMap<u64, Value> =
         join_all(asked).await.into_iter().filter_map(|(id, told)| Some((id, told?))).collect();
     let timestamps = driver.timestamps();
-    driver
+    let mut view = driver
         .call(|cluster, times| cluster_view(cluster, times, &told, timestamps))
-        .unwrap_or_else(|status| json!({ "error": status.message() }))
+        .unwrap_or_else(|status| json!({ "error": status.message() }));
+    view["gc"] = of_gc(&driver, &collector);
+    view
+}
+
+/// Returns the collector's status with the safe point, or null if the scheduler has failed.
+pub(super) fn of_gc(driver: &Driver, collector: &Collector) -> Value {
+    let mut view = collector.status();
+    let view = driver.call(|cluster, times| {
+        let header = Some(RequestHeader { cluster_id: cluster.id(), ..Default::default() });
+        let answer = cluster.get_gc_safe_point(&GetGcSafePointRequest { header });
+        let safe_point = TimeStamp::new(answer.safe_point);
+        let age = times.wall.saturating_sub(safe_point.physical());
+        view["cluster"] = cluster.id().to_string().into();
+        view["safe_point"] = safe_point.to_string().into();
+        view["age_ms"] = (!safe_point.is_zero()).then_some(age).into();
+        view
+    });
+    view.unwrap_or_default()
 }
 
 fn cluster_view(

@@ -24,6 +24,10 @@ pub struct FileConfig {
     pub log: Option<String>,
     /// The settings of the scheduler itself.
     pub schedule: Schedule,
+    /// The same as `--gc-interval` of `tinykv scheduler`. Project 3 has no versions to collect.
+    pub gc_interval: Option<String>,
+    /// The same as `--gc-life-time` of `tinykv scheduler`.
+    pub gc_life_time: Option<String>,
     // Private, because its type is.
     security: SecurityTable,
 }
@@ -134,7 +138,11 @@ impl Settings {
 }
 
 impl FileConfig {
-    fn read(path: &Path) -> Result<Self, String> {
+    /// Reads a settings file.
+    ///
+    /// # Errors
+    /// The file cannot be read, or has an unknown or invalid field.
+    pub fn read(path: &Path) -> Result<Self, String> {
         let text = std::fs::read_to_string(path)
             .map_err(|e| format!("--config {} cannot be read: {e}", path.display()))?;
         toml::from_str(&text).map_err(|e| format!("--config {}: {e}", path.display()))

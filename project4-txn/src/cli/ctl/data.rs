@@ -61,6 +61,7 @@ impl Session {
             }
             TxnCommand::Begin => {
                 let txn = Txn::begin(self.client.clone(), false).await?;
+                self.client.holds().hold_now(txn.start()).await;
                 say(format_args!("begun at {}", txn.start()))?;
                 self.txn = Some(txn);
                 Ok(())

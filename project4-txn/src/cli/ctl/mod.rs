@@ -10,11 +10,13 @@
 
 mod cluster;
 mod data;
+mod gc;
 mod mvcc;
 mod repl;
 
 use std::str::FromStr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use clap::Subcommand;
 use standalone::server::SecurityFlags;
@@ -91,6 +93,12 @@ enum Command {
     RemovePeer { region: u64, store: u64 },
     /// Get a timestamp
     Tso,
+    /// Delete old versions of transactional keys now
+    Gc {
+        /// Keep versions readable for this time, such as 0 or 10m [default: the scheduler's]
+        #[arg(long, value_name = "TIME", value_parser = super::gc::time)]
+        life_time: Option<Duration>,
+    },
     /// In a playground: shut down a store
     StopStore { store: u64 },
     /// In a playground: kill a store
@@ -155,6 +163,8 @@ pub async fn run(args: Args) -> Result<(), AnyError> {
         Some(command) => session.execute(command).await,
         None => repl::run(&mut session).await,
     };
+    // An open transaction would keep its hold on the safe point.
+    drop(session.txn);
     session.client.settled().await;
     done
 }
@@ -177,6 +187,7 @@ impl Session {
             Command::AddPeer { region, store } => self.plan("add-peer", region, store).await,
             Command::RemovePeer { region, store } => self.plan("remove-peer", region, store).await,
             Command::Tso => self.tso().await,
+            Command::Gc { life_time } => self.gc(life_time).await,
             Command::StopStore { store } => self.play(&format!("stores/{store}/stop")).await,
             Command::KillStore { store } => self.play(&format!("stores/{store}/kill")).await,
             Command::StartStore { store } => self.play(&format!("stores/{store}/start")).await,

@@ -53,13 +53,13 @@ fn versions(info: &MvccInfo, now: TimeStamp) -> String {
 }
 
 /// Returns the time between two timestamps, in readable units.
-fn ago(then: TimeStamp, now: TimeStamp) -> String {
+pub(super) fn ago(then: TimeStamp, now: TimeStamp) -> String {
     let ms = now.physical().saturating_sub(then.physical());
     match ms {
         0..1_000 => format!("{ms} ms ago"),
         1_000..60_000 => format!("{}.{} s ago", ms / 1_000, ms % 1_000 / 100),
         60_000..3_600_000 => format!("{} min ago", ms / 60_000),
-        3_600_000..86_400_000 => format!("{} h ago", ms / 3_600_000),
+        3_600_000..172_800_000 => format!("{} h ago", ms / 3_600_000),
         _ => format!("{} days ago", ms / 86_400_000),
     }
 }

@@ -57,6 +57,11 @@ export function size(mib) {
   return mib >= 1024 ? `${(mib / 1024).toFixed(1)} GiB` : `${Math.round(mib)} MiB`;
 }
 
+export function duration(ms) {
+  const [unit, name] = [[3600000, 'h'], [60000, 'min'], [1000, 's']].find(([unit]) => ms >= unit) ?? [1, 'ms'];
+  return `${number(ms / unit, 1)} ${name}`;
+}
+
 export function number(value, digits = 0) {
   if (value === null || value === undefined || Number.isNaN(value)) return '-';
   return value.toLocaleString('en', { maximumFractionDigits: digits });

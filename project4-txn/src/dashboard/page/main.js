@@ -2,7 +2,7 @@
 import { actions, controls } from './control.js';
 import { charts, sample } from './charts.js';
 import { compare } from './events.js';
-import { el, keyed, meet, number, text } from './dom.js';
+import { duration, el, keyed, meet, number, text } from './dom.js';
 import { operators } from './operators.js';
 import { rates, together } from './rates.js';
 import { condition, stores } from './stores.js';
@@ -30,6 +30,14 @@ function draw(view, pace) {
   if (pace.size || !last.paced) stores(by('stores'), view, pace, control);
   if (control) actions(by('actions'), view, control);
   operators(by('running'), by('ended'), view);
+  by('gc').hidden = !view.gc;
+  if (view.gc) text(by('gc').lastElementChild, collection(view.gc));
+}
+
+function collection(gc) {
+  const plan = gc.interval_ms ? `runs every ${duration(gc.interval_ms)} and keeps old versions for ${duration(gc.life_time_ms)}` : 'runs only on request';
+  const point = gc.age_ms === null ? 'there is no safe point yet' : `the safe point is ${duration(gc.age_ms)} old`;
+  return [plan, point, gc.obstacle].filter(Boolean).join('; ');
 }
 
 function take(view) {
