@@ -34,6 +34,8 @@ enum Command {
         flags: scheduler::Flags,
         #[command(flatten)]
         options: scheduler::Options,
+        #[command(flatten)]
+        gc: cli::gc::GcFlags,
     },
     /// Run a store of a cluster
     Store {
@@ -85,11 +87,13 @@ fn run(command: Command) -> Result<(), AnyError> {
             log_to_stderr(&args.log)?;
             runtime.block_on(cli::playground::run(&args))
         }
-        Command::Scheduler { flags, options } => {
+        Command::Scheduler { flags, options, gc } => {
             let options = options.read(&flags)?;
+            let file = flags.config.as_deref().map(scheduler::FileConfig::read).transpose()?;
+            let collector = cli::gc::Collector::new(&gc, &file.unwrap_or_default())?;
             let settings = scheduler::Settings::read(flags)?;
             log_to_stderr(&settings.log)?;
-            runtime.block_on(cli::process::scheduler(&settings, &options))
+            runtime.block_on(cli::process::scheduler(&settings, &options, collector))
         }
         Command::Store { flags, options } => {
             let options = options.read(&flags)?;

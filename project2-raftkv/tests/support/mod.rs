@@ -1,8 +1,8 @@
 //! The adapters between the suite and this crate.
 
 mod calls;
-mod jobs;
 mod files;
+mod jobs;
 mod look;
 pub mod parts;
 mod plain;

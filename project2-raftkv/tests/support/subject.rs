@@ -1,6 +1,5 @@
 //! The subject of the world tests: one run of one store.
 
-
 use bytes::Bytes;
 use prost::Message as _;
 use proto::raft_serverpb::{RaftMessage, SnapshotChunk};

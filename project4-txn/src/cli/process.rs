@@ -3,34 +3,41 @@
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use multiraft::raftstore::server as store;
 use multiraft::scheduler::server::{self as scheduler, Scheduler};
 use txn::server::start_store_with_options;
 
+use super::gc::Collector;
 use super::show::say;
 use crate::{AnyError, dashboard};
 use standalone::server::interrupted;
 
-/// Runs a scheduler.
+/// Runs a scheduler, and the garbage collector beside it.
 pub async fn scheduler(
     settings: &scheduler::Settings,
     options: &scheduler::Options,
+    collector: Arc<Collector>,
 ) -> Result<(), AnyError> {
     // Watch for signals before anything is open. Then a signal during the start also causes a clean
     // shutdown.
     let interrupted = interrupted()?;
-    let scheduler =
-        Scheduler::start_with_options(settings, options, dashboard::of_scheduler).await?;
+    let pages = |driver| dashboard::of_scheduler(driver, collector.clone());
+    let scheduler = Scheduler::start_with_options(settings, options, pages).await?;
     let (addr, status_addr) = (scheduler.addr(), scheduler.status_addr());
     // One line for programs that start this one; everything else is log output. Ignore a closed
     // pipe.
     let data = settings.data.display();
     let _ = writeln!(io::stdout(), "ready addr={addr} status-addr={status_addr} data={data}");
+    // The collector is a client, so it uses the address that the certificate names.
+    let public = options.advertise_addr.clone().unwrap_or_else(|| addr.to_string());
+    let collecting = collector.start(public, settings.security.clone());
     let failed = tokio::select! {
         () = scheduler.ended() => true,
         () = interrupted => false,
     };
+    drop(collecting);
     scheduler.shutdown().await;
     if failed {
         Err("the disk has failed: free some space or repair it, then start the scheduler again"

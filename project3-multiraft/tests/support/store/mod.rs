@@ -2,10 +2,10 @@
 //! its clients is a type parameter, so the tests of project 4 can run transactions on the same
 //! store.
 
-#[path = "../../../../project2-raftkv/tests/support/jobs.rs"]
-mod jobs;
 #[path = "../../../../project2-raftkv/tests/support/files.rs"]
 mod files;
+#[path = "../../../../project2-raftkv/tests/support/jobs.rs"]
+mod jobs;
 mod look;
 
 use std::collections::BTreeSet;
