@@ -22,8 +22,10 @@ struct Journal {
     remove: BTreeSet<String>,
 }
 
+/// Returns the folder of the journal. It is always inside the workspace. Several workspaces may
+/// share cargo's target folder, and one must not complete the upgrade of another.
 fn folder(workspace: &Workspace) -> PathBuf {
-    workspace.scratch().join("upgrade")
+    workspace.root.join("target/grade/upgrade")
 }
 
 /// Carries out a plan. Returns the folder with copies of the old files.

@@ -23,6 +23,7 @@ struct FileConfig {
     cache_mib: Option<usize>,
     split_mib: Option<u64>,
     log_entries: Option<u64>,
+    log_mib: Option<u64>,
     no_leases: Option<bool>,
     log: Option<String>,
     security: SecurityTable,
@@ -52,7 +53,7 @@ pub struct Flags {
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
 
-    /// Memory for cached pages, in MiB [default: 64]
+    /// Memory for the cached pages and entries of all regions, in MiB [default: 64]
     #[arg(long, value_name = "N")]
     pub cache_mib: Option<usize>,
 
@@ -89,6 +90,11 @@ pub struct Options {
     #[arg(long, value_name = "HOST:PORT")]
     pub advertise_addr: Option<String>,
 
+    /// The size of the entries in the logs of all regions together, in MiB. Use the same setting on
+    /// all stores [default: 256]
+    #[arg(long, value_name = "N")]
+    pub log_mib: Option<u64>,
+
     /// Start even if the directory is an older copy. This can lose acknowledged writes in the whole
     /// cluster: use it only if most stores are lost
     #[arg(long)]
@@ -103,7 +109,14 @@ impl Options {
     pub fn read(mut self, flags: &Flags) -> Result<Options, String> {
         let file = flags.config.as_deref().map(FileConfig::read).transpose()?.unwrap_or_default();
         self.advertise_addr = self.advertise_addr.or(file.advertise_addr);
+        self.log_mib = self.log_mib.or(file.log_mib);
+        self.log_bytes()?;
         Ok(self)
+    }
+
+    /// Returns the budget for all logs in bytes.
+    pub(super) fn log_bytes(&self) -> Result<u64, String> {
+        mib("log-mib", self.log_mib, 256 << 20)
     }
 }
 
@@ -118,7 +131,7 @@ pub struct Settings {
     pub status_addr: String,
     /// The data directory.
     pub data: PathBuf,
-    /// Memory for cached pages, in bytes.
+    /// Memory for all caches, in bytes.
     pub cache_bytes: usize,
     /// The size at which a region is split, in bytes.
     pub split_bytes: u64,
@@ -165,11 +178,6 @@ impl Settings {
         let data = flags.data.or(file.data);
         let data = data.ok_or("`data` is missing: give a directory, with --data or in the file")?;
         let usual = Settings::new(data);
-        let mib = |field: &str, given: Option<u64>, usual: u64| match given {
-            None => Ok(usual),
-            Some(n) if (1..=1 << 20).contains(&n) => Ok(n << 20),
-            Some(n) => Err(format!("`{field}` is {n}: it must be 1 to 1048576")),
-        };
         let cache = flags.cache_mib.or(file.cache_mib);
         let cache = mib("cache-mib", cache.map(|n| n as u64), usual.cache_bytes as u64)?;
         let log_entries = flags.log_entries.or(file.log_entries).unwrap_or(usual.log_entries);
@@ -189,6 +197,15 @@ impl Settings {
             security: flags.security.or(file.security.into()).read()?,
             links: usual.links,
         })
+    }
+}
+
+/// Converts a setting in MiB to bytes. `usual` is the default in bytes.
+fn mib(field: &str, given: Option<u64>, usual: u64) -> Result<u64, String> {
+    match given {
+        None => Ok(usual),
+        Some(n) if (1..=1 << 20).contains(&n) => Ok(n << 20),
+        Some(n) => Err(format!("`{field}` is {n}: it must be 1 to 1048576")),
     }
 }
 

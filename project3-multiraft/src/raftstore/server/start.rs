@@ -160,7 +160,7 @@ impl StoreServer {
         let log = Arc::new(status::Timed { log, took: metrics.append.clone() });
         let transport = Transport::new(neighbours.clone(), inputs.clone());
         let cache_bytes = MemoryBudget::of(settings.cache_bytes).entries;
-        store.set_budget(Budget { cache_bytes, log_bytes: 256 << 20 });
+        store.set_budget(Budget { cache_bytes, log_bytes: options.log_bytes()? });
         store.commit_lazily();
         let driver = Driver {
             store,
