@@ -43,7 +43,7 @@ pub enum Packet {
 }
 
 impl Packet {
-    fn message(&self) -> &RaftMessage {
+    pub fn message(&self) -> &RaftMessage {
         match self {
             Packet::Message(message) | Packet::Part(message, _) => message,
         }
@@ -72,6 +72,11 @@ impl TestCluster {
     /// Creates three stores that share one region. A store also gets each region of `others` that
     /// has a peer on it.
     pub fn with(seed: u64, others: &[Region]) -> TestCluster {
+        TestCluster::configured(seed, |config| config.first_regions.extend_from_slice(others))
+    }
+
+    /// Creates three stores whose settings `change` has adjusted.
+    pub fn configured(seed: u64, change: impl Fn(&mut Config)) -> TestCluster {
         let options = Options { cache_bytes: 1 << 20, ..Options::default() };
         let peers = (1..=3).map(|store_id| Peer { id: 10 + store_id, store_id, ..Peer::default() });
         let region = Region {
@@ -87,9 +92,10 @@ impl TestCluster {
             let log: Arc<dyn LogStore> =
                 Arc::new(RedbLog::new(Engine::in_memory(&logs).expect("memory")));
             let mut config = Config::new(id, 1);
-            config.first_regions = [std::slice::from_ref(&region), others].concat();
+            config.first_regions = vec![region.clone()];
             (config.raft.seed, config.hold, config.part_bytes) = (seed + id, 0, 64);
             (config.gc.entries, config.heartbeat_ticks, config.stale_ticks) = (20, 20, 20);
+            change(&mut config);
             let store = Store::open(&kv, log.clone(), config, Node::new, 0).expect("it opens");
             Member { store, kv, log }
         };

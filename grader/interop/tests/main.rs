@@ -2,6 +2,7 @@
 
 mod attempts;
 mod batch_commands;
+mod budgets;
 mod client_rules;
 mod data_dirs;
 mod failpoints;

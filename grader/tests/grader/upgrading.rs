@@ -219,3 +219,17 @@ fn only_a_fresh_starter_is_a_release() {
     old.grade(&["upgrade", path]).ends(2).complains("is not the original starter");
     old.grade(&["upgrade", "/no/such/folder"]).ends(2).complains("cannot be opened");
 }
+
+#[test]
+fn an_interrupted_upgrade_leaves_other_workspaces_alone() {
+    let (old, new) = releases("shared-target");
+    let newer = handed_out(&new, "shared-target-newer-starter");
+    let workspace = Workspace::find(&old.root).unwrap();
+    upgrade::prepare(&workspace, &upgrade::plan(&workspace, newer.as_ref()).unwrap()).unwrap();
+    let other = Course::toy("shared-target-other");
+    let before = other.read(LIB);
+    let mut list = other.command(&["list"]);
+    old.build_folders().set(&mut list);
+    assert!(list.output().unwrap().status.success());
+    assert_eq!(other.read(LIB), before);
+}

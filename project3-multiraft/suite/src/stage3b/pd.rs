@@ -16,7 +16,7 @@ use sim::cluster::protocol::{Micros, NodeId};
 use super::talk::{FromScheduler, ToScheduler};
 
 /// The former name of [`Goal`].
-#[deprecated(since = "0.1.1", note = "renamed to `Goal`")]
+#[deprecated(since = "0.1.2", note = "renamed to `Goal`")]
 pub type Wish = Goal;
 
 /// A state that a test wants for the region with a given key.
@@ -121,7 +121,7 @@ impl Pd {
     }
 
     /// The former name of [`Pd::add_goal`].
-    #[deprecated(since = "0.1.1", note = "renamed to `add_goal`")]
+    #[deprecated(since = "0.1.2", note = "renamed to `add_goal`")]
     pub fn wish(&mut self, key: &[u8], goal: Goal) {
         self.add_goal(key, goal);
     }
