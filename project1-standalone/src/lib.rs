@@ -24,7 +24,8 @@
 //!
 //! If the power fails after the fsync has returned, the write is there. If it fails earlier, the
 //! client has no answer, and the write is either there as a whole or absent. There is no state in
-//! between: redb writes pages aside and makes a commit visible by changing one header.
+//! between: redb writes changed pages to new places, and makes a commit visible by changing one
+//! header.
 //!
 //! # Invariants
 //!

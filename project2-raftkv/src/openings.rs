@@ -44,7 +44,7 @@ pub fn missing(exists: impl Fn(&str) -> bool) -> Option<&'static str> {
     FILES.into_iter().find(|name| !exists(name))
 }
 
-/// Checks that both databases were opened equally often, and counts this opening.
+/// Checks that both databases were opened the same number of times, and counts this opening.
 ///
 /// # Errors
 /// [`Error::Corrupt`], which names the older file, and any error of the disk.
@@ -99,8 +99,9 @@ fn behind_the_log(what: &str) -> Error {
 
 /// Checks that a region's log still has all entries after the truncated state in the data.
 ///
-/// After a crash, redb takes damage in its last commit for a torn write, and returns to the commit
-/// before. The log may already have dropped the entries that the lost commit had replaced (R4).
+/// After a crash, redb mistakes damage in its last commit for a torn write, and returns to the
+/// previous commit. The log may already have dropped the entries that the lost commit had replaced
+/// (R4).
 ///
 /// # Errors
 /// [`Error::Corrupt`] if the first entry is missing, and any error of the disk.

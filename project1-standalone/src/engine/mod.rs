@@ -75,7 +75,7 @@ pub fn parse_cf(name: &str) -> Result<CfName> {
     DATA_CFS.into_iter().find(|&cf| cf == name).ok_or_else(|| Error::UnknownCf(name.to_owned()))
 }
 
-/// The moment from which a commit survives a power failure.
+/// The point at which a commit becomes safe from a power failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Durability {
     /// Durable when [`Engine::write`] returns. Costs one fsync.

@@ -1,7 +1,8 @@
 //! Gives disk space back after data was deleted, while readers and writers continue.
 //!
-//! redb reuses free pages, but can only cut them off the end of its file. Its own compaction needs
-//! a database without readers, and takes seconds. So the engine copies the data into a new file:
+//! redb reuses free pages, but can release only those at the end of its file. Its own compaction
+//! needs a database without readers, and takes seconds. So the engine copies the data into a new
+//! file:
 //!
 //! 1. From now on, every batch is written to both files.
 //! 2. The pairs are copied in small pieces. Writers wait for one piece at most.
@@ -9,7 +10,7 @@
 //! 4. The old file is closed when its last snapshot is dropped.
 //!
 //! Until the rename, a crash leaves the complete old file, and opening it removes the copy. After
-//! the rename, it leaves the complete new one. An error in the copy only ends the attempt.
+//! the rename, a crash leaves the complete new one. An error in the copy only ends the attempt.
 
 use std::fs;
 use std::mem;
@@ -31,20 +32,20 @@ const PIECE_BYTES: u64 = 256 << 10;
 /// factor must exceed two, because redb doubles a full file.
 const SPARE_BYTES: u64 = 16 << 20;
 
-/// The number of checks after which a file is measured although it has not lost keys. Its values
-/// may have become shorter.
+/// A file is measured after this many checks even if it has lost no keys, because its values may
+/// have become shorter.
 const CHECKS: u32 = 720;
 
-/// The state of a shrink, as writers must know it.
+/// The state of a shrink, which every writer must check.
 #[derive(Default)]
 pub(super) enum Shrink {
     #[default]
     Idle,
     /// Every batch must also be written to this database.
     Copying(Database),
-    /// A write to the copy has failed, so it is incomplete.
+    /// A write to the copy has failed, so the copy is incomplete.
     Failed(Error),
-    /// The rename may not be durable, so no further write could be.
+    /// The rename may not be durable, so no later write can be made durable.
     Broken(String),
 }
 
@@ -58,7 +59,7 @@ fn failed(error: impl ToString) -> Error {
 }
 
 /// Decides when the file of one engine should shrink. Measuring reads the whole file, so it is done
-/// only after a quarter of the keys has gone, and rarely otherwise.
+/// only after a quarter of the keys have been deleted, and rarely otherwise.
 #[derive(Debug, Default)]
 pub struct WasteCheck {
     /// The largest number of keys since the last measurement.
@@ -70,9 +71,9 @@ pub struct WasteCheck {
 }
 
 impl WasteCheck {
-    /// Returns true if this check and the one before it found the file mostly unused. One is not
-    /// enough, because a busy log needs its free pages again a moment later. Call this every few
-    /// seconds.
+    /// Returns true if this check and the one before it found the file mostly unused. One check is
+    /// not enough, because a busy log needs its free pages again a moment later. Call this every
+    /// few seconds.
     ///
     /// # Errors
     /// The file cannot be read.
@@ -176,7 +177,8 @@ impl Engine {
 
     /// Copies the next piece of a column family. Returns its last key if more pairs may follow.
     fn copy_piece(&self, cf: CfName, from: Bound<&[u8]>) -> Result<Option<Vec<u8>>> {
-        // No batch may come between reading a pair and writing it, or the copy would undo it.
+        // No batch may come between reading a pair and writing it, or the copy would undo that
+        // batch.
         let shrink = self.lock_writers();
         let Shrink::Copying(copy) = &*shrink else { return Ok(None) };
         let unreadable = |e: redb::StorageError| storage_error("copy a file", e.into());

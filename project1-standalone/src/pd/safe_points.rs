@@ -6,7 +6,8 @@
 //!    transactions. From now on, a service cannot get a hold on an older timestamp.
 //! 2. It resolves all older locks. This needs the old commit records, so stores must not delete
 //!    anything yet.
-//! 3. It advances the *GC safe point*, and the stores delete the versions that are hidden there.
+//! 3. It advances the *GC safe point*, and the stores delete the versions that are no longer
+//!    visible at that timestamp.
 //!
 //! Older clients skip the first step. Their `UpdateGCSafePoint` raises both safe points.
 //!

@@ -30,7 +30,7 @@ use proto::pdpb::Timestamp;
 const LOGICAL_LIMIT: u32 = 1 << 18;
 
 /// The distance of the durable bound from the current time, in milliseconds. The bound is saved
-/// once in this time. After a restart, the timestamps are at most this far ahead of the clock.
+/// once per such interval. After a restart, the timestamps are at most this far ahead of the clock.
 pub const WINDOW_MS: u64 = 3000;
 
 /// The maximum elapsed time that is counted between two requests, in milliseconds. A longer pause

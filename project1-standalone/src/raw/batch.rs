@@ -15,7 +15,7 @@ impl<S: Storage> RawApi<S> {
     /// left out.
     ///
     /// # Errors
-    /// A bad request: the `error` of a first and only pair. A wrong region: `region_error`. An
+    /// A bad request: the `error` of the response's only pair. A wrong region: `region_error`. An
     /// answer over 64 MiB: a gRPC status.
     pub async fn raw_batch_get(&self, request: RawBatchGetRequest) -> Result<RawBatchGetResponse> {
         let cf = parse_cf(&request.cf)?;

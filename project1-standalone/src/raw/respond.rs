@@ -58,7 +58,8 @@ text_errors!(
     RawChecksumResponse
 );
 
-// These three have no `error` field. As in TiKV, the text goes into a first and only pair.
+// These three have no `error` field. As in TiKV, the response then has a single pair, which carries
+// the text.
 macro_rules! pair_errors {
     ($($response:ty: $pairs:ident),+) => {
         $(impl Response for $response {

@@ -6,7 +6,7 @@
 //! Raft's messages and ticks.
 //!
 //! So scans run on tokio's threads for blocking work, at most [`AT_ONCE`] of them at a time,
-//! because each may hold an answer of 64 MiB. Further scans wait for a free place. The limit is
+//! because each may hold an answer of 64 MiB. Further scans wait for a free slot. The limit is
 //! higher than the number of cores, because a scan also waits here until its region has a leader.
 //! Scans of other regions must be able to run meanwhile.
 
@@ -25,7 +25,7 @@ static TURNS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(AT_ONCE));
 
 /// Runs a long read on a thread for blocking work. Call it on a tokio runtime.
 ///
-/// If the client disconnects while the read waits for a free place, the read does not start. A read
+/// If the client disconnects while the read waits for a free slot, the read does not start. A read
 /// that has started runs to its end.
 ///
 /// # Errors

@@ -6,8 +6,8 @@
 //! after it.
 //!
 //! Each command is handled like its unary call; see [`Commands`]. If that call fails with a gRPC
-//! status, the answer has no field for the status. The stream cannot end with it, because the
-//! stream carries other calls, too. So the client gets an answer without content, treats it like a
+//! status, the answer has no field for the status. The stream cannot end with that status, because
+//! it carries other calls, too. So the client gets an answer without content, treats it like a
 //! failed call, and tries again. (TiKV sends no answer in this case, and its client waits until it
 //! times out.) A command that is not served is answered in the same way. The server's log names
 //! such a command, and an answer that is too large, once per stream.
@@ -15,8 +15,8 @@
 //! # Bounds
 //!
 //! At most [`IN_FLIGHT`] commands of a stream run at the same time. Further ones stay unread until
-//! there is room, and HTTP/2's flow control then stops the client. A command occupies its place
-//! until the client reads its answer.
+//! there is room, and HTTP/2's flow control then stops the client. A command counts towards this
+//! limit until the client reads its answer.
 //!
 //! Answers share a frame only up to gRPC's usual message limit for clients
 //! ([`CLIENT_MESSAGE_LEN`]). If the client refused a frame, the stream would end for all of its

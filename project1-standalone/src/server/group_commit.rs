@@ -1,6 +1,6 @@
 //! Group commit: one fsync for many waiting writes.
 //!
-//! A durable commit costs an fsync, which takes some milliseconds, for one key as well as for a
+//! A durable commit costs an fsync, which takes a few milliseconds, whether it writes one key or a
 //! thousand. And redb has one writer. So if sixty-four clients committed separately, they would
 //! wait for sixty-four fsyncs in a row, and each would block one of tokio's threads.
 //!
@@ -32,7 +32,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::{Error, Modify, Result, Storage};
 
-/// The maximum number of writes in the queue. If it is full, callers wait for a place, and their
+/// The maximum number of writes in the queue. If it is full, callers wait for room, and their
 /// clients see slower answers.
 pub const QUEUE: usize = 1024;
 

@@ -12,7 +12,7 @@
 //! - [`net`]: listens on an address and serves gRPC, with the settings that all our servers share.
 //! - [`Fork`]: several gRPC services on one address. Every address serves `health`, and `unserved`
 //!   names the calls that no service handles.
-//! - [`TimeLimit`]: ends a call when the client's time limit is over.
+//! - [`TimeLimit`]: ends a call when the client's time limit expires.
 //! - [`TikvService`]: the store's service over any [`Storage`](crate::Storage). It knows neither
 //!   regions nor disks, so it also works with a replicated storage.
 //! - [`answer_commands`]: many calls over one stream, as the Go client sends them.
@@ -31,9 +31,9 @@
 //! no repair. A `kill -9` skips all of this and loses no acknowledged write. The orderly shutdown
 //! saves time and is not needed for safety.
 //!
-//! Left out: flow control beyond HTTP/2's, metrics, and TiKV's pool of read threads with priorities.
-//! This server does not encrypt its connections, and listens on loopback by default. The stores and
-//! the scheduler of later projects can use [`Security`].
+//! Left out: flow control beyond HTTP/2's, metrics, and TiKV's pool of read threads with
+//! priorities. This server does not encrypt its connections, and listens on loopback by default.
+//! The stores and the scheduler of later projects can use [`Security`].
 
 mod apart;
 mod batch;

@@ -1,4 +1,4 @@
-//! Encrypted connections (TLS): the files that they need, and the servers' half.
+//! Encrypted connections (TLS): the files that they need, and the server side.
 //!
 //! Every program of a cluster has a certificate, and one authority has signed them all. Each side
 //! of a connection checks the certificate of the other one. So only programs with a certificate can
@@ -49,7 +49,7 @@ impl fmt::Debug for Security {
 }
 
 impl SecurityFlags {
-    /// Returns these flags, and those of `file` where these are missing.
+    /// Returns these flags, with each missing one taken from `file`.
     #[must_use]
     pub fn or(self, file: SecurityFlags) -> SecurityFlags {
         SecurityFlags {
@@ -62,8 +62,8 @@ impl SecurityFlags {
     /// Reads the files. Without flags, connections are not encrypted.
     ///
     /// # Errors
-    /// A text that names the missing flag, or the file that cannot be used. A program that was built
-    /// without the feature `tls` refuses the flags.
+    /// A text that names the missing flag, or the file that cannot be used. A program that was
+    /// built without the feature `tls` refuses the flags.
     pub fn read(&self) -> Result<Security, String> {
         let given = [("cacert", &self.cacert), ("cert", &self.cert), ("key", &self.key)];
         if given.iter().all(|(_, path)| path.is_none()) {

@@ -5,7 +5,7 @@ use std::io;
 
 /// Returns a future that completes at ctrl-c, or at SIGTERM, which service managers send.
 ///
-/// Signals count from the call of this function on, so a signal during the start is not lost.
+/// Signals are caught as soon as this function is called, so a signal during startup is not lost.
 ///
 /// # Errors
 /// The system refuses to register a signal handler.
@@ -24,7 +24,8 @@ pub fn interrupted() -> io::Result<impl Future<Output = ()>> {
 
 /// Returns a future that completes at ctrl-c.
 ///
-/// Signals count from the first poll of the future on. An earlier ctrl-c ends the process at once.
+/// Signals are caught only after the future is first polled. An earlier ctrl-c ends the process at
+/// once.
 ///
 /// # Errors
 /// None. The signature is the same as on Unix.

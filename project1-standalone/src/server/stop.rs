@@ -33,8 +33,8 @@ impl Stop {
     }
 
     /// Returns a timer for periodic work until the switch is thrown. The first beat comes at once,
-    /// and then one comes every `every`. A late beat delays the following ones, so missed beats are
-    /// not made up.
+    /// and later ones come at intervals of `every`. A late beat delays the following ones, so
+    /// missed beats are not made up.
     pub fn beats(self, every: Duration) -> Beats {
         let mut ticks = interval(every);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -1,4 +1,4 @@
-//! Answers DEADLINE_EXCEEDED when a call's time is over.
+//! Answers DEADLINE_EXCEEDED when a call's time limit expires.
 //!
 //! A client sends its time limit in the header `grpc-timeout`. tonic's server drops the call at
 //! that time, but answers CANCELLED. Go clients expect DEADLINE_EXCEEDED, and may close the

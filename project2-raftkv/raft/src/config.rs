@@ -5,7 +5,7 @@ use proto::eraftpb::{ConfState, Entry};
 use crate::error::{Error, Result};
 use crate::quorum::{Majority, Quorum};
 
-/// The configuration of a node. Times are in ticks, sizes in bytes. The names are raft-rs's.
+/// The configuration of a node. Times are in ticks, sizes in bytes. The names come from raft-rs.
 ///
 /// [`Config::new`] turns off all optional features: PreVote, CheckQuorum and lease reads.
 #[derive(Debug, Clone)]
@@ -45,7 +45,7 @@ pub struct Config {
     /// Turns on PreVote: a node asks whether it could win before it raises its term (thesis 9.6).
     pub pre_vote: bool,
     /// Turns on CheckQuorum (thesis 6.2, 4.2.3). A leader that hears from no quorum for an election
-    /// timeout steps down. A node that hears its leader ignores vote requests.
+    /// timeout steps down. A node that hears from its leader ignores vote requests.
     pub check_quorum: bool,
     /// Serves reads under the leader's lease (thesis 6.4.1). Needs `check_quorum` on every node of
     /// the group.

@@ -198,7 +198,7 @@ impl<S: Storage> Raft<S> {
     /// Records one answer to this campaign and returns the state of the election.
     ///
     /// You will need `votes` and [`Quorum::won`](crate::Quorum::won). Answers may arrive twice:
-    /// only a voter's first answer counts. Do not store answers of nodes that are not members.
+    /// only a voter's first answer counts. Do not store answers from nodes that are not members.
     pub(crate) fn record_vote(&mut self, from: u64, granted: bool) -> VoteResult {
         // BEGIN SOLUTION 2AA.campaign
         // A node that is not a member has no vote and must not fill our memory.

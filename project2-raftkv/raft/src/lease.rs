@@ -4,12 +4,12 @@
 //! *received* that heartbeat ([`check_quorum`](crate::check_quorum)). It received the heartbeat
 //! after the leader sent it. So once a quorum has answered, there is no other leader for almost one
 //! minimum election timeout after the *send* time. During that time, the leader's commit index is
-//! the group's.
+//! also the group's commit index.
 //!
 //! The lease is a little shorter because the nodes measure time with different clocks. We assume
-//! that no clock runs more than a quarter faster than another. If a clock breaks that assumption, a
-//! read may be stale. The same can happen if a process is paused and does not notice. A driver
-//! whose ticks may be late must therefore call `set_now` with the real time before it reads.
+//! that no clock runs more than 25% faster than another. If a clock breaks that assumption, a read
+//! may be stale. The same can happen if a process is paused and does not notice. A driver whose
+//! ticks may be late must therefore call `set_now` with the real time before it reads.
 //!
 //! # Further conditions
 //!
@@ -94,7 +94,7 @@ impl<S: Storage> Raft<S> {
     ///
     /// You will need `reads.lease`; its `sent` holds the send time of each round. The minimum
     /// election timeout is `Config::election_tick`. A follower's next tick may come right after the
-    /// heartbeat, and its clock may run a quarter faster than ours. How long is the lease?
+    /// heartbeat, and its clock may run 25% faster than ours. How long is the lease?
     pub(crate) fn renew_lease(&mut self, confirmed: u64) {
         // BEGIN SOLUTION 2X.lease
         // A follower counts whole ticks, and its next tick may come at once: subtract one.

@@ -384,7 +384,7 @@ impl<S: Storage> RaftLog<S> {
     }
 }
 
-/// Returns index and term of the last entry that a snapshot contains.
+/// Returns the index and term of the last entry that a snapshot contains.
 pub fn place_of(snapshot: &Snapshot) -> (u64, u64) {
     snapshot
         .metadata

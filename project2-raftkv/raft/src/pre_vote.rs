@@ -11,7 +11,7 @@
 //! CheckQuorum does that ([`check_quorum`](crate::check_quorum)).
 //!
 //! A yes carries the term of the request. A no carries the voter's own term, so a candidate that is
-//! behind learns it.
+//! behind learns that term.
 
 use bytes::Bytes;
 use proto::eraftpb::{Message, MessageType};

@@ -1,8 +1,8 @@
 //! The leader's view of one member, and how it sends to that member.
 //!
 //! The paper has two numbers per member, `matchIndex` and `nextIndex`. Here, a member also has a
-//! *state*, which makes replication fast without making it unsafe. The design is etcd's and
-//! raft-rs's:
+//! *state*, which makes replication fast without making it unsafe. The design comes from etcd and
+//! raft-rs:
 //!
 //! ```text
 //!            refused, or unreachable                 the entries it needs are compacted

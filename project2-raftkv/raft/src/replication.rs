@@ -197,9 +197,9 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Marks an append with the new commit index as owed to all members. `before` is the old commit
-    /// index. With [`Config::skip_bcast_commit`](crate::Config::skip_bcast_commit), members learn
-    /// it from the next append or heartbeat instead, unless an announced entry was committed.
+    /// Records that every member is owed an append with the new commit index. `before` is the old
+    /// commit index. With [`Config::skip_bcast_commit`](crate::Config::skip_bcast_commit), members
+    /// learn it from the next append or heartbeat instead, unless an announced entry was committed.
     fn tell_commit(&mut self, before: u64) {
         let announced = before < self.announced && self.announced <= self.log.committed;
         if self.config.skip_bcast_commit && !announced {

@@ -1,9 +1,9 @@
 //! Message validation: refuses messages that no correct node sends, before they change anything.
 //!
 //! A message is bytes from a network. Its sender may be unknown, run an older version, or have lost
-//! half of its log. The network may damage it. Raft's safety argument assumes that none of this
-//! happens. So this module checks each assumption that can be checked, and the other modules rely
-//! on it:
+//! half of its log. The network may damage the message. Raft's safety argument assumes that none of
+//! this happens. So this module checks each assumption that can be checked, and the other modules
+//! rely on it:
 //!
 //! - The kind is known and may cross a network.
 //! - The message is addressed to this node and comes from another one.

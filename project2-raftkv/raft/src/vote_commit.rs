@@ -14,7 +14,7 @@
 //! lacks. Here the term travels in `reject_hint`, which votes do not use otherwise. Nodes that do
 //! not know this rule ignore the field.
 //!
-//! A group without a `Config::campaign_gate` has fixed members, and its votes are the paper's.
+//! A group without a `Config::campaign_gate` has fixed members, and votes exactly as in the paper.
 
 use proto::eraftpb::{Message, MessageType};
 
@@ -50,9 +50,9 @@ impl<S: Storage> Raft<S> {
         if !news || self.role == Role::Leader || !self.log.matches(m.commit, m.reject_hint)? {
             return Ok(());
         }
-        // A follower tells its leader that their logs match up to its commit index. That is false
-        // for a leader from before the commit, so leave that leader's term. A pre-vote asks for the
-        // term after its sender's.
+        // A follower tells its leader that their logs match up to its commit index. That would be
+        // false if the leader is older than the commit, so move past that leader's term. A pre-vote
+        // asks for the term after its sender's.
         if m.msg_type() == MessageType::MsgRequestPreVote && m.term - 1 > self.term {
             self.become_follower(m.term - 1, NOBODY);
         }

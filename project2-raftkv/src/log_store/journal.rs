@@ -207,8 +207,8 @@ impl Journal {
             (_, Some((epoch, 1..))) if epoch > self.epoch => Err(foreign(epoch)),
             (Some((epoch, _)), _) if epoch != self.epoch => Err(foreign(epoch)),
             (Some((_, synced)), _) => Ok(synced),
-            // One mark may be torn, on a disk that does not write sectors as a whole. Both at once
-            // are damage.
+            // One mark may be torn, on a disk that does not write sectors as a whole. Two invalid
+            // marks mean damage.
             (None, Some(_)) => Ok(0),
             (None, None) => Err(damaged("both of its marks are gone")),
         }

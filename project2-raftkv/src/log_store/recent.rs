@@ -83,8 +83,8 @@ impl Recent {
         changes
     }
 
-    /// Returns true if the newest state of a region is known here, and this state. It is `None` if it
-    /// was removed.
+    /// Returns whether the newest state of a region is known here, together with that state. The
+    /// state is `None` if it was removed.
     pub(super) fn state(&self, region: u64) -> (bool, Option<RaftLocalState>) {
         let Some(changes) = self.0.get(&region) else { return (false, None) };
         (changes.clear || changes.state.is_some(), changes.state)

@@ -78,11 +78,11 @@ impl RedbLog {
         // END SOLUTION
     }
 
-    /// Prepares a commit of these operations: writes all but the last ones, not durably, and returns
-    /// the writes for the rest. Together, they become durable with the caller's commit.
+    /// Prepares a commit of these operations: writes the earlier ones without a sync, and returns
+    /// the writes for the rest. All of them become durable with the caller's commit.
     ///
-    /// This is necessary because [`LogOp::Compact`] looks up entries in the table. So the table must
-    /// have the entries of the operations before it.
+    /// This is necessary because [`LogOp::Compact`] looks up entries in the table. So the table
+    /// must have the entries of the operations before it.
     pub(super) fn prepare(&self, ops: &[LogOp]) -> Result<WriteBatch> {
         let compacts = |op: &LogOp| matches!(op, LogOp::Compact { .. });
         let mut rest = ops;

@@ -14,8 +14,9 @@
 //!
 //! The table decides which records are valid: those at the start of the journal that have its
 //! epoch. So at every moment a batch counts exactly once, and old records need not be erased.
-//! Folding a batch twice would do no harm, because repeating a log's last changes in their order
-//! gives the same log. [`journal`](super::journal) distinguishes a torn end from damage.
+//! Moving the journal's batches into the table is called a *fold*. Folding a batch twice would do
+//! no harm, because repeating a log's last changes in their order gives the same log.
+//! [`journal`](super::journal) distinguishes a torn end from damage.
 //!
 //! A read takes the newest entries from memory, and older ones from the table. It never waits for a
 //! commit, because the store's loop reads entries for followers that are behind, and must send
@@ -27,9 +28,9 @@
 //! - After a restart, the old epoch gets no new records. A crash may have kept an old record after
 //!   a torn one, and this record must not follow a new one. So opening ends with a fold.
 //!
-//! Left out: folding on a separate thread. Under full load, a commit has to wait for a fold of some
-//! megabytes every few seconds. TiKV's raft-engine never folds, because its journal is the log,
-//! with an index in memory.
+//! Left out: folding on a separate thread. Under full load, a commit has to wait for a fold of
+//! several megabytes every few seconds. TiKV's raft-engine never folds, because its journal is the
+//! log, with an index in memory.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -124,7 +124,7 @@ pub struct Peer<N: RaftNode> {
     persisted: u64,
     /// The Ready whose snapshot is being installed.
     installing: Option<u64>,
-    /// The number of ticks since the start, and its value when a leader was last heard.
+    /// The number of ticks since the start, and its value when a leader was last heard from.
     ticks: u64,
     leader_heard: u64,
     /// The senders that are not members, as far as this peer knows. A peer without data knows no
@@ -210,7 +210,8 @@ impl<N: RaftNode> Peer<N> {
         self.reads.len() > 0
     }
 
-    /// Returns the state for observers, or `None` if it equals the one that they were `told`.
+    /// Returns the state for observers, or `None` if it equals `told`, the last state that they
+    /// received.
     pub fn changed_view(&self, told: Option<&PeerView>) -> Option<PeerView> {
         let status = self.status();
         let (leader, is_leader, term) = (self.certain_leader(), status.is_leader(), status.term);
@@ -228,7 +229,7 @@ impl<N: RaftNode> Peer<N> {
     }
 
     /// Returns the leader, if this peer is certain of it: itself, or a leader that it has heard
-    /// recently. Clients follow a hint without a pause, so a wrong hint is worse than none.
+    /// from recently. Clients follow a hint without a pause, so a wrong hint is worse than none.
     pub fn certain_leader(&self) -> Option<metapb::Peer> {
         let status = self.node.status();
         let fresh = status.is_leader() || self.ticks - self.leader_heard <= self.hint_ticks;
@@ -340,7 +341,7 @@ impl<N: RaftNode> Peer<N> {
         self.strangers.values()
     }
 
-    /// Returns the number of ticks since a leader was last heard, or 0 on a leader.
+    /// Returns the number of ticks since a leader was last heard from, or 0 on a leader.
     pub fn leaderless(&self) -> u64 {
         if self.node.status().is_leader() { 0 } else { self.ticks - self.leader_heard }
     }

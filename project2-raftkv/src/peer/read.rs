@@ -30,7 +30,7 @@ const MAX_READS: usize = 16 << 10;
 #[derive(Default)]
 pub(super) struct Reads {
     fresh: Vec<Read>,
-    /// Reads that wait for an answer of consensus, by the number of their question.
+    /// Reads that wait for an answer from consensus, by the number of their question.
     asked: VecDeque<(u64, Vec<Read>)>,
     /// Reads that wait until an index is applied, by this index.
     at: VecDeque<(u64, Vec<Read>)>,
@@ -117,7 +117,7 @@ impl<N: RaftNode> Peer<N> {
         // END SOLUTION
     }
 
-    /// Handles an answer of consensus. Its reads can be served when `state.index` is applied.
+    /// Handles an answer from consensus. Its reads can be served when `state.index` is applied.
     ///
     /// Answers come in the order of the questions. If an earlier question got no answer, this
     /// answer also counts for its reads. It never counts for reads of a later question.

@@ -68,8 +68,8 @@ impl EntryCache {
         self.handed_out = self.handed_out.max(index);
     }
 
-    /// Removes entries that are durable and were handed out, the oldest first, until at most `limit`
-    /// bytes are left. `durable` is the last durable index.
+    /// Removes entries that are durable and were handed out, the oldest first, until at most
+    /// `limit` bytes are left. `durable` is the last durable index.
     pub fn evict(&mut self, durable: u64, limit: usize) {
         let last = durable.min(self.handed_out);
         while self.bytes > limit && self.first_index().is_some_and(|first| first <= last) {

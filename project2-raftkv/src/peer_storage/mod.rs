@@ -150,7 +150,8 @@ impl PeerStorage {
         self.cache.evict(index, ENTRY_CACHE_BYTES);
     }
 
-    /// Evicts entries that were handed out to be applied, until the cache has at most `limit` bytes.
+    /// Evicts entries that were handed out to be applied, until the cache has at most `limit`
+    /// bytes.
     pub fn trim_cache(&mut self, limit: usize) {
         self.cache.evict(u64::MAX, limit);
     }

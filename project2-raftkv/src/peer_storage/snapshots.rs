@@ -2,7 +2,7 @@
 //! for a while.
 //!
 //! Consensus asks with a plain function call and cannot wait. So the first answer is "temporarily
-//! unavailable". The slot remembers the request, the store lets the region worker build the
+//! unavailable". The slot remembers the request, the store has the region worker build the
 //! snapshot, and the next call finds it here. A snapshot that is older than the start of the log is
 //! useless, because its receiver would still need truncated entries. Then a new one is built.
 
@@ -43,7 +43,7 @@ impl SnapshotSlot {
 }
 
 impl PeerStorage {
-    /// Returns true once for each request of consensus that needs a new snapshot. The caller must
+    /// Returns true once for each request from consensus that needs a new snapshot. The caller must
     /// then start to build it.
     pub fn begin_build(&mut self) -> bool {
         let slot = self.snapshots.get_mut();

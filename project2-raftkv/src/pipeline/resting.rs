@@ -4,8 +4,8 @@
 //! so no crash can undo it. There are two exceptions.
 //!
 //! - The proposer of an admin command waits, because the change must be durable first (R3).
-//! - All later writers of that peer wait, too. A peer answers in the order of its log, and tells
-//!   a writer that it skips that its entry was replaced.
+//! - All later writers of that peer wait, too. A peer answers in the order of its log. If it
+//!   skipped a writer, it would tell that writer that its entry was replaced.
 
 use std::collections::BTreeSet;
 use std::mem;

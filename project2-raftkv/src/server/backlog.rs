@@ -2,8 +2,8 @@
 //!
 //! A writer is answered before its data is committed, so writers can be faster than the disk. The
 //! commits would grow until each takes seconds, and every reader would wait for them. So inputs
-//! that bring data wait in front of the store. Heartbeats, votes, acknowledgements and reads pass
-//! them. To Raft this looks like a slow network.
+//! that bring data wait in front of the store. Heartbeats, votes, acknowledgements and reads
+//! overtake them. To Raft this looks like a slow network.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,4 @@
-//! The clients' half of encrypted connections, for every program that calls a store or a scheduler.
+//! The client side of encrypted connections, for every program that calls a store or a scheduler.
 
 use standalone::server::Security;
 use tonic::transport::{Endpoint, Error};

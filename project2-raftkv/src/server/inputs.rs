@@ -27,7 +27,7 @@ pub enum Input<W> {
     Tick,
     /// A message from another store. Its sender was checked.
     Message(Box<RaftMessage>),
-    /// A message of the same kind, with a part of a snapshot. The permit limits the memory for
+    /// A message from another store, with a part of a snapshot. The permit limits the memory for
     /// waiting parts.
     Part(Box<RaftMessage>, Bytes, OwnedSemaphorePermit),
     /// This store could not be reached.
@@ -45,7 +45,7 @@ pub enum Input<W> {
     Request(Request, Instant),
     /// An input for one kind of store; see `W`.
     Word(W),
-    /// Stop in order.
+    /// Shut down gracefully.
     Stop,
 }
 

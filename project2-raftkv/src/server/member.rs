@@ -45,8 +45,8 @@ pub struct Config {
     pub log_entries: u64,
     /// Turns on PreVote: before an election, a member asks whether a majority would vote for it.
     pub pre_vote: bool,
-    /// Turns on CheckQuorum: a leader that hears no majority steps down, and members that hear a
-    /// leader do not vote for another one.
+    /// Turns on CheckQuorum: a leader that hears from no majority steps down, and members that hear
+    /// from a leader do not vote for another one.
     pub check_quorum: bool,
     /// Turns on lease reads: a leader serves reads without asking a majority, as long as no other
     /// leader can have been elected. All members must have `check_quorum`.
@@ -168,7 +168,7 @@ impl Member {
         })
     }
 
-    /// Shuts down in order: all accepted calls are answered first.
+    /// Shuts down gracefully: all accepted calls are answered first.
     pub async fn shutdown(mut self) {
         tracing::info!("shutting down");
         self.stop.now();

@@ -138,8 +138,8 @@ impl<N: Neighbours> Transport<N> {
         Transport { queues, line, runtime: Handle::current() }
     }
 
-    /// Returns the queue for entries to a store, and creates it if necessary. Its task reconnects as
-    /// often as needed, until the transport is dropped or the store does not exist.
+    /// Returns the queue for entries to a store, and creates it if necessary. Its task reconnects
+    /// as often as needed, until the transport is dropped or the store does not exist.
     pub fn way(&mut self, to: u64) -> &Sender<RaftMessage> {
         self.lane(to, Lane::Entries)
     }

@@ -86,7 +86,7 @@ fn write_logs<J>(
     }
 }
 
-/// The writer of the data, which uses a thread or the caller's own.
+/// The writer of the data, which runs on its own thread or on the caller's.
 ///
 /// With a thread, the loop continues during the write, which matters under load. With a single
 /// client, the loop has nothing else to do. Waking two threads then costs more than writing a few
@@ -159,8 +159,8 @@ pub fn worker<W: Send + 'static, J: Send + 'static>(
     Ok(queue)
 }
 
-/// Starts the thread that shrinks the files of the data and the log. It ends when the result is
-/// dropped.
+/// Starts the thread that shrinks the files of the data and the log. The thread ends when the
+/// returned sender is dropped.
 pub(super) fn shrinker<J: Send + 'static>(
     kv: Engine,
     log: Arc<dyn LogStore>,

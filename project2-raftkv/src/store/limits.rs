@@ -5,8 +5,8 @@ use crate::peer::{GcLimits, Micros};
 /// The size of the durable entries that a peer keeps in memory for its followers, in bytes.
 pub const ENTRY_CACHE_BYTES: usize = 8 << 20;
 
-/// The amount of data that should wait for one of the two files, in bytes. From here on, the server
-/// delays new entries.
+/// The limit for data that waits to be written to one of the two files, in bytes. Once it is
+/// reached, the server delays new entries.
 pub const BEHIND_BYTES: u64 = 512 << 10;
 
 /// The same limit as a number of writes to the data. Even a small write may change a whole page.

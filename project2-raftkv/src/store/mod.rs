@@ -23,13 +23,13 @@
 //! The store has no thread, no socket and no clock. The server's driver and the simulator's adapter
 //! only pass events to it, and carry out its effects in order.
 //!
-//! Project 3 replaces this loop by one for many peers. The parts below it (the [`pipeline`], peers,
-//! apply, snapshots) stay.
+//! Project 3 replaces this loop with one for many peers. The parts below it (the [`pipeline`],
+//! peers, apply, snapshots) stay.
 //!
 //! # Invariants
 //!
 //! - `durable_applied <= applied`. `durable_applied` is the last entry whose effect is durable in
-//!   the data engine. The log is never truncated after it.
+//!   the data engine. The log is never truncated beyond that entry.
 //! - After an error, no further effect may be carried out. Drop the store, and open it again from
 //!   the durable data.
 
@@ -243,8 +243,8 @@ impl Store {
     }
 
     /// Returns true if all other members have accepted this disk at some time. Before that, it may
-    /// be a new disk under an old id. The driver must then call only [`Store::meet`].
-    /// Otherwise a candidate could get a second vote of this member in one term.
+    /// be a new disk under an old id. The driver must then call only [`Store::meet`]. Otherwise a
+    /// candidate could get a second vote from this member in one term.
     pub fn has_joined(&self) -> bool {
         self.joined || self.config.members.len() == 1
     }

@@ -1,8 +1,8 @@
-//! The retry queue: requests that cannot be served now, but perhaps in a moment.
+//! The retry queue: requests that cannot be served now, but may succeed in a moment.
 //!
 //! Official clients give up after about a second and a half, and each refusal uses one of their ten
 //! attempts. An election takes less time. So if there is no leader or no room for a request, it is
-//! *held* for up to a second. Each round tries it again, and refuses it when the time is over. If
+//! *held* for up to a second. Each round tries it again, and refuses it when that time is up. If
 //! another store has the leader, the request is refused at once, because waiting would not help.
 //!
 //! A peer itself never holds requests. It refuses them at once, and this module decides which ones

@@ -15,7 +15,7 @@ use crate::peer::Restore;
 use crate::snapshot::{Incoming, Install, Received, label};
 use crate::{Result, keys};
 
-/// The snapshots in transfer.
+/// The snapshots in transit.
 #[derive(Default)]
 pub(super) struct Transfers {
     incoming: Option<Incoming>,

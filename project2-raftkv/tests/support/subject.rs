@@ -96,7 +96,7 @@ impl Running {
         self.calls.set_now(now);
         self.store.set_now(now);
         match event {
-            // A look must not change a store: its pending work belongs to the next event.
+            // Inspecting a store must not change it: its pending work belongs to the next event.
             Event::Open(_) | Event::Look => return Ok(()),
             Event::Tick => self.store.tick(now)?,
             Event::Message { from, channel, bytes } => {

@@ -198,7 +198,7 @@ fn raw_delete_refuses_in_its_error_field(run: &mut World) -> Outcome {
 }
 
 // graded: 1 after 1.raw_scan, chapter-1.md#the-error-contract
-/// An invalid RawScan is refused in the `error` of a first and only pair.
+/// An invalid RawScan is refused in the `error` of the response's only pair.
 ///
 /// As in TiKV, the response of RawScan has no `error` field. The answer to a valid scan has no such
 /// pair.
@@ -281,8 +281,8 @@ fn a_region_error_goes_into_its_field(run: &mut World) -> Outcome {
 // graded: 1 after 1.raw_scan, chapter-1.md#the-error-contract
 /// Each call passes the request's context to the storage.
 ///
-/// The context names the region that the client expects. The storage of project 1 ignores it. That
-/// of project 2 uses it, and refuses requests for other regions.
+/// The context names the region that the client expects. The storage of project 1 ignores it. The
+/// storage of project 2 uses it, and refuses requests for other regions.
 ///
 /// Hint: pass `context(request.context.as_ref())` when you open a reader and when you write.
 fn the_storage_gets_the_request_context(run: &mut World) -> Outcome {

@@ -133,7 +133,8 @@ fn delete_range_removes_a_raw_range(run: &mut World) -> Outcome {
 }
 
 // graded: 1 after 1.raw_scan, chapter-1.md#batches-and-ranges
-/// RawBatchScan returns the pairs of its ranges one range after the other, with the limit for each.
+/// RawBatchScan returns the pairs of its ranges one range after the other, and applies the limit to
+/// each range.
 fn a_batch_scan_puts_its_ranges_one_after_the_other(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let all: [&[u8]; 5] = [b"a", b"b", b"c", b"d", b"e"];

@@ -36,9 +36,9 @@ fn put(kv: &mut Kv, key: &[u8], ttl: u64) -> Outcome {
 }
 
 // graded: 1 after 1.raw_put, chapter-1.md#expiry
-/// RawGetKeyTTL answers the seconds until the value expires, or `not_found` if it has expired.
+/// RawGetKeyTTL returns the seconds until the value expires, or `not_found` if it has expired.
 ///
-/// For a value that never expires, it answers 0. A later put replaces the expiry.
+/// For a value that never expires, it returns 0. A later put replaces the expiry.
 fn a_ttl_counts_down_and_ends(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     kv.set_clock(1000)?;

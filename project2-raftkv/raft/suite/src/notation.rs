@@ -15,7 +15,7 @@ pub fn node(id: u64) -> String {
     if id == 0 { "none".into() } else { format!("n{id}") }
 }
 
-/// Formats index and term of an entry: `5@3`.
+/// Formats the index and term of an entry: `5@3`.
 pub fn at(index: u64, term: u64) -> String {
     format!("{index}@{term}")
 }

@@ -182,7 +182,7 @@ fn a_damaged_byte_is_refused_or_loses_no_synced_record() {
     let place = (any::<prop::sample::Index>(), 1..=255_u8);
     check((steps(), place, any::<bool>()), |(steps, (at, flip), cut)| {
         let work = work(&steps, false);
-        // A power failure may take the last mark, which is the only record of the last sync.
+        // A power failure may lose the last mark, which is the only record of the last sync.
         let (mut bytes, least) = if cut {
             (work.disk.cut(&[at]), work.synced_before)
         } else {

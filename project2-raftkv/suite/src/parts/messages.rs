@@ -123,7 +123,7 @@ pub fn vote_request(from: u64, term: u64, last: (u64, u64)) -> Input {
     step(eraftpb::Message { index: last.0, log_term: last.1, ..message(kind, from, term) })
 }
 
-/// Returns a vote of `from` for peer 1.
+/// Returns a vote from `from` for peer 1.
 pub fn vote(from: u64, term: u64) -> Input {
     step(message(MessageType::MsgRequestVoteResponse, from, term))
 }

@@ -36,7 +36,7 @@ fn expect(bench: &mut Bench<'_, '_>, low: u64, wanted: &[Entry], story: &str) ->
 // graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
 /// Every range of appended entries can be read back.
 ///
-/// A range may begin and end anywhere, also within a round or across several. A size limit returns
+/// A range may begin and end anywhere, even within a round or across several. A size limit returns
 /// as many entries as fit, but at least one.
 ///
 /// Hint: store one value per round, under the key of its first entry; `encode` builds it.

@@ -158,10 +158,10 @@ fn a_deposed_leader_grants_nothing(run: &mut Tester<'_>) -> Outcome {
 }
 
 // graded: 2B after 2B.read, chapter-2b.md#reads
-/// A read that is not confirmed before its deadline gets `NotLeader` without a name.
+/// A read that is not confirmed before its deadline gets a `NotLeader` that names no leader.
 ///
-/// The leader is cut off, so no follower responds. Clients go to a named leader without a pause.
-/// With a name, they would come back at once, again and again.
+/// The leader is cut off, so no follower responds. Clients go to a named leader without a pause. If
+/// this leader named itself, they would come back at once, again and again.
 ///
 /// Hint: `Peer::tick` does this for all reads in `reads`.
 fn an_unconfirmed_read_times_out_without_a_leader_hint(run: &mut Tester<'_>) -> Outcome {

@@ -66,7 +66,7 @@ fn a_restart_finds_the_log(run: &mut Tester<'_>) -> Outcome {
 }
 
 // graded: 2B after 2B.restart, chapter-2b.md#restart
-/// After a restart, the commit index is the larger one of the two files.
+/// After a restart, the commit index is the larger of the commit indexes in the two files.
 ///
 /// A commit index is not worth an fsync (R2), so either file may have the newer one.
 ///

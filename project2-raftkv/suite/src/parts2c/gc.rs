@@ -107,12 +107,12 @@ fn index_of(admin: &[u8]) -> u64 {
 }
 
 // graded: 2CB after 2CB.log_gc, chapter-2c.md#where-to-cut
-/// The log is never truncated after the last durable index of the data (R4).
+/// The log is never truncated beyond the last durable index of the data (R4).
 ///
 /// After a power cut, the log restores applied data that was not synced. So this rule takes
 /// precedence over the limits.
 ///
-/// Hint: use the smaller one of the two indexes.
+/// Hint: use the smaller of the two indexes.
 fn truncation_stops_at_the_durable_index(run: &mut Tester<'_>) -> Outcome {
     let mut bench = long(run, 26)?;
     for (limit, durable) in [(10, 18), (2, 12)] {

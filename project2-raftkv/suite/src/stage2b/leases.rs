@@ -1,6 +1,6 @@
 //! Tests of reads by lease, with clocks that drift and stores that are paused.
 //!
-//! Leases depend on clocks. They are safe as long as no clock runs more than a quarter faster than
+//! Leases depend on clocks. They are safe as long as no clock runs more than 25% faster than
 //! another. These worlds stay within that limit. They do everything else that can make a leader
 //! rely on an expired lease.
 

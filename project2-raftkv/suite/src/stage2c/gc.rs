@@ -32,7 +32,7 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
 }
 
 // graded: 2CB after 2CB.snap_install, chapter-2c.md#on-the-way
-/// The log is truncated even if a follower has failed for a long time.
+/// The log is truncated even if a follower has been down for a long time.
 ///
 /// At twice the limit, the others no longer wait for it. It will get a snapshot when it returns.
 ///

@@ -22,7 +22,7 @@ fn text(text: &str) -> Content {
 // graded: 0 after 0.match, seeds 2, chapter-0.md#requests
 /// Every client can read a pinned notice, as often as it likes.
 ///
-/// A name without a notice answers `None`.
+/// For a name without a notice, the answer is `None`.
 ///
 /// Hint: `get` returns a reference to the notice. The reply needs its own copy of the text.
 fn a_pinned_notice_can_be_read(run: &mut World) -> Outcome {
@@ -54,8 +54,8 @@ fn a_second_pin_takes_the_place_of_the_first(run: &mut World) -> Outcome {
 // graded: 0 after 0.match, seeds 2, chapter-0.md#requests
 /// A removed notice is gone.
 ///
-/// `Remove` answers the text that the notice had. Removing an absent notice is not an error: the
-/// answer is `None`.
+/// `Remove` replies with the text that the notice had. Removing an absent notice is not an error:
+/// the answer is `None`.
 ///
 /// Hint: look at the return value of `remove`.
 fn a_removed_notice_is_gone(run: &mut World) -> Outcome {
@@ -78,7 +78,8 @@ fn a_removed_notice_is_gone(run: &mut World) -> Outcome {
 // graded: 0 after 0.match, seeds 2, chapter-0.md#requests
 /// Each request gets exactly one reply, sent to the client that asked.
 ///
-/// The replies have the order of the requests. Without a reply, the client would wait forever.
+/// The replies are in the same order as the requests. Without a reply, the client would wait
+/// forever.
 ///
 /// Hint: send the reply once, after the `match`, so that no branch can forget it.
 fn each_request_gets_one_reply(run: &mut World) -> Outcome {

@@ -109,8 +109,8 @@ fn a_split_vote_is_resolved_in_a_later_term(run: &mut World) -> Outcome {
 /// A vote request of a higher term makes a leader step down, even if the leader did nothing wrong
 /// (section 5.1).
 ///
-/// A node that does not hear its leader campaigns in higher and higher terms. When its request gets
-/// through, the leader becomes a follower. PreVote, which comes later, prevents that.
+/// A node that does not hear from its leader campaigns in higher and higher terms. When its request
+/// gets through, the leader becomes a follower. PreVote, which comes later, prevents that.
 ///
 /// Hint: the higher term makes the leader a follower, even if the vote is refused.
 fn a_candidate_of_a_higher_term_deposes_the_leader(run: &mut World) -> Outcome {

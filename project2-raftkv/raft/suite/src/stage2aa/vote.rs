@@ -150,7 +150,7 @@ fn a_node_in_any_role_can_grant_a_vote(run: &mut World) -> Outcome {
 /// A vote request of an older term gets no vote and leaves the current vote free (section 5.1;
 /// figure 2, RequestVote RPC, rule 1).
 ///
-/// It is a late message of an election that is over.
+/// It is a late message from an election that is over.
 ///
 /// Hint: `meet_term` refuses the request if `m.term < self.term`.
 fn a_vote_request_of_an_older_term_gets_no_vote(run: &mut World) -> Outcome {

@@ -226,7 +226,7 @@ fn a_candidate_concedes_and_catches_up(run: &mut World) -> Outcome {
 }
 
 // graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
-/// A late append of a deposed leader changes nothing on the leader of a later term.
+/// A late append from a deposed leader changes nothing on the leader of a later term.
 ///
 /// Hint: ignore messages of older terms before you do anything else.
 fn an_old_leaders_append_changes_nothing(run: &mut World) -> Outcome {

@@ -1,4 +1,4 @@
-//! The leader's view of its followers: late and duplicated answers, and answers of non-members
+//! The leader's view of its followers: late and duplicated answers, and answers from non-members
 //! (sections 5.3 and 5.5).
 
 use proto::eraftpb::MessageType;

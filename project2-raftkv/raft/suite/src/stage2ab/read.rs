@@ -154,7 +154,7 @@ fn an_answer_to_an_earlier_heartbeat_confirms_no_read(run: &mut World) -> Outcom
 }
 
 // graded: 2AB after 2AB.read_index, chapter-2ab.md#reads
-/// Repeated answers of one follower count once, and answers of nodes outside the group do not
+/// Repeated answers from one follower count once, and answers from nodes outside the group do not
 /// count.
 ///
 /// Hint: store which nodes have confirmed, not how many.

@@ -61,8 +61,8 @@ fn a_new_leader_opens_its_term_with_an_empty_entry(run: &mut World) -> Outcome {
 }
 
 // graded: 2AB after 2AB.refused, chapter-2ab.md#replication
-/// A leader appends a proposal to its log and sends it to all followers, with index and term of the
-/// entry before it (section 5.3).
+/// A leader appends a proposal to its log and sends it to all followers, with the index and term of
+/// the entry before it (section 5.3).
 ///
 /// No follower has acknowledged it yet, so it is not committed.
 ///

@@ -181,7 +181,8 @@ fn a_proposal_is_in_the_log_at_once(run: &mut World) -> Outcome {
 ///
 /// That entry commits the entries of earlier terms.
 ///
-/// Hint: an append has index and term of the entry before, the entries, and the commit index.
+/// Hint: an append has the index and term of the preceding entry, the entries, and the commit
+/// index.
 fn a_new_leader_sends_its_entry_to_all(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1]).term(1))?;

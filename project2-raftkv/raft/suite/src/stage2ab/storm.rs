@@ -78,8 +78,8 @@ fn replicas_agree_although_leaders_keep_failing(run: &mut World) -> Outcome {
 /// Under random faults, any node may get a read request at any time. A deposed leader does not know
 /// the entries that it missed.
 ///
-/// Hint: a leader releases a read only after a majority has confirmed it, later than the request.
-/// It must also have committed an entry of its own term.
+/// Hint: a leader releases a read only after a majority has confirmed its leadership since the
+/// request. The leader must also have committed an entry of its own term.
 fn reads_in_a_storm_are_never_stale(run: &mut World) -> Outcome {
     chaos::run(run, Plan { reads: 3, ..Plan::stormy(3, 500) }).map(drop)
 }

@@ -16,7 +16,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
 }
 
 // graded: 2AB after 2AB.maybe_persist, chapter-2aa.md#votes
-/// A candidate sends index and term of its last entry in the vote request to every other voter
+/// A candidate sends the index and term of its last entry in the vote request to every other voter
 /// (section 5.4.1).
 ///
 /// Hint: set `index` and `log_term` in the message.

@@ -144,7 +144,7 @@ fn commits_that_arrive_before_advance_are_in_the_next_ready(run: &mut World) -> 
 /// The storage then has the old entries, not the new ones. A node that compares only indexes never
 /// writes the new ones.
 ///
-/// Hint: compare index *and* term of the Ready's last entry.
+/// Hint: compare the index *and* term of the Ready's last entry.
 fn an_entry_replaced_before_advance_is_written_again(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1]))?;
@@ -161,7 +161,8 @@ fn an_entry_replaced_before_advance_is_written_again(run: &mut World) -> Outcome
 // graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
 /// A term or a vote that changes between taking and advancing a Ready is written with the next one.
 ///
-/// It was not in the first Ready. No message may leave under it before it is durable.
+/// The change was not in the first Ready. No message may leave until the new term or vote is
+/// durable.
 ///
 /// Hint: the driver knows the hard state of the Ready that it advanced, not the node's current one.
 fn a_term_that_changes_before_advance_is_in_the_next_ready(run: &mut World) -> Outcome {
@@ -328,7 +329,8 @@ fn nothing_to_apply(node: &mut Node, mut last: u64, why: &str) -> Outcome<u64> {
 }
 
 // graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
-/// When a write finishes, entries that have replaced its own do not count as durable.
+/// When a write finishes, entries that have since replaced the written ones do not count as
+/// durable.
 ///
 /// Here, index 2 is written in term 2, and again in term 3 before the first write is durable. The
 /// end of the first write says nothing about the second. A node that compares only indexes

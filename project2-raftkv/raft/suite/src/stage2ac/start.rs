@@ -91,7 +91,7 @@ fn a_restart_hands_out_committed_entries(run: &mut World) -> Outcome {
 }
 
 // graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
-/// A restarted node does not hand out entries again that its state machine has already applied.
+/// A restarted node does not hand out entries that its state machine has already applied.
 ///
 /// If entries were applied twice, a counter would count twice.
 ///

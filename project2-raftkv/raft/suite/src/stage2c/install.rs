@@ -318,7 +318,7 @@ fn a_snapshot_that_arrives_twice_is_installed_once(run: &mut World) -> Outcome {
 // graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
 /// Entries that follow a snapshot are stored, committed and applied as usual.
 ///
-/// The next append names index and term of the snapshot's last entry.
+/// The next append names the index and term of the snapshot's last entry.
 ///
 /// Hint: the term at the snapshot's index must be known.
 fn replication_continues_after_a_snapshot(run: &mut World) -> Outcome {

@@ -160,7 +160,7 @@ fn a_leader_without_a_snapshot_waits_for_one(run: &mut World) -> Outcome {
 /// The follower's answers to heartbeats, late refusals and late acknowledgements must not start
 /// another transfer. Otherwise, the transfer would never end.
 ///
-/// Hint: use the progress state `Snapshot`. It ends with a report of the transport, or with an
+/// Hint: use the progress state `Snapshot`. It ends with a report from the transport, or with an
 /// acknowledgement that covers the snapshot.
 fn one_snapshot_at_a_time(run: &mut World) -> Outcome {
     let lab = Lab::new(run);

@@ -119,11 +119,11 @@ fn a_lease_ends_without_a_quorum(run: &mut World) -> Outcome {
 /// A lease lasts at least half an election timeout, and ends before any follower can vote for
 /// another candidate.
 ///
-/// So it survives a few lost heartbeats. It must be over in time even if a follower's clock is a
-/// quarter faster and its next tick comes at once.
+/// So it survives a few lost heartbeats. It must end in time even if a follower's clock runs 25%
+/// faster and its next tick comes at once.
 ///
-/// Hint: take four fifths of one tick less than the election timeout, starting when the heartbeat
-/// was sent.
+/// Hint: subtract one tick from the election timeout, and take four fifths of the result. The lease
+/// starts when the heartbeat was sent.
 fn a_lease_is_shorter_than_an_election_timeout(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for election_tick in [10, 20, 31] {

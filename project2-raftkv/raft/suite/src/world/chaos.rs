@@ -121,7 +121,7 @@ pub fn run(world: &mut World, plan: Plan) -> Outcome<Coverage> {
 /// Executes a plan twice with the same seed. A deterministic node leaves the same trace both times.
 ///
 /// # Errors
-/// See [`run`]. Also if the traces differ.
+/// See [`run`]. Also fails if the traces differ.
 pub fn run_twice(world: &mut World, plan: Plan) -> Outcome {
     let mut traces = Vec::new();
     for _ in 0..2 {

@@ -30,7 +30,7 @@ pub struct Image {
 }
 
 impl Image {
-    /// Returns index and term of the last entry.
+    /// Returns the index and term of the last entry.
     pub fn last(&self) -> (u64, u64) {
         self.entries.last().map_or(self.truncated, |entry| (entry.index, entry.term))
     }

@@ -135,7 +135,7 @@ impl<'l> Net<'l> {
     /// Proposes an entry at a leader, which must accept it.
     ///
     /// # Errors
-    /// See [`Net::status`]. Also if the leader refuses the proposal.
+    /// See [`Net::status`]. Also fails if the leader refuses the proposal.
     pub fn propose(&mut self, id: u64, data: &[u8]) -> Outcome {
         self.try_propose(id, data)?.map_err(|why| {
             Failure::broke(
@@ -254,7 +254,7 @@ impl<'l> Net<'l> {
     /// Proposes a membership change at a leader, which must accept it.
     ///
     /// # Errors
-    /// See [`Net::status`]. Also if the leader refuses the change.
+    /// See [`Net::status`]. Also fails if the leader refuses the change.
     pub fn change(&mut self, id: u64, change: impl Into<Change>) -> Outcome {
         let change = change.into();
         self.order(id, change.proposed())?.map_err(|why| {
@@ -421,7 +421,7 @@ impl<'l> Net<'l> {
     /// Checks that the node has this role.
     ///
     /// # Errors
-    /// See [`Net::status`]. Also if the node has another role.
+    /// See [`Net::status`]. Also fails if the node has another role.
     pub fn expect_role(&mut self, id: u64, role: Role, why: &str) -> Outcome {
         let status = self.status(id)?;
         if status.role == role {
@@ -437,7 +437,7 @@ impl<'l> Net<'l> {
     /// Checks that the node's commit index is `index`.
     ///
     /// # Errors
-    /// See [`Net::status`]. Also if the node has another commit index.
+    /// See [`Net::status`]. Also fails if the node has another commit index.
     pub fn expect_commit(&mut self, id: u64, index: u64, why: &str) -> Outcome {
         let status = self.status(id)?;
         if status.committed == index {
@@ -453,7 +453,7 @@ impl<'l> Net<'l> {
     /// Checks that the node's log has these terms, from index 1 on.
     ///
     /// # Errors
-    /// See [`Net::status`]. Also if the log has other terms.
+    /// See [`Net::status`]. Also fails if the log has other terms.
     pub fn expect_log(&mut self, id: u64, terms: &[u64], why: &str) -> Outcome {
         let log = self.log(id)?;
         let seen: Vec<u64> = log.iter().map(|entry| entry.term).collect();
@@ -470,7 +470,7 @@ impl<'l> Net<'l> {
     /// Returns the complete log of a node.
     ///
     /// # Errors
-    /// See [`Net::status`]. Also if the node does not return its log.
+    /// See [`Net::status`]. Also fails if the node does not return its log.
     pub fn log(&mut self, id: u64) -> Outcome<Vec<Entry>> {
         let first = self.nodes[&id].disk.written().truncated.0 + 1;
         let last = self.status(id)?.last_index;

@@ -3,7 +3,7 @@
 //! A test can take single steps, to look at the node in between: [`Node::ready`] (or [`Node::take`]
 //! and [`Node::advance`]), [`Node::persisted`] and [`Node::applied`]. Or it calls [`Node::settle`],
 //! which takes every Ready, makes it durable, applies it, and returns the messages that left the
-//! node. [`Node::tell`], [`Node::ticks`] and similar functions end with it.
+//! node. [`Node::tell`], [`Node::ticks`] and similar functions end by settling the node.
 //!
 //! Every answer is checked against the rules for a single node; see [`Discipline`].
 
@@ -336,7 +336,7 @@ impl<'l> Node<'l> {
     /// there are applied.
     ///
     /// # Errors
-    /// See [`Node::boot`]. Also if the new members are not those that the entries specify.
+    /// See [`Node::boot`]. Also fails if the new members are not those that the entries specify.
     pub fn applied(&mut self, index: u64) -> Outcome {
         while self.has_change(index)
             && let Some(entry) = self.changes.pop_front()
@@ -358,7 +358,7 @@ impl<'l> Node<'l> {
     /// Tells the node that this change is applied, and checks the new members in its answer.
     ///
     /// # Errors
-    /// See [`Node::boot`]. Also if the new members are wrong.
+    /// See [`Node::boot`]. Also fails if the new members are wrong.
     pub fn apply_change(
         &mut self,
         change: impl Into<Change>,
@@ -401,7 +401,7 @@ impl<'l> Node<'l> {
     /// Applies a membership change that is not in the log. It takes effect at once.
     ///
     /// # Errors
-    /// See [`Node::boot`]. Also if the node refuses the change.
+    /// See [`Node::boot`]. Also fails if the node refuses the change.
     pub fn impose(&mut self, change: impl Into<Change>) -> Outcome {
         let conf = self.apply_change(change)?.map_err(refused("ApplyConfChange"))?;
         self.disk.change(self.discipline.applied(), &conf);
@@ -498,7 +498,7 @@ impl<'l> Node<'l> {
     /// Proposes an entry that the node must accept, and settles.
     ///
     /// # Errors
-    /// See [`Node::boot`]. Also if the node refuses the proposal.
+    /// See [`Node::boot`]. Also fails if the node refuses the proposal.
     pub fn offer(&mut self, data: &[u8]) -> Outcome<Vec<Packet>> {
         self.propose(data)?.map_err(|refusal| {
             Failure::broke(

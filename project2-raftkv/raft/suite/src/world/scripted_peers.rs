@@ -165,7 +165,7 @@ impl ScriptedPeers {
     /// Returns the messages that the node sent.
     ///
     /// # Errors
-    /// See [`ScriptedPeers::talk`]. Also if the node is not the leader in the end.
+    /// See [`ScriptedPeers::talk`]. Also fails if the node is not the leader in the end.
     pub fn elect(&mut self, node: &mut Node<'_>) -> Outcome<Vec<Packet>> {
         let first = node.campaign()?;
         let sent = self.talk(node, first)?;

@@ -2,8 +2,8 @@
 //!
 //! Here, the simulation does the work of a store. It starts a new node, with an id that was never
 //! used, when a node becomes a member. It destroys a node that has applied its own removal. A
-//! removed node may not know of its removal. It learns of it when it sends a message to a node that
-//! knows. Otherwise, it is destroyed once all others know.
+//! removed node may not know of its removal. It finds out when it sends a message to a node that
+//! does. Otherwise, it is destroyed once all others know.
 
 use proto::eraftpb::{ConfChangeTransition, MessageType};
 use sim::failure::Outcome;

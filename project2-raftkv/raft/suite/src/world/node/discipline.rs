@@ -1,7 +1,7 @@
 //! The rules that a single node must keep, whatever the others do.
 //!
 //! - Readys are numbered 1, 2, 3, ...
-//! - `entries` has no gap, neither inside nor to the existing log.
+//! - `entries` has no gap, and leaves none after the existing log.
 //! - `committed` has no gap and hands out each entry once. Each entry is durable, and no unfinished
 //!   write removes it.
 //! - The commit index and the term never fall. The vote does not change within a term.
