@@ -156,7 +156,7 @@ impl Concurrency {
     ///
     /// # Errors
     /// - `locked`: a key is about to be locked, and that transaction may commit at or below the
-    ///   reading's timestamp.
+    ///   read's timestamp.
     /// - `abort`: the timestamp is in the future.
     pub fn begin_read<'k>(
         &self,

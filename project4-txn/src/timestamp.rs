@@ -39,7 +39,7 @@ impl TimeStamp {
         self.0 == 0
     }
 
-    /// Returns the next timestamp, or [`TimeStamp::MAX`] for itself.
+    /// Returns the next timestamp, saturating at [`TimeStamp::MAX`].
     #[must_use]
     pub const fn next(self) -> Self {
         TimeStamp(self.0.saturating_add(1))

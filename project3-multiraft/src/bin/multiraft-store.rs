@@ -54,7 +54,7 @@ async fn run(
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let interrupted = interrupted()?;
     tokio::pin!(interrupted);
-    // The start waits for the scheduler without a limit. It may end at any point, like a crash.
+    // Startup waits for the scheduler indefinitely. A signal may cut it short, like a crash.
     let starting =
         Box::pin(StoreServer::start_with_options(settings, options, Vec::new(), raw_calls));
     let mut store = tokio::select! {

@@ -91,7 +91,7 @@ impl<S: Storage> MemberNode<S> {
     ///
     /// You will need `may_change`, `must_go_to`, and [`ConfChange::decode`] for an entry of type
     /// `EntryConfChange`. An `EntryConfChangeV2` belongs to joint consensus, which this node does
-    /// not support. How many changes may one message bring?
+    /// not support. How many changes may one message add to the log?
     pub(super) fn sift(&self, entries: &mut [Entry]) -> Option<u64> {
         // BEGIN SOLUTION 3A.sift
         let mut kept = None;

@@ -33,7 +33,7 @@ pub struct MemberNode<S: Storage> {
 
 impl<S: Storage> MemberNode<S> {
     /// Creates a node from the state in its storage. If the storage lists no members, the node
-    /// waits for a snapshot that does, and never campaigns before.
+    /// waits for a snapshot that does, and does not campaign until then.
     ///
     /// # Errors
     /// The configuration cannot be used, or the storage failed.

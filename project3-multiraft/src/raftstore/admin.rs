@@ -68,8 +68,8 @@ impl RegionAdmin {
     }
 }
 
-/// Returns the log entry's form of a change of members. Its context is the whole command, because a
-/// replica that applies the entry needs to know the new peer's store.
+/// Converts a membership change to the form that a log entry stores. Its context is the whole
+/// command, because a replica that applies the entry needs to know the new peer's store.
 pub fn conf_change(request: &RaftCmdRequest, change: &ChangePeerRequest) -> ConfChange {
     ConfChange {
         change_type: change.change_type,
@@ -190,7 +190,7 @@ pub fn check_split(region: &Region, splits: &BatchSplitRequest) -> Result<(), Re
     // END SOLUTION
 }
 
-/// Returns the regions that these splits make of one region, from left to right.
+/// Returns the regions that result from these splits of one region, from left to right.
 ///
 /// The boundaries are the old start, the keys and the old end. One part keeps the old id and the
 /// old peers: the last part if `right_derive` is set, otherwise the first. The other parts take

@@ -1,7 +1,8 @@
 //! One budget for cached entries and one for logs on disk, shared by all regions.
 //!
-//! With a limit for each region, a thousand regions would take a thousand times as much. So the
-//! store adds up its regions, and the larger ones give something back if the sum is too high.
+//! With a limit for each region, a thousand regions would take a thousand times that limit. So the
+//! store adds up the usage of its regions, and the larger ones free some space if the sum is too
+//! high.
 //!
 //! | the logs take | a log of at least average size is truncated |
 //! |---|---|
@@ -10,7 +11,8 @@
 //!
 //! A region without new entries needs neither its cache nor its log, and gives up both.
 //!
-//! Only a leader can truncate a log. So a store relies on the other stores to keep the same budget.
+//! Only a leader can truncate a log. So a store relies on the other stores to enforce the same
+//! budget.
 
 use raftkv::peer::GcLimits;
 
@@ -30,7 +32,8 @@ const IDLE_LOG_BYTES: u64 = 4 << 10;
 /// The limits for all regions of a store together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Budget {
-    /// The memory for cached entries, in bytes. Entries that are not applied yet stay in any case.
+    /// The memory for cached entries, in bytes. Entries that are not applied yet always stay
+    /// cached.
     pub cache_bytes: usize,
     /// The size of the entries in all logs, in bytes.
     pub log_bytes: u64,

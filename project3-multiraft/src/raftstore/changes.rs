@@ -264,9 +264,9 @@ impl<N: MembershipNode> MultiStore<N> {
     /// peer: it is not among the members, or its peer was destroyed before
     /// (`was_removed_before_split`). In the second case, `discard_split_data` removes the data.
     ///
-    /// The data's part is durable already. The log's part is missing: the region's first raft state
-    /// goes into `self.after_data`, which must be synced. Add the region, the peer's life and the
-    /// number 0 to `self.born`.
+    /// The split is already durable in the data, but not in the log: the region's first raft state
+    /// goes into `self.after_data`, which must be synced. Add the region, the peer's life (its
+    /// unique number) and the number 0 to `self.born`.
     ///
     /// The new peer replaces an uninitialized one, and must keep its term and vote. The term and
     /// vote are in the old peer's storage if that peer exists, otherwise in the log. If the old

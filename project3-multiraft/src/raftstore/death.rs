@@ -77,8 +77,8 @@ impl<N: MembershipNode> MultiStore<N> {
 /// Returns true if a tombstone knows the members at its epoch, and so can tell other peers that
 /// they were removed.
 ///
-/// A peer that was destroyed because of a message has never seen the message's configuration. Its
-/// tombstone does not know the members: a peer that it does not list may have been added later.
+/// A peer that was destroyed because of a message has never seen the message's configuration. The
+/// peer's tombstone does not know the members: an unlisted peer may have been added later.
 pub(super) fn knows_members(tombstone: &Region) -> bool {
     tombstone.peers.len() > 1
 }

@@ -30,8 +30,8 @@ use super::{Job, MultiStore};
 use crate::membership::MembershipNode;
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Returns all peers of this store and its tombstones. The scheduler learns from it which ids
-    /// are in use.
+    /// Returns all peers of this store and its tombstones. The scheduler learns from this report
+    /// which ids are in use.
     pub fn store_report(&self) -> StoreReport {
         let peer = |region: Region, state: PeerState| PeerReport {
             region_state: Some(RegionLocalState { state: state.into(), region: Some(region) }),

@@ -183,7 +183,8 @@ pub struct MultiStore<N: MembershipNode> {
     /// Bytes that were committed to the data but not synced, and their regions.
     unsynced: Unsynced,
     unsynced_regions: BTreeSet<u64>,
-    /// The region, life and applied index of each peer that the commit under way makes durable.
+    /// The region, life (unique number) and applied index of each peer that the commit under way
+    /// makes durable.
     syncing: Vec<(u64, u64, u64)>,
     liveness: sleep::Liveness,
 }

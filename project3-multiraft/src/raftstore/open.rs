@@ -160,7 +160,7 @@ impl<N: MembershipNode> MultiStore<N> {
         // END SOLUTION
     }
 
-    /// Writes the log's part of a split that a crash interrupted.
+    /// Writes the raft state that is missing because a crash interrupted a split.
     fn first_raft_state(&self, region: &Region, known: RaftLocalState) -> Result<()> {
         let promised = known.hard_state.unwrap_or_default();
         let storage = peer_storage::create_from_split(self.log.clone(), region.clone(), promised);
@@ -237,9 +237,9 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 }
 
-/// Verifies that the disk belongs to this store. A new disk is assigned to it, with the first
-/// regions if the cluster begins here. The log's part is written first. The data's part follows in
-/// one batch with the identity, so a disk with an identity is complete.
+/// Verifies that the disk belongs to this store. A new disk is assigned to the store, with the
+/// first regions if the cluster begins here. The log is written first. The data follows in one
+/// batch with the identity, so a disk with an identity is complete.
 fn identify(kv: &Engine, log: &dyn LogStore, config: &Config) -> Result<()> {
     let view = kv.snapshot()?;
     let ident: Option<StoreIdent> = load(&view, &keys::STORE_IDENT_KEY, "the store's identity")?;

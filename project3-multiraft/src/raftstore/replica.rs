@@ -43,7 +43,7 @@ pub(super) struct Replica<N: MembershipNode> {
     /// A number for this peer, unique while the store runs. It distinguishes a destroyed peer from
     /// its successor.
     pub life: u64,
-    /// The range from the latest first message to an uninitialized peer.
+    /// The range of an uninitialized peer, from the latest message that could have created it.
     pub claimed: (Vec<u8>, Vec<u8>),
     /// The store whose message created this peer; 0 if a split did, or if it was opened from the
     /// disk.
@@ -54,7 +54,7 @@ pub(super) struct Replica<N: MembershipNode> {
     /// Requests that are held until they can be served.
     pub retries: RetryQueue,
     pub transfers: Transfers,
-    /// The highest applied index whose data is durable. The log is never truncated after it.
+    /// The highest applied index whose data is durable. The log is never truncated beyond it.
     pub durable_applied: u64,
     /// The log may be truncated up to this index once the data is synced.
     pub gc_waits: Option<u64>,
@@ -86,7 +86,7 @@ pub(super) struct Replica<N: MembershipNode> {
     /// The time at which this peer last heard from each member.
     pub heard: BTreeMap<u64, Micros>,
     pub sleep: Sleep,
-    /// True if this peer has woken and has not heard its leader since.
+    /// True if this peer has woken and has not heard from its leader since.
     pub leader_may_sleep: bool,
 }
 

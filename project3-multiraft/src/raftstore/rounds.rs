@@ -33,7 +33,7 @@ use super::{Effect, MultiStore};
 use crate::membership::MembershipNode;
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Makes a round and returns its effects. Call this after each event until it returns no
+    /// Runs a round and returns its effects. Call this after each event until it returns no
     /// effects. Carry out the effects in order, and all of them before the next call.
     ///
     /// # Errors

@@ -29,8 +29,8 @@ use crate::membership::{self, MembershipNode};
 type Back = Option<(Refusal, Held)>;
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Handles a client's request. The answer is an effect of this round or a later one, at the
-    /// latest of the first tick after `deadline`.
+    /// Handles a client's request. The answer is an effect of this round or a later one. It comes
+    /// no later than the first tick after `deadline`.
     ///
     /// # Errors
     /// The store is broken.
@@ -155,7 +155,7 @@ impl<N: MembershipNode> MultiStore<N> {
     ///
     /// A member that has been silent for an election timeout is refused. A leader accepts no
     /// proposals during a transfer, so waiting for a failed store would stop the region. A
-    /// scheduler that has not noticed the failure yet would stop it again with each order.
+    /// scheduler that has not noticed the failure yet would stop the region again with each order.
     fn hand_over(&mut self, header: RaftRequestHeader, write: Write) -> Option<(Refusal, Write)> {
         let replica = self.replicas.get_mut(&header.region_id)?;
         let admin = write.request.admin_request.clone().unwrap_or_default();

@@ -188,7 +188,7 @@ impl<N: MembershipNode> MultiStore<N> {
             }
             replica.splitting = None;
         }
-        // A scan takes time. So do not start one before the region has grown by a part of the
+        // A scan takes time. So do not start one before the region has grown by a fraction of the
         // limit.
         let grown = replica.grown >= (self.config.split_bytes / 16).max(1);
         if replica.leads() && grown && replica.size.max(replica.grown) >= self.config.split_bytes {

@@ -109,7 +109,7 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     /// Wakes the leader of a follower that has woken alone. This is repeated at each tick until the
-    /// leader is heard, because the message may be lost.
+    /// follower hears from the leader, because the message may be lost.
     pub(super) fn wake_leader(&mut self, region: u64) {
         if let Some(replica) = self.replicas.get(&region)
             && replica.leader_may_sleep

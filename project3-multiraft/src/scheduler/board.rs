@@ -68,7 +68,7 @@ impl Board<'_> {
         })
     }
 
-    /// Returns the stores from which balance may take a peer, the fullest first.
+    /// Returns the stores from which balancing may take a peer, the fullest first.
     pub fn sources(&self) -> Vec<u64> {
         let mut sources = self.sorted(|info| info.is_source(self.now, self.config));
         sources.reverse();
@@ -91,8 +91,9 @@ impl Board<'_> {
         stores
     }
 
-    /// Returns true if balance may move this region or its leader. The region has a known leader
-    /// and no operator. All its peers are voters, and none is down. It is not the tail.
+    /// Returns true if balancing may move this region or its leader. The region has a known leader
+    /// and no operator. All its peers are voters, and none is down. It is not the tail (the last
+    /// region, which holds no data).
     pub fn is_movable(&self, region: &RegionInfo) -> bool {
         region.leader.is_some()
             && region.down.is_empty()

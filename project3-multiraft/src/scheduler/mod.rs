@@ -44,17 +44,17 @@
 //! - Regions in the map never overlap, and a region's epoch never goes back.
 //! - An id is allocated once, and each timestamp is larger than all before it. Both hold across
 //!   restarts, whatever copy of the data was restored.
-//! - A region has at most one operator. An operator adds before it removes. It ends by success,
-//!   timeout, cancel or replacement.
+//! - A region has at most one operator. An operator adds a peer before it removes one. It ends by
+//!   success, timeout, cancellation or replacement.
 //! - The data that an answer relies on is saved before the answer is sent.
 //! - A cluster without outside changes comes to rest: it has no operators.
 //!
 //! # Left out
 //!
-//! The scheduler has one member, while PD replicates itself with etcd. If it is down, no region
-//! splits and new clients cannot find regions until it is started again. There are no placement
-//! rules or labels, hot regions, merges or region buckets. The scheduler never moves several peers
-//! in one joint-consensus step.
+//! The scheduler has one member, while PD replicates itself with etcd. While the scheduler is down,
+//! regions do not split and new clients cannot find regions. There are no placement rules or
+//! labels, hot regions, merges or region buckets. The scheduler never moves several peers in one
+//! joint-consensus step.
 
 mod balance_leader;
 mod balance_region;

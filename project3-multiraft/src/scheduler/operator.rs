@@ -28,7 +28,7 @@ pub struct Operator {
     pub region: u64,
     /// The kind of plan.
     pub kind: Kind,
-    /// The reason for the plan, for people.
+    /// A human-readable reason for the plan.
     pub why: &'static str,
     /// The steps, in order.
     pub steps: Vec<Step>,

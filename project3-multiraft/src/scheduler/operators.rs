@@ -19,7 +19,7 @@ pub struct Ended {
     pub operator: Operator,
     /// The final status.
     pub status: Status,
-    /// The reason, for people.
+    /// A human-readable reason.
     pub reason: &'static str,
     /// The time of its end, in uptime.
     pub at: Millis,
@@ -73,7 +73,7 @@ impl Operators {
     /// You will need `Operator::moves`, `Budget::has_one` and `Budget::take`, and `end` below.
     ///
     /// # Errors
-    /// The reason, for people.
+    /// A human-readable reason.
     pub fn add(
         &mut self,
         operator: Operator,

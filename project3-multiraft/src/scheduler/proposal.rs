@@ -4,16 +4,17 @@
 use super::region::{RegionInfo, is_voter};
 use super::step::Step;
 
-/// The kind of a plan, in rising urgency. A more urgent plan replaces a less urgent one.
+/// The kind of a plan, in order of increasing urgency. A more urgent plan replaces a less urgent
+/// one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
-    /// Balance of leaders.
+    /// Balancing leaders.
     Leader,
-    /// Balance of peers.
+    /// Balancing peers.
     Region,
     /// Missing, lost or extra replicas.
     Replica,
-    /// A request by a person or a tool.
+    /// A request from an administrator or a tool.
     Admin,
 }
 
@@ -68,7 +69,7 @@ pub struct Proposal {
     pub region: u64,
     /// The kind of plan, which sets its urgency and its timeout.
     pub kind: Kind,
-    /// The reason, for people: `balance-region`, `replace-down-replica`.
+    /// A human-readable reason: `balance-region`, `replace-down-replica`.
     pub why: &'static str,
     /// The changes, in this order.
     pub changes: Vec<Change>,

@@ -17,7 +17,7 @@ pub struct RegionInfo {
     pub down: Vec<PeerStats>,
     /// Peers that are far behind the leader.
     pub pending: Vec<Peer>,
-    /// The size in bytes, at least 1. So empty regions count too, and balance spreads them.
+    /// The size in bytes, at least 1. So empty regions count too, and balancing spreads them.
     pub size: u64,
 }
 

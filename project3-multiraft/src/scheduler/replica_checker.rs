@@ -1,8 +1,8 @@
 //! The replica checker: keeps `max_replicas` voters for every region, on stores that are neither
 //! lost nor leaving.
 //!
-//! Repairs are more urgent than balance. A region that lacks a peer is one failure nearer to losing
-//! data. A region on a full store is not.
+//! Repairs are more urgent than balancing. A region that lacks a peer is one failure nearer to
+//! losing data. A region on a full store is not.
 
 use super::board::Board;
 use super::proposal::{Change, Kind, Proposal};

@@ -1,6 +1,6 @@
 //! Scatter: spreads a group of regions over the stores at once, for example after a bulk split.
 //!
-//! Balance looks at all regions of a store. Scatter looks only at the regions of one *group*. It
+//! Balancing looks at all regions of a store. Scatter looks only at the regions of one *group*. It
 //! counts where it has placed the group's peers and leaders so far, and places the next ones where
 //! there are fewest.
 

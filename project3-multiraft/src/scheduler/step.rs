@@ -25,7 +25,7 @@ pub enum Step {
         peer: u64,
     },
     /// Adds a peer that votes at once. This saves a step. But until the peer has the data, the
-    /// group tolerates one failure less.
+    /// group tolerates one fewer failure.
     AddPeer {
         /// The peer's store.
         store: u64,

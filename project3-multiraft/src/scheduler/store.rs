@@ -94,8 +94,8 @@ impl StoreInfo {
         // END SOLUTION
     }
 
-    /// Returns true if balance may take a peer from this store. Its state must be `Up`, its health
-    /// [`Health::Alive`], and [`removing`](Self::removing) must have room for one more peer.
+    /// Returns true if balancing may take a peer from this store. Its state must be `Up`, its
+    /// health [`Health::Alive`], and [`removing`](Self::removing) must have room for one more peer.
     ///
     /// The replica checker does not ask this: it takes peers from stores *because* they are lost or
     /// leaving.

@@ -42,8 +42,8 @@ pub fn respond<R: Response>(result: Result<R>) -> standalone::Result<R> {
 }
 
 /// Sets the error of a response that contains pairs. Official clients look for a lock in `error`,
-/// but for all other errors in the pairs. Without a pair, they would take the response for an empty
-/// result.
+/// but expect all other errors in the pairs. Without a pair, they would take the response for an
+/// empty result.
 fn set_error(place: &mut Option<KeyError>, pairs: &mut Vec<KvPair>, error: KeyError) {
     if error.locked.is_none() {
         pairs.push(KvPair { error: Some(error.clone()), ..Default::default() });

@@ -24,7 +24,7 @@ pub trait Call: Clone + Send + Sync + 'static {
     /// Sends the request to the peer in the context.
     ///
     /// # Errors
-    /// A failed connection, and errors without a place in the response.
+    /// A failed connection, and errors that the response has no field for.
     fn send(
         self,
         store: TikvClient<Channel>,
@@ -79,7 +79,7 @@ calls!(
 /// Sends a request of the transaction client to the peer in its context.
 ///
 /// # Errors
-/// A failed connection, and errors without a place in the response.
+/// A failed connection, and errors that the response has no field for.
 pub async fn deliver(request: Request, store: TikvClient<Channel>) -> Result<Response, Status> {
     macro_rules! by_name {
         ($($name:ident),+) => {

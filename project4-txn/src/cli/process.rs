@@ -1,5 +1,5 @@
 //! `tinykv scheduler` and `tinykv store`: one server of a cluster, in a separate process.
-//! `tinykv recover-scheduler` prepares the directory of one.
+//! `tinykv recover-scheduler` prepares the directory of a scheduler.
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -61,7 +61,7 @@ pub fn recover_scheduler(data: &Path, from: &[PathBuf]) -> Result<(), AnyError> 
 pub async fn store(settings: &store::Settings, options: &store::Options) -> Result<(), AnyError> {
     let interrupted = interrupted()?;
     tokio::pin!(interrupted);
-    // The start waits for the scheduler without a limit. It may end at any point, like a crash.
+    // Startup waits for the scheduler indefinitely. A signal may cut it short, like a crash.
     let starting = Box::pin(start_store_with_options(settings, options, dashboard::of_store));
     let mut store = tokio::select! {
         started = starting => started?,

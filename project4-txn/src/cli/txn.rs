@@ -1,8 +1,8 @@
 //! Transactions for the commands: stage 4D's client ([`txn::client`]) with sockets and clocks.
 //!
 //! That client makes all decisions of a transaction. It never waits, and puts its requests into an
-//! outbox. This file executes them. Timestamps come from the scheduler. Regions come from a map
-//! that all transactions of the process share ([`Client`]). Other requests go to the stores. A
+//! outbox. This file executes the requests. Timestamps come from the scheduler. Regions come from a
+//! map that all transactions of the process share ([`Client`]). Other requests go to the stores. A
 //! missing answer becomes [`Answer::Nothing`].
 //!
 //! The client has no scans. [`Txn::scan`] scans region by region, and lets the client read the
@@ -27,8 +27,8 @@ use txn::mvcc::key;
 use super::client::{self, Client};
 use super::show::show;
 
-/// The maximum number of attempts for a piece of work. They take eight seconds of pauses in total,
-/// which is longer than a lock lives.
+/// The maximum number of attempts for a piece of work. The pauses between them add up to eight
+/// seconds, which is longer than a lock lives.
 const TRIES: u32 = 24;
 
 /// The time limit for one call. After that, nothing new is sent, and requests on their way complete
@@ -62,7 +62,7 @@ pub struct Txn {
     decider: decider::Client,
     start: TimeStamp,
     writes: BTreeMap<Key, Option<Vec<u8>>>,
-    /// The zero of the client's clock.
+    /// The starting point of the client's clock.
     zero: Instant,
     /// The requests without an answer.
     asked: FuturesUnordered<BoxFuture<'static, (u64, Result<Answer, String>)>>,
@@ -176,7 +176,7 @@ impl Txn {
         let in_range = |key: &[u8]| key >= start && (end.is_empty() || key < end);
         let own: Vec<_> = self.writes.iter().filter(|(key, _)| in_range(key)).collect();
         let own: BTreeMap<Key, _> = own.into_iter().map(|(k, v)| (k.clone(), v.clone())).collect();
-        // Own deletions may hide this many of the committed pairs.
+        // The transaction's own deletions may hide this many of the committed pairs.
         let hidden = u32::try_from(own.len()).unwrap_or(u32::MAX);
         let mut found = self.committed(start, end, limit.saturating_add(hidden)).await?;
         for (key, write) in own {

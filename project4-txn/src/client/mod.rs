@@ -33,9 +33,9 @@
 //! - A secondary is committed only after the primary's store has confirmed the commit of the
 //!   primary.
 //! - [`Outcome::Committed`] and [`Outcome::Aborted`] are final. If the response to a commit is
-//!   lost, and no later one decides, the outcome is [`Outcome::Unknown`]. Nothing is rolled back
-//!   then, because the transaction may be committed.
-//! - Reads see one moment, together with the transaction's own writes.
+//!   lost, and no later response settles the question, the outcome is [`Outcome::Unknown`]. Nothing
+//!   is rolled back then, because the transaction may be committed.
+//! - Reads see one snapshot, together with the transaction's own writes.
 //!
 //! # Left out
 //!
@@ -133,8 +133,8 @@ pub enum Answer {
     Region(Box<Region>, Option<Peer>),
     /// A store's response.
     Response(Box<Response>),
-    /// No answer, because the connection failed or the time was over. The store may have executed
-    /// the request, or may still do so.
+    /// No answer, because the connection failed or the request timed out. The store may have
+    /// executed the request, or may still do so.
     Nothing,
 }
 

@@ -21,8 +21,8 @@
 //! another observer was faster, it has written the same outcome.
 //!
 //! Official clients leave this work to each other, and the Rust client does it only during garbage
-//! collection. Until then, readers of a dead client's keys would have to wait. So this server does
-//! it itself when a CheckTxnStatus or a Cleanup finds such a lock.
+//! collection. Until then, readers of a dead client's keys would have to wait. So this server
+//! finishes the transaction itself when a CheckTxnStatus or a Cleanup finds such a lock.
 
 use std::collections::BTreeSet;
 

@@ -7,7 +7,7 @@ use super::errors;
 use crate::mvcc::{MvccReader, Reading, WriteKind};
 use crate::{Result, TimeStamp};
 
-/// Returns the value of `key` at the reading's timestamp.
+/// Returns the value of `key` at the read's timestamp.
 ///
 /// You will need [`MvccReader::load_lock`], [`Lock::blocks`](crate::mvcc::Lock::blocks),
 /// `errors::locked` and [`MvccReader::get_value`]. If the lock blocks the read, its owner may still

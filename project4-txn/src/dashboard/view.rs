@@ -190,7 +190,7 @@ fn peer_view(peer: &Peer, state: &str, lag: Option<u64>) -> Value {
     })
 }
 
-/// Returns the key that a region's bound encodes, or an empty text if there is no bound.
+/// Returns the key that a region's bound encodes, or an empty string if there is no bound.
 fn bound(position: &[u8]) -> String {
     match position {
         [] => String::new(),

@@ -3,7 +3,8 @@
 //! collects the regions that it leads.
 //!
 //! A collection reads the whole region and wakes it. New garbage appears only when the safe point
-//! passes a record. So the store remembers each region's next record, and skips it until then.
+//! passes a record. So the store remembers each region's next record, and skips the region until
+//! then.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! The store's gRPC service, with the transactional calls.
 //!
-//! [`respond`] puts errors into the response. Errors without a place there become a gRPC status, as
-//! in project 1.
+//! [`respond`] puts errors into the response. Errors that the response has no field for become a
+//! gRPC status, as in project 1.
 //!
 //! # A write always runs to its end
 //!

@@ -45,7 +45,7 @@ impl Watch {
         self.store
     }
 
-    /// Returns the signal for the end of the store.
+    /// Returns the signal that the store is stopping.
     pub fn stop(&self) -> Stop {
         self.stop.clone()
     }

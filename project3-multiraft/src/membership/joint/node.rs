@@ -106,8 +106,8 @@ impl<S: Storage> JointNode<S> {
 
     /// Checks that this leader may append this change now.
     ///
-    /// You will need `pending_conf_index`, `log.applied()` and [`conf::changed`], which knows which
-    /// change may follow which.
+    /// You will need `pending_conf_index`, `log.applied()` and [`conf::changed`], which knows the
+    /// allowed order of changes.
     fn may_change(&self, change: &ConfChangeV2) -> Result<()> {
         // BEGIN SOLUTION 3X.propose
         let raft = self.member.raft();
@@ -203,7 +203,7 @@ impl<S: Storage> JointNode<S> {
     }
 
     /// Proposes to leave the joint configuration. This node leads and has applied the entry that
-    /// entered it, which another leader may have proposed.
+    /// began the joint phase. Another leader may have proposed that entry.
     ///
     /// The proposal may be refused for a while, or start a transfer of leadership. Neither is an
     /// error: the next tick tries again. Only a failed storage is an error.

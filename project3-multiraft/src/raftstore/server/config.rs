@@ -102,7 +102,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// Takes the options that are not set from the file that `flags` name.
+    /// Fills in unset options from the file named in `flags`.
     ///
     /// # Errors
     /// As [`Settings::read`].

@@ -10,8 +10,8 @@
 //!
 //! - [`StoreServer`]: the process of a store.
 //! - `identity`: the store's id. The scheduler assigns it once; the disk stores it.
-//! - `record`, `stamps`: the store's file about its cluster, which exposes an older copy of the
-//!   store and rebuilds a lost scheduler.
+//! - `record`, `stamps`: the store's file about its cluster, which is used to detect an older copy
+//!   of the store and to rebuild a lost scheduler.
 //! - `replace`: instructions for replacing a store that has lost data.
 //! - `driver`: passes inputs to the store and carries out its effects. The loop, the log writer,
 //!   the transport and the service between stores are project 2's (`raftkv::server`). They do not

@@ -23,10 +23,10 @@ use super::driver::Order;
 use super::record::Record;
 use super::reports::{Pd, refused};
 
-/// The time limit for a question to the scheduler.
+/// The time limit for a request to the scheduler.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The time limit for a starting store's question to another store. A busy store must have time to
+/// The time limit for a starting store's request to another store. A busy store must have time to
 /// answer. Stores that start together wait this long for each other.
 const WITNESS_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -35,8 +35,8 @@ const CLUSTER: &str = "multiraft-cluster";
 /// The stamp that a starting store has found in its directory.
 const STAMP: &str = "multiraft-stamp";
 
-/// The stores of one cluster. The scheduler assigns each store id once, to one disk. So stores do
-/// not compare disk ids, as in project 2.
+/// The stores of one cluster. The scheduler assigns each store id once, to one disk. So, unlike in
+/// project 2, stores do not compare disk ids.
 #[derive(Clone)]
 pub(super) struct Stores {
     pub(super) me: u64,

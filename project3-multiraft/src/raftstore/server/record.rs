@@ -1,6 +1,6 @@
 //! A store's record of its cluster: the file `store/cluster.json`. It has two uses.
 //!
-//! **It exposes an older copy of the store's directory.** Such a copy is consistent in itself, but
+//! **It detects an older copy of the store's directory.** Such a copy is internally consistent, but
 //! has forgotten votes and acknowledged entries. Only other servers can know that. So each store
 //! has a *stamp*, a number that grows at each start and every few seconds. The store first saves
 //! the stamp here, and then announces it to the scheduler. The other stores copy it from there into
@@ -8,8 +8,9 @@
 //! older copy. A crash cannot cause this, and neither can a backup of a whole stopped cluster.
 //!
 //! A store announces a new stamp before it sends its first Raft message. So a copy of a stopped
-//! store is outdated as soon as the store runs again. A snapshot of a running store is outdated
-//! only by the next stamp. Closing that gap would cost a call to the scheduler for each write.
+//! store is outdated as soon as the store runs again. A snapshot of a running store counts as
+//! outdated only after the next stamp. Closing that gap would cost a call to the scheduler for each
+//! write.
 //!
 //! **It rebuilds a lost scheduler directory.** Heartbeats bring back regions, ids and timestamps.
 //! The record adds the stores to wait for, the removed stores, and the GC safe point.
@@ -99,8 +100,8 @@ impl Record {
         }
     }
 
-    /// Describes the stores as the scheduler would. A store that is being emptied counts as `Up`:
-    /// a scheduler without regions would take it for empty, and remove it with its peers.
+    /// Describes the stores as the scheduler would. A store that is being emptied counts as `Up`: a
+    /// scheduler without regions would consider it empty, and remove it with its peers.
     pub(crate) fn describe(&self) -> impl Iterator<Item = Store> {
         self.stores.iter().map(|(&id, known)| Store {
             id,

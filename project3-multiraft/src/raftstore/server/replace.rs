@@ -21,7 +21,7 @@ pub(super) fn removal(store: &str) -> String {
 /// The next step after a failure of the disk.
 const CHECK_DISK: &str = "Free some space or repair the disk, then start the store again";
 
-/// Adds the next step to an error that a start has passed on from the network or the disk.
+/// Adds the next step to a network or disk error that occurred during startup.
 pub(super) fn advise_start(data: &Path, error: AnyError) -> AnyError {
     if let Some(status) = error.downcast_ref::<tonic::Status>() {
         let why = status.message();

@@ -222,8 +222,8 @@ async fn report_split(pd: Pd, mut split: ReportBatchSplitRequest) {
 /// Sends a heartbeat of this store every two seconds, with its size, until the store ends.
 ///
 /// A scheduler that was restored from an older copy may not know the store. Then the store
-/// announces itself again. The scheduler may also ask for a report of all peers, which it gets at
-/// once.
+/// announces itself again. The scheduler may also ask for a report of all peers, which the store
+/// sends at once.
 pub(super) async fn live(
     pd: Pd,
     store: Store,

@@ -51,7 +51,7 @@ pub struct Handles {
     pub pd: Pd,
     /// The store's id.
     pub store: u64,
-    /// Signals that the server stops.
+    /// Signals that the server is stopping.
     pub stop: Stop,
     /// The metrics that `/metrics` serves. A service for clients may add its own.
     pub registry: Registry,

@@ -1,5 +1,5 @@
-//! Requests by people and tools: changing settings, emptying stores, scattering regions, and manual
-//! operators.
+//! Requests from administrators and tools: changing settings, emptying stores, scattering regions,
+//! and manual operators.
 
 use prost::Message as _;
 use proto::metapb::{self, StoreState};
@@ -44,10 +44,10 @@ impl Cluster {
         Ok(())
     }
 
-    /// Starts an operator that a person has asked for.
+    /// Starts an operator that an administrator has asked for.
     ///
     /// # Errors
-    /// The reason why the operator was refused, for people.
+    /// A human-readable reason why the operator was refused.
     pub fn admin(
         &mut self,
         region: u64,

@@ -15,7 +15,7 @@ use crate::scheduler::region::RegionInfo;
 use crate::scheduler::store::Health;
 use crate::scheduler::{Millis, saved};
 
-/// The bytes around a region in an answer, for its tag and length.
+/// The overhead of a region's tag and length in an answer, in bytes.
 const FRAMING: usize = 8;
 
 impl Cluster {

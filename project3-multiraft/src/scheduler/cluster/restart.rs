@@ -1,10 +1,10 @@
 //! After a restart: the reports that the scheduler needs before it allocates ids and timestamps
 //! again.
 //!
-//! If the scheduler's disk is lost, a person may restore an older copy of its data. Then ids and
-//! timestamps above the saved bounds are in use, and only the stores know them. The scheduler
-//! cannot tell an older copy from the newest one. So each start with the data of a bootstrapped
-//! cluster begins with a wait for reports.
+//! If the scheduler's disk is lost, an administrator may restore an older copy of its data. Then
+//! ids and timestamps above the saved bounds are in use, and only the stores know them. The
+//! scheduler cannot tell an older copy from the newest one. So each start with the data of a
+//! bootstrapped cluster begins with a wait for reports.
 //!
 //! **Ids** need a heartbeat with a `store_report` from each store. The report lists all peers of
 //! the store, and its tombstones. The wait lasts at least 3 s. It ends when all stores have sent a
@@ -13,7 +13,7 @@
 //! **Timestamps** need a `SyncMaxTS` from each store, with the largest timestamp that the store has
 //! seen. The wait ends when all stores have sent one, and after 3 s at the latest.
 //!
-//! Both times count from the first message of any store. A running store reports within two
+//! Both waits are measured from the first message of any store. A running store reports within two
 //! seconds. As long as no store is running, there is nothing to report, and no use for ids or
 //! timestamps.
 //!
@@ -30,10 +30,10 @@
 //! # False timestamps
 //!
 //! A reported timestamp may be up to a day ahead of the machine's clock ([`MAX_AHEAD`]). TiKV's PD
-//! has the same limit when a person resets the time. If a store reports a later one, either the
-//! clock or the report is wrong. After a restart, the scheduler then allocates no timestamps until
-//! the clock is corrected or the store stops reporting it. So no report can move the time ahead by
-//! more than a day.
+//! has the same limit when an administrator resets the time. If a store reports a later one, either
+//! the clock or the report is wrong. After a restart, the scheduler then allocates no timestamps
+//! until the clock is corrected or the store stops reporting it. So no report can move the time
+//! ahead by more than a day.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,7 +49,7 @@ use crate::scheduler::Millis;
 /// The time within which every running store reports.
 const LISTEN: Millis = 3_000;
 
-/// The maximum time that ids wait for a store that is down.
+/// The maximum time that id allocation waits for a store that is down.
 const TIMEOUT: Millis = 30_000;
 
 /// The gap above the largest reported timestamp. Stores ask for a timestamp every second and save
@@ -159,7 +159,7 @@ impl Cluster {
         self.end_wait(now);
     }
 
-    /// Ends the wait if all reports are there, or if it has lasted long enough.
+    /// Ends the wait if all reports have arrived, or if it has lasted long enough.
     pub(super) fn end_wait(&mut self, now: Millis) {
         let restart = &mut self.restart;
         let Some(since) = restart.since else { return };

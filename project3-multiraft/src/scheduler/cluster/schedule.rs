@@ -95,8 +95,8 @@ impl Cluster {
             let mut seen = 0;
             for info in board.regions.after(at).take(left) {
                 (at, seen) = (info.id(), seen + 1);
-                // A region that balance is moving has a learner or an extra peer for a while, which
-                // needs no repair. Only a lost peer cannot wait for the move to end.
+                // A region that balance-region is moving has a learner or an extra peer for a
+                // while, which needs no repair. Only a lost peer cannot wait for the move to end.
                 let lost = info.region.peers.iter().any(|peer| board.is_lost(peer.store_id));
                 let urgent = if lost { Kind::Replica } else { Kind::Region };
                 let busy = board.operators.get(at).is_some_and(|other| other.kind >= urgent);

@@ -141,8 +141,9 @@ impl Cluster {
     /// - The id must not be 0. Otherwise: INVALID_VALUE.
     /// - A tombstone cannot come back: STORE_TOMBSTONE.
     /// - No other store may have the same address, except tombstones. Otherwise: DUPLICATED_ENTRY.
-    ///   (After a lost disk, a machine comes back with a new id and its old address. A person must
-    ///   first remove the old store, because only people know that it is gone.)
+    ///   (After a lost disk, a machine comes back with a new id and its old address. An
+    ///   administrator must first remove the old store, because the scheduler cannot know that it
+    ///   is gone.)
     /// - A known store may change its address, labels and version, but *not its state*. The
     ///   scheduler decides the state. A store that is being emptied does not know that, and
     ///   announces itself as `Up` at each restart.

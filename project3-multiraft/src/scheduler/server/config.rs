@@ -1,5 +1,5 @@
-//! The settings of the binary: a TOML file, and flags that override it. Each error names the wrong
-//! field.
+//! The settings of the binary: a TOML file, and flags that override it. Each error names the
+//! invalid field.
 
 use std::path::{Path, PathBuf};
 
@@ -107,7 +107,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// Takes the options that are not set from the file that `flags` name.
+    /// Fills in unset options from the file named in `flags`.
     ///
     /// # Errors
     /// As [`Settings::read`].

@@ -20,7 +20,7 @@ pub const HOLD: Duration = Duration::from_secs(1);
 /// the cluster waits for a store that is down.
 const HOLD_IDS: Duration = Duration::from_secs(35);
 
-/// The maximum number of orders that wait for one store's stream. If it is full, orders are
+/// The maximum number of orders that wait for one store's stream. If the queue is full, orders are
 /// dropped. They are sent again after the region's next report, or after a few seconds.
 pub const ORDERS: usize = 1024;
 

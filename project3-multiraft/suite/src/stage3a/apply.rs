@@ -124,8 +124,8 @@ fn matched(node: &mut Node, member: u64) -> Outcome<Option<u64>> {
 // graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
 /// A new member does not count for an entry that it has not acknowledged.
 ///
-/// A leader that assumes a copy of its log on the new member would commit entries that are not on a
-/// majority.
+/// A leader that assumes the new member has a copy of its log would commit entries that are not on
+/// a majority.
 ///
 /// Hint: the `match` of a new member is 0. And the leader must send it the missing entries.
 fn a_new_member_starts_without_progress(run: &mut World) -> Outcome {
@@ -252,7 +252,7 @@ fn a_removed_leader_no_longer_counts(run: &mut World) -> Outcome {
 }
 
 // graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
-/// An acknowledgement of a removed member does not count, and does not make it a member again.
+/// An acknowledgement from a removed member does not count, and does not make it a member again.
 ///
 /// Such an answer can arrive long after the removal.
 ///
@@ -273,7 +273,7 @@ fn an_acknowledgement_of_a_removed_member_does_not_count(run: &mut World) -> Out
 }
 
 // graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
-/// A vote of a removed member does not count.
+/// A vote from a removed member does not count.
 ///
 /// Hint: count only the votes of voters in the candidate's configuration.
 fn a_vote_of_a_removed_member_does_not_count(run: &mut World) -> Outcome {

@@ -36,7 +36,7 @@ fn tail(node: &mut Node, from: u64) -> Outcome<Vec<Entry>> {
 }
 
 // graded: 3A after 3A.sift, chapter-3a.md#what-a-follower-passes-on
-/// A leader treats a forwarded change like one that it was asked for itself.
+/// A leader treats a forwarded change like one that was proposed to it directly.
 ///
 /// Followers forward proposals to their leader.
 ///

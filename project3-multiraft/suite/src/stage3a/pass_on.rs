@@ -42,8 +42,8 @@ fn a_follower_forwards_a_transfer_request(run: &mut World) -> Outcome {
 }
 
 // graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over
-/// A leader treats a MsgTransferLeader like a request of its own driver, even if the message names
-/// no receiver.
+/// A leader treats a MsgTransferLeader like a request from its own driver, even if the message
+/// names no receiver.
 ///
 /// A node that cannot fulfil the request drops it without an error.
 ///

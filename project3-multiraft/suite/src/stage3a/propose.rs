@@ -49,7 +49,7 @@ fn a_proposed_change_is_a_log_entry(run: &mut World) -> Outcome {
 }
 
 // graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
-/// A group stays able to commit while members are added and removed.
+/// A group can still commit while members are added and removed.
 ///
 /// The test adds a fourth node to a group of three, and then removes an old one.
 ///
@@ -137,7 +137,8 @@ fn a_new_leader_waits_for_its_own_first_entry(run: &mut World) -> Outcome {
 }
 
 // graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
-/// A new leader accepts no change while one of an earlier leader may be in its log and not applied.
+/// A new leader accepts no change while its log may hold an unapplied change from an earlier
+/// leader.
 ///
 /// Hint: whenever a follower becomes leader, set `pending_conf_index` to the end of the log. There
 /// is no need to search the log for a change.

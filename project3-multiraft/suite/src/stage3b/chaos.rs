@@ -128,7 +128,7 @@ fn a_power_cut_at_any_point_of_a_move_loses_nothing(run: &mut Run<'_, Cluster>) 
 }
 
 // graded: 3B after 3B.split_ready, seeds 2, chapter-3b.md#members
-/// With the same seed, a run is the same.
+/// Two runs with the same seed are identical.
 ///
 /// A store may take its time and its random numbers only from its inputs.
 fn the_same_seed_gives_the_same_run(run: &mut Run<'_, Cluster>) -> Outcome {

@@ -81,8 +81,8 @@ fn a_busy_region_does_not_sleep(run: &mut Run<'_, Cluster>) -> Outcome {
         sent += messages(&mut cluster, 300 * MS)?;
         cluster.put(b"a", &[number])?;
     }
-    // Heartbeats and their answers every 50 ms are 240 messages, and the writes add more. A region
-    // that falls asleep in between sends only 200 in all.
+    // Heartbeats and their answers every 50 ms add up to 240 messages, and the writes add more. A
+    // region that falls asleep in between sends only 200 in all.
     if sent < 260 {
         return broke(
             "a region sleeps between regular requests",

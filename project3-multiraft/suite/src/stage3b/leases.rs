@@ -198,7 +198,7 @@ fn a_split_ends_the_lease(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.finish()
 }
 
-/// A new region has a leader right after a split, also with leases.
+/// A new region has a leader right after a split, even with leases.
 ///
 /// After a restart, a peer with leases must not vote or campaign for an election timeout, because
 /// it may have promised this to a leader. A new peer from a split has promised nothing.

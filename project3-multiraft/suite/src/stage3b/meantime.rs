@@ -85,7 +85,7 @@ fn a_late_snapshot_does_not_overlap_a_neighbour(run: &mut Run<'_, Cluster>) -> O
     cluster.put(b"x", b"1")?;
     cluster.add_goal(b"", Goal::Add(4));
     cluster.world.run_until(10 * SECOND, |world| peer(world, 4, REGION).is_some())?;
-    // The leader has built the snapshot and is reading it. From now on, its messages need five
+    // The leader has built the snapshot and is reading it. From now on, its messages take five
     // seconds.
     cluster.world.run_for(500 * MS)?;
     let late = cluster.world.fault(Fault::SlowLink(1, 4, 5 * SECOND), None)?;
@@ -204,8 +204,8 @@ fn destroying_a_peer_waits_for_its_snapshot_installation(run: &mut Run<'_, Clust
 /// The split is applied but not durable yet. The peer still has the old, larger range in the
 /// store's state. If it were destroyed at once, it would delete the data of the new region, too.
 ///
-/// Hint: `doomed` again. What does a destroyed peer leave behind, and from which peer does the
-/// store know that?
+/// Hint: `doomed` again. What does a destroyed peer leave behind, and which peer gives the store
+/// that information?
 fn destroying_a_peer_waits_for_its_split(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = StoreConfig::new(3, 3).setup();
     setup.times.apply = (100 * MS, 120 * MS);

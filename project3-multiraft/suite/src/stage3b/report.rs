@@ -68,8 +68,8 @@ fn a_member_that_needs_a_snapshot_is_pending(run: &mut Run<'_, Cluster>) -> Outc
 ///
 /// The scheduler itself may not notice a store that only this leader cannot reach.
 ///
-/// Hint: `Replica::heard`. If a member was never heard, count from the beginning of this
-/// leadership.
+/// Hint: `Replica::heard`. If the leader has never heard from a member, count from the beginning of
+/// this leadership.
 fn a_member_that_stays_silent_is_down(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     let leader = cluster.settle()?;

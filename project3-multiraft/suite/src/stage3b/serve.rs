@@ -39,7 +39,7 @@ fn a_store_answers_reads(run: &mut Run<'_, Cluster>) -> Outcome {
 // graded: 3B after 3B.propose, seeds 4, chapter-3b.md#serve
 /// A value that was written to a region with one peer can be read.
 ///
-/// This is project 2 with another event loop.
+/// This is project 2 with a different event loop.
 ///
 /// Hint: the entries of a Ready are committed when the log writer reports that they are durable.
 /// `log_written` must find the peer that the Ready belongs to.

@@ -334,7 +334,8 @@ fn a_write_that_was_overtaken_by_a_split_never_happens(run: &mut Run<'_, Cluster
 }
 
 // graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
-/// A write without an epoch never takes effect if it follows a split that came after its proposal.
+/// A write without an epoch never takes effect if it follows a split that was applied after the
+/// write was proposed.
 ///
 /// Such a request comes from a client without a map. It is served by the current region. But if a
 /// split comes before it in the log, it must be refused, too.

@@ -179,7 +179,7 @@ fn a_target_has_no_peer_of_the_region(run: &mut World) -> Outcome {
 }
 
 // graded: 3C after 3C.balance_region, chapter-3c.md#balance
-/// Of a region with five replicas, the peer on the fullest store moves, even if another one leads.
+/// In a region with five replicas, the peer on the fullest store moves, even if another one leads.
 fn of_five_replicas_the_one_on_the_fullest_store_moves(run: &mut World) -> Outcome {
     let settings = Settings { max_replicas: 5, ..regions(1) };
     let stores = [(1, 40), (2, 50), (3, 60), (4, 70), (5, 280), (6, 10), (7, 50)];
@@ -245,9 +245,9 @@ fn only_regions_with_all_their_replicas_move(run: &mut World) -> Outcome {
 }
 
 // graded: 3C after 3C.balance_region, chapter-3c.md#balance
-/// If no region can leave the fullest store, balance tries the next store.
+/// If no region can leave the fullest store, balancing tries the next store.
 ///
-/// Otherwise one such store would stop all balance.
+/// Otherwise one such store would stop all balancing.
 ///
 /// Hint: `continue`, not `return`.
 fn if_the_fullest_store_is_stuck_the_next_is_tried(run: &mut World) -> Outcome {
@@ -328,7 +328,7 @@ fn a_move_must_be_worth_it(run: &mut World) -> Outcome {
 }
 
 // graded: 3C after 3C.balance_region, chapter-3c.md#balance
-/// Running moves count as done when balance compares the stores.
+/// Running moves count as done when balancing compares the stores.
 ///
 /// Otherwise each tick would find the same store the emptiest, and would overfill it before the
 /// first peer arrives.
@@ -355,7 +355,7 @@ fn moves_under_way_count(run: &mut World) -> Outcome {
 }
 
 // graded: 3C after 3C.balance_region, chapter-3c.md#balance
-/// With the policy `count`, balance compares the number of peers, whatever their size.
+/// With the policy `count`, balancing compares the number of peers, whatever their size.
 fn stores_can_be_compared_by_count(run: &mut World) -> Outcome {
     let settings = Settings { max_replicas: 1, by_count: true, ..regions(1) };
     let mut pd = opened(run, settings, &[(1, 500), (2, 0)])?;
@@ -472,7 +472,7 @@ fn leadership_goes_to_a_healthy_voter(run: &mut World) -> Outcome {
 }
 
 // graded: 3C after 3C.balance_leader, chapter-3c.md#balance
-/// If no leader can move away from the store with the most leaders, balance tries the next store.
+/// If no leader can move away from the store with the most leaders, balancing tries the next store.
 fn if_the_first_leader_cannot_move_the_next_is_tried(run: &mut World) -> Outcome {
     let mut pd = opened(run, leaders(4), &[(1, 0), (2, 0), (3, 0)])?;
     for id in 20..30 {
@@ -491,7 +491,7 @@ fn if_the_first_leader_cannot_move_the_next_is_tried(run: &mut World) -> Outcome
 }
 
 // graded: 3C after 3C.balance_leader, chapter-3c.md#balance
-/// Balance moves neither the peers nor the leader of the tail, which holds no data and gets no
+/// Balancing moves neither the peers nor the leader of the tail, which holds no data and gets no
 /// requests.
 fn the_tail_stays_where_it_is(run: &mut World) -> Outcome {
     let settings = Settings { leader_schedule_limit: 4, ..regions(4) };

@@ -101,7 +101,7 @@ fn evens_out(run: &mut World, many: u64, filled: u64, stores: u64, calm: u32) ->
 }
 
 // graded: 3C after 3C.balance_leader, seeds 3, chapter-3c.md#the-whole-cluster
-/// Balance spreads peers and leaders evenly with few moves, and then stops.
+/// Balancing spreads peers and leaders evenly with few moves, and then stops.
 ///
 /// The test has 300 regions, which are all on 8 of 20 stores at first.
 fn an_uneven_cluster_becomes_balanced_and_stable(run: &mut World) -> Outcome {
@@ -109,7 +109,7 @@ fn an_uneven_cluster_becomes_balanced_and_stable(run: &mut World) -> Outcome {
 }
 
 // graded: 3C after 3C.balance_leader, chapter-3c.md#the-whole-cluster
-/// Balance also works with 10,000 regions on 90 of 100 stores.
+/// Balancing also works with 10,000 regions on 90 of 100 stores.
 fn a_large_cluster_becomes_balanced_and_stable(run: &mut World) -> Outcome {
     evens_out(run, 10_000, 90, 100, 15)
 }
@@ -126,7 +126,7 @@ fn a_new_store_is_filled(run: &mut World) -> Outcome {
 
 // graded: 3C after 3C.balance_leader, seeds 3, chapter-3c.md#the-whole-cluster
 /// After the loss of a store, every region has all its replicas on the other stores, and the
-/// cluster is even.
+/// cluster is balanced.
 ///
 /// One of six stores dies, and counts as lost after `max_store_down_time`.
 fn all_replicas_of_a_lost_store_are_replaced(run: &mut World) -> Outcome {
@@ -155,7 +155,7 @@ fn all_replicas_of_a_lost_store_are_replaced(run: &mut World) -> Outcome {
 
 // graded: 3C after 3C.balance_leader, seeds 4, chapter-3c.md#the-whole-cluster
 /// A scheduler that crashes again and again leaves no learners behind, and the cluster becomes
-/// even.
+/// balanced.
 ///
 /// A crash loses the operators, but not the ids. The scheduler must not use an id twice, and must
 /// not base an order on an old map.
@@ -189,7 +189,7 @@ fn a_restarted_scheduler_finishes_its_moves(run: &mut World) -> Outcome {
 }
 
 // graded: 3C after 3C.balance_leader, chapter-3c.md#the-whole-cluster
-/// A store on which new peers never catch up does not stop the balance of the other stores.
+/// A store on which new peers never catch up does not stop balancing among the other stores.
 ///
 /// For example, the store's disk is full. It gets at most `max_pending_peers` new peers, and the
 /// moves there time out. No region is left without a majority.

@@ -26,7 +26,7 @@ fn alloc(pd: &mut Pd) -> Outcome<u64> {
 // graded: 3C after 3C.ids, chapter-3c.md#ids-and-timestamps
 /// Every id is larger than 0 and different from all earlier ids.
 ///
-/// If two regions had the same id, the scheduler would take them for one.
+/// If two regions had the same id, the scheduler would treat them as one.
 ///
 /// Hint: 0 means "none".
 fn an_id_is_given_out_once(run: &mut World) -> Outcome {
@@ -170,7 +170,7 @@ fn timestamps_grow_across_restarts_and_clock_steps(run: &mut World) -> Outcome {
             }
             3 => pd.now.wall += 2_500,
             4 => {
-                // Far enough to overtake the earlier steps back.
+                // Far enough to make up for the earlier backward steps.
                 pd.now.wall += 3 * 3_600_000;
                 when = "with the clock set forward by three hours";
             }
@@ -186,8 +186,8 @@ fn timestamps_grow_across_restarts_and_clock_steps(run: &mut World) -> Outcome {
 // graded: 3C after 3C.tso, chapter-3c.md#ids-and-timestamps
 /// The answer to a request for `count` timestamps is the largest of them, and all of them are new.
 ///
-/// A count of 0, or of more than a millisecond has, ends the stream with an error. Otherwise the
-/// client would wait forever.
+/// A count of 0, or of more timestamps than fit into a millisecond, ends the stream with an error.
+/// Otherwise the client would wait forever.
 fn a_batch_of_timestamps_is_counted_from_its_end(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     let first = timestamp(&mut pd, 1)?;

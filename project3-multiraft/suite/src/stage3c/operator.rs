@@ -38,7 +38,7 @@ fn eight() -> Shape {
 /// A step that adds a peer is done only when the region has this peer and the peer has caught up.
 ///
 /// The other steps are done when the region shows their result. A group with an empty peer
-/// tolerates one failure less.
+/// tolerates one fewer failure.
 ///
 /// Hint: compare the peer's id, too. An earlier peer on the same store is a different one.
 fn a_step_is_done_when_the_region_shows_it(run: &mut World) -> Outcome {
@@ -307,8 +307,8 @@ fn status(pd: &mut Pd) -> Outcome<OperatorStatus> {
 /// removes the old peer.
 ///
 /// The new peer is first a learner, and becomes a voter when it has caught up. The first order
-/// comes at once. Each further one comes with the heartbeat that shows the step before. At the end,
-/// GetOperator returns SUCCESS.
+/// comes at once. Each further one comes with the heartbeat that shows that the previous step is
+/// done. At the end, GetOperator returns SUCCESS.
 fn a_plan_is_carried_out_step_by_step(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;
     expect_taken(&mut pd, vec![Change::Move(1, 4)])?;

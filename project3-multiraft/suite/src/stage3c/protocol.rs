@@ -76,7 +76,7 @@ pub enum Step {
     Remove(u64),
 }
 
-/// A change that a person asks for.
+/// A change that an administrator asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
     /// Moves a peer from one store to another.
@@ -106,9 +106,9 @@ pub enum Input {
     Calls(Vec<(String, ByteBuf)>, Now),
     /// Time has passed.
     Tick(Now),
-    /// A person asks for changes to a region.
+    /// An administrator asks for changes to a region.
     Admin(u64, Vec<Change>, Now),
-    /// A person asks to empty a store.
+    /// An administrator asks to empty a store.
     RemoveStore(u64, Now),
     /// Check one step against a region, which is given as an encoded `RegionHeartbeatRequest`.
     Look(Step, ByteBuf),

@@ -232,7 +232,7 @@ fn a_learner_that_was_left_over_is_not_forgotten(run: &mut World) -> Outcome {
 /// The replica checker does not disturb a balance move, however long its snapshot takes.
 ///
 /// During a move, the region has an extra learner, and then an extra voter. The checker must not
-/// remove them. Otherwise balance and the checker would undo each other's work forever.
+/// remove them. Otherwise balancing and the checker would undo each other's work forever.
 ///
 /// Hint: which operator is running?
 fn the_replica_checker_leaves_a_balance_move_alone(run: &mut World) -> Outcome {

@@ -66,8 +66,8 @@ fn a_cluster_is_bootstrapped_once(run: &mut World) -> Outcome {
 // graded: 3C after 3C.announce, chapter-3c.md#stores
 /// A store is known, with state `Up`, after it has announced itself.
 ///
-/// The scheduler keeps all its data. An announcement with id 0 is refused, and so is a heartbeat of
-/// an unknown store.
+/// The scheduler keeps all fields of the announcement. An announcement with id 0 is refused, and so
+/// is a heartbeat of an unknown store.
 fn a_store_is_known_when_it_has_announced_itself(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     pd.open_cluster(1)?;

@@ -1,8 +1,8 @@
 //! The test environment of stage 3C: a scheduler, its disk and its clocks.
 //!
 //! [`Pd`] sends `pdpb` requests and collects the resulting orders. It also acts as the scheduler's
-//! disk. After a crash, all synced writes are there, and a random number of the first writes after
-//! them. A test gets an answer only after the writes that the answer waits for are on disk.
+//! disk. After a crash, the disk has all synced writes and a random prefix of the later ones. A
+//! test gets an answer only after the writes that the answer waits for are on disk.
 
 use std::collections::BTreeMap;
 
@@ -158,8 +158,8 @@ impl<'w, 'a> Pd<'w, 'a> {
         &mut self.run.rng
     }
 
-    /// Kills the scheduler and starts it again. Uptime restarts at 0. Of the writes that were not
-    /// synced, a random number of the first ones is on disk.
+    /// Kills the scheduler and starts it again. Uptime restarts at 0. A random prefix of the
+    /// unsynced writes survives on disk.
     ///
     /// # Errors
     /// As [`Pd::start`].
@@ -173,7 +173,8 @@ impl<'w, 'a> Pd<'w, 'a> {
         self.open()
     }
 
-    /// Returns a copy of the disk, like one that a person makes while the scheduler is stopped.
+    /// Returns a copy of the disk, like one that an administrator makes while the scheduler is
+    /// stopped.
     pub fn copy(&self) -> BTreeMap<Vec<u8>, Vec<u8>> {
         let mut copy = self.disk.clone();
         for (key, value) in self.unsynced.iter().cloned() {
@@ -456,7 +457,8 @@ impl<'w, 'a> Pd<'w, 'a> {
         self.say(Input::Tick(self.now)).map(drop)
     }
 
-    /// Asks for changes to a region, as a person does. Returns the reason if they are refused.
+    /// Asks for changes to a region, as an administrator does. Returns the reason if they are
+    /// refused.
     ///
     /// # Errors
     /// As [`Pd::start`].
@@ -467,7 +469,7 @@ impl<'w, 'a> Pd<'w, 'a> {
         }
     }
 
-    /// Asks to empty a store, as a person does.
+    /// Asks to empty a store, as an administrator does.
     ///
     /// # Errors
     /// As [`Pd::start`], or the request was refused.

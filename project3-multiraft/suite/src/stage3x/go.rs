@@ -1,4 +1,4 @@
-//! Changes that take the leader's own vote.
+//! Changes that take away the leader's own vote.
 
 use raft_suite::members::{add, add_learner, at_once_until_told, leave, remove};
 use raft_suite::protocol::RaftNode;

@@ -34,9 +34,10 @@ fn several_changes_share_one_entry(run: &mut World) -> Outcome {
 }
 
 // graded: 3X after 3X.propose, chapter-3a.md#joint-consensus
-/// A group stays able to commit while it changes from {n1 n2 n3} to {n1 n4 n5}.
+/// A group can still commit while it changes from {n1 n2 n3} to {n1 n4 n5}.
 ///
-/// In the joint configuration, two nodes of each half are enough. After it, the new half alone is.
+/// In the joint configuration, two nodes of each half are enough. Afterwards, only the new half
+/// counts.
 ///
 /// Hint: this test covers everything at once. The smaller tests show which part is wrong.
 fn a_group_moves_in_one_change(run: &mut World) -> Outcome {

@@ -18,8 +18,8 @@
 //!
 //! `raw-a` to `raw-f` use the raw calls. `txn-a` to `txn-f` use one transaction per operation. In
 //! `raw-f`, another client may write between the read and the write, as in YCSB. In a transaction,
-//! also in the bank workload, this is a conflict, and the operation starts again. Conflicts are
-//! counted, and the time of an operation includes all its attempts.
+//! including those of the bank workload, such a write is a conflict, and the operation starts
+//! again. Conflicts are counted, and the time of an operation includes all its attempts.
 //!
 //! - [`records`]: keys, values, and the choice of the next record.
 //! - [`mod@run`]: the clients and their statistics.

@@ -54,7 +54,7 @@ impl Session {
         Ok(())
     }
 
-    /// Returns the scheduler's life time. A guess could delete versions that must stay.
+    /// Returns the scheduler's GC life time setting. A guess could delete versions that must stay.
     async fn life_time(&self) -> Option<Duration> {
         let page = http::ask("GET", &self.status, PATH, None).await.ok()?;
         let page: Value = serde_json::from_str(&page).ok()?;

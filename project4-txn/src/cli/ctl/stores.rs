@@ -1,7 +1,7 @@
 //! The commands that observe and remove stores: `store`, `health`, `remove-store`, `keep-store`.
 //!
-//! PD's state of a store is a decision, and PD notices a dead store or leader late. So these
-//! commands call the stores themselves, as a client would.
+//! A store's state in PD does not reflect its health, and PD is slow to notice a dead store or
+//! leader. So these commands call the stores themselves, as a client would.
 
 use std::time::Duration;
 
@@ -107,7 +107,8 @@ impl Session {
     }
 
     async fn change_store(&self, store: u64, route: &str) -> Result<(), AnyError> {
-        // With only --pd given, the default of --status may be another cluster with the same ids.
+        // With only --pd given, the default of --status may point to another cluster with the same
+        // ids.
         let page = http::ask("GET", &self.status, "/status", None).await?;
         let page: serde_json::Value = serde_json::from_str(&page).unwrap_or_default();
         if page["cluster_id"].as_u64() != Some(self.client.pd().line().cluster()) {

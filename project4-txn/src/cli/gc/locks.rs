@@ -42,7 +42,7 @@ impl Search {
             let ask = ScanLockRequest { start_key, max_version, limit: PAGE, ..Default::default() };
             let (page, region) = client.ask_region(&key::encode(&from), ask).await?;
             if let Some(error) = page.error {
-                // A lock is being written. It does not block a scan below its transaction.
+                // A lock is being written. It does not block a scan below its start timestamp.
                 let lock = error.locked.as_ref().filter(|_| max_version > 0);
                 search.stay_below(lock.ok_or_else(|| refused(&from, &error))?);
                 continue;
@@ -84,7 +84,7 @@ async fn resolve(client: &Client, locks: &[LockInfo], now: TimeStamp) -> Result<
     let ask = CheckTxnStatusRequest {
         primary_key: primary.to_vec().into(),
         lock_ts: start_version,
-        // While these locks live, the primary may still arrive. Nothing expires at the time 0.
+        // Until these locks expire, the primary may still arrive. Nothing expires at time 0.
         current_ts: if is_expired { now.get() } else { 0 },
         resolving_pessimistic_lock: is_pessimistic,
         verify_is_primary: true,

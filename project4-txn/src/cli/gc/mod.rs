@@ -8,8 +8,9 @@
 //! - `locks`: resolves the old locks of all regions before that.
 //! - [`holds`]: keeps the safe point below the open transactions of this process.
 //!
-//! Ages are differences between timestamps of the oracle, which never go back. If its clock jumps
-//! ahead, open transactions age early. Stores then refuse them; they never return wrong data.
+//! Ages are differences between timestamps of the oracle, which never go back. If the oracle's
+//! clock jumps ahead, open transactions look older than they are. Stores then refuse those
+//! transactions, but never return wrong data.
 
 pub mod holds;
 mod locks;
@@ -37,8 +38,9 @@ pub const PATH: &str = "/gc";
 /// The default time between two rounds.
 const INTERVAL: Duration = Duration::from_secs(600);
 
-/// The default life time. Official clients do not hold their snapshots, and some collect by
-/// themselves with a life time of hours. A day disturbs neither.
+/// The default life time: how long old versions stay readable. Official clients do not hold the
+/// safe point for their snapshots, and some collect garbage themselves with a life time of hours.
+/// One day is long enough for both cases.
 const LIFE_TIME: Duration = Duration::from_secs(86_400);
 
 /// The options of the collector.
@@ -134,7 +136,7 @@ impl Collector {
         }
     }
 
-    /// Returns the settings and the last round's obstacle, for the status page.
+    /// Returns the settings and any problem in the last round, for the status page.
     pub fn status(&self) -> Value {
         json!({
             "interval_ms": millis(self.interval),

@@ -4,9 +4,9 @@
 //! in any region. Without that record, the lock would be rolled back. So the safe point may pass a
 //! commit only after all locks of its transaction are resolved.
 //!
-//! A transaction writes all its locks before it gets its commit timestamp. So if a search at the
-//! time T leaves no lock behind, every safe point up to T is allowed. A search wakes all regions,
-//! but the next one is only needed a life time later, when the safe point reaches T.
+//! A transaction writes all its locks before it gets its commit timestamp. So if a search at time T
+//! leaves no lock behind, every safe point up to T is allowed. A search wakes all regions, but the
+//! next one is only needed a life time later, when the safe point reaches T.
 
 use std::time::Duration;
 

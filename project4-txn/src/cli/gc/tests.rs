@@ -59,7 +59,7 @@ async fn commit_primary(client: &Client, start_version: u64) {
     assert_eq!(client.ask(&encode(b"a"), ask).await.unwrap().error, None);
 }
 
-/// Waits until a key has no lock, and records of these kinds.
+/// Waits until a key has no lock and has records of these kinds.
 async fn until_records(client: &Client, key: &'static str, kinds: &[Op]) {
     for _ in 0..2_400 {
         let ask = MvccGetByKeyRequest { key: key.into(), ..Default::default() };

@@ -9,7 +9,7 @@
 //! - A reader uses a run only if its snapshot contains the changes from before the run was added.
 //!
 //! Changes are counted per *stripe*, a hash of the key, so that memory is bounded. A collision only
-//! leaves a run to the next reader.
+//! means that a later reader has to add the run.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};

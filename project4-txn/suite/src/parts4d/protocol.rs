@@ -71,26 +71,26 @@ pub enum What {
 /// The result of a call.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// The transaction has begun. Has its start timestamp.
+    /// The transaction has begun. Contains its start timestamp.
     Began(u64),
     /// The value of each key, or `None` if it is absent.
     Read(BTreeMap<Key, Option<Vec<u8>>>),
-    /// The transaction has committed. Has its commit timestamp.
+    /// The transaction has committed. Contains its commit timestamp.
     Committed(u64),
-    /// The transaction has not committed, and never will. Has the reason.
+    /// The transaction has not committed, and never will. Contains the reason.
     Aborted(String),
-    /// It is unknown whether the transaction has committed. Has the reason.
+    /// It is unknown whether the transaction has committed. Contains the reason.
     Unknown(String),
-    /// The call has failed. Has the reason.
+    /// The call has failed. Contains the reason.
     Failed(String),
 }
 
 /// An effect that the client reports.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Effect {
-    /// The client asks for a timestamp. Has the number of the request.
+    /// The client asks for a timestamp. Contains the number of the request.
     AskTimestamp(u64),
-    /// The client asks for the region that contains a position. Has the number of the request.
+    /// The client asks for the region that contains a position. Contains the number of the request.
     AskRegion(u64, Vec<u8>),
     /// The client sends a request: its number, the store, the name of the RPC and the encoded
     /// request.

@@ -103,8 +103,9 @@ fn unanswered_prewrites_are_rolled_back_too(run: &mut World) -> Verdict {
 // graded: 4D after 4D.rollback, chapter-4d.md#giving-up
 /// A transaction is aborted if the commit of its primary finds neither a lock nor a commit.
 ///
-/// Other clients took this client for dead and rolled back its transaction. The rollback record
-/// stays, so this result is final. It is also final if an earlier try of the commit got no answer.
+/// Other clients assumed that this client was dead and rolled back its transaction. The rollback
+/// record stays, so this result is final. It is also final if an earlier try of the commit got no
+/// answer.
 fn a_transaction_that_others_have_rolled_back_is_aborted(run: &mut World) -> Verdict {
     for lost in [false, true] {
         let mut client = ClientUnderTest::new(run, SETTINGS)?;

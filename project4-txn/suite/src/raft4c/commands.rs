@@ -1,4 +1,5 @@
-//! Runs random sequences of all commands on three replicas, and compares the answers with maps.
+//! Runs random sequences of all commands on three replicas, and compares the answers with a
+//! map-based model.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -118,7 +119,7 @@ impl Answers for Replicas<'_, '_> {
 }
 
 // graded: 4C after 4C.resolve_lock, chapter-4c.md#on-many-replicas
-/// On three replicas, every command has the answer that simple maps give.
+/// On three replicas, every command returns the same answer as a simple map-based model.
 ///
 /// Some commands are sent twice. A command sees all changes of earlier commands. A refused command
 /// changes nothing.

@@ -1,4 +1,4 @@
-//! Compares all questions to the reader with a map of versions.
+//! Compares all answers of the reader with a map of versions.
 
 use serde_bytes::ByteBuf;
 use sim::failure::Outcome;
@@ -14,7 +14,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
 }
 
 // graded: 4A after 4A.find_record, seeds 4, chapter-4a.md#everything-against-a-map
-/// Every question to a reader has the answer that a plain map of versions gives.
+/// A reader answers every query in the same way as a plain map of versions.
 ///
 /// The content is random. Some keys are prefixes of others, and the timestamps of different
 /// transactions can be equal.

@@ -23,7 +23,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
     )
 }
 
-/// The number of races per run. Each race has another order.
+/// The number of races per run. Each race has a different order.
 const RACES: usize = 12;
 
 // graded: 4B after 4B.prewrite, seeds 4, chapter-4b.md#latches

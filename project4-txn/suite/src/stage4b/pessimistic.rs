@@ -246,7 +246,7 @@ fn a_pessimistic_prewrite_replaces_the_lock(run: &mut World) -> Outcome {
 ///
 /// A client can ask a prewrite to check a key for newer commits although the transaction has locked
 /// the key (`DoConstraintCheck`). The pessimistic lock does not hold a value yet, so the prewrite
-/// must add it. A success without the value would leave half of the transaction.
+/// must add it. A success without the value would leave the transaction half written.
 ///
 /// Hint: only a lock with a value proves that the prewrite has happened.
 fn a_checked_prewrite_replaces_its_own_lock(run: &mut World) -> Outcome {

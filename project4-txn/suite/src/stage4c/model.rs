@@ -197,7 +197,7 @@ impl Model {
 }
 
 // graded: 4C after 4C.resolve_lock, seeds 4, chapter-4c.md#everything-against-maps
-/// Every command has the answer and the effect that simple maps give.
+/// Every command has the same answer and effect as in a simple map-based model.
 ///
 /// The test runs random prewrites, commits, rollbacks, status checks, resolves and reads. It uses
 /// few keys and few transactions, some with equal timestamps. Each message may arrive twice in a

@@ -212,7 +212,7 @@ fn old_locks_are_listed_in_order(run: &mut World) -> Outcome {
             return Err(wrong(what, format!("{right:?}"), format!("{seen:?}")));
         }
     }
-    // KvScanLock is given. This resolve makes the test depend on the stage's own code.
+    // The course provides KvScanLock. This resolve makes the test depend on the stage's own code.
     succeed(&mut store, &resolve(11, 0))?;
     let all = ScanLockRequest { max_version: 11, ..Default::default() };
     match store.call(&all)?.locks.len() {

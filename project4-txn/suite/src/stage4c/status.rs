@@ -93,7 +93,7 @@ fn a_rolled_back_transaction_reports_an_empty_status(run: &mut World) -> Outcome
 }
 
 // graded: 4C after 4C.check_txn_status, chapter-4c.md#status
-/// A status check never rolls back a transaction whose time to live is not over.
+/// A status check never rolls back a transaction whose time to live has not expired.
 ///
 /// Times are compared in milliseconds. A timestamp is the number of milliseconds times 2^18, plus a
 /// counter.

@@ -73,7 +73,7 @@ fn list_appends_without_faults(run: &mut Run<'_, Cluster>) -> Outcome {
 // graded: 4D after 4D.rollback, seeds 2, chapter-4d.md#in-a-world
 /// Transactions keep snapshot isolation while regions split and their members change.
 ///
-/// At the end of a transaction, its keys may be in other regions than at its beginning.
+/// At the end of a transaction, its keys may be in different regions than at its beginning.
 fn list_appends_while_regions_split_and_move(run: &mut Run<'_, Cluster>) -> Outcome {
     let cluster = ClusterConfig { stores: StoreConfig::new(4, 3), ..ClusterConfig::small() };
     scenario(&cluster, restless).chaos(dense(Chaos::NETWORK)).run(run)

@@ -8,7 +8,7 @@ use sim::cluster::setup::{ClientRules, SECOND, Setup};
 /// The kind of a node, with its configuration.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum NodeConfig {
-    /// A store. Has the encoded configuration of project 3.
+    /// A store. Contains the encoded configuration of project 3.
     Store(Vec<u8>),
     /// An entry node, which runs coordinators.
     Entry(CoordinatorConfig),

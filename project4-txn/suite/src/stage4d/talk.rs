@@ -11,7 +11,7 @@ use sim::history::Bytes;
 /// to it as before.
 pub const ORACLE: u64 = 1_001;
 
-/// A request of an entry node to a store.
+/// A request from an entry node to a store.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ToStore {
     /// The number of the request.
@@ -34,10 +34,10 @@ pub struct FromStore {
     pub response: Option<ByteBuf>,
 }
 
-/// A request of an entry node or a store to the timestamp oracle.
+/// A request from an entry node or a store to the timestamp oracle.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum ToOracle {
-    /// Asks for a timestamp. Has the number of the request.
+    /// Asks for a timestamp. Contains the number of the request.
     Timestamp(u64),
     /// Asks for the region that contains a position, and for its leader.
     Region(u64, Vec<u8>),
@@ -45,7 +45,7 @@ pub enum ToOracle {
     SafePoint,
 }
 
-/// An answer of the timestamp oracle.
+/// An answer from the timestamp oracle.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum FromOracle {
     /// The number of the request, and the timestamp.
@@ -59,11 +59,11 @@ pub enum FromOracle {
 /// The outcome of a transaction, as an entry node reports it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TxnReport {
-    /// The transaction has committed. Has the value of each step's key after that step.
+    /// The transaction has committed. Contains the value of each step's key after that step.
     Committed(Vec<Option<Bytes>>),
-    /// The transaction has not committed, and never will. Has the reason.
+    /// The transaction has not committed, and never will. Contains the reason.
     Aborted(String),
-    /// It is unknown whether the transaction has committed. Has the reason.
+    /// It is unknown whether the transaction has committed. Contains the reason.
     Unknown(String),
 }
 

@@ -88,7 +88,7 @@ impl<'w, 'a> Store<'w, 'a> {
         &mut self.run.rng
     }
 
-    /// Replaces the store by an empty one, with another order of concurrent handlers.
+    /// Replaces the store with an empty one that uses a different order of concurrent handlers.
     pub fn anew(&mut self) -> Outcome {
         self.disk = DiskImage::default();
         self.recorder.begins();
