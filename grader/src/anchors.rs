@@ -38,7 +38,7 @@ fn slug(heading: &str) -> String {
     let mut in_target = false;
     let mut before = ' ';
     for c in heading.chars() {
-        // Of a link, only the text becomes part of the anchor.
+        // Only the text of a link becomes part of the anchor.
         match (before, c) {
             (']', '(') => in_target = true,
             (_, ')') if in_target => in_target = false,

@@ -110,7 +110,7 @@ impl Built {
     }
 
     /// The compiler's text for a package that did not build. If the package has no errors of its
-    /// own, they come from its dependencies.
+    /// own, the text shows the errors of its dependencies.
     pub fn errors_for(&self, folder: &Path) -> String {
         let manifest = folder.join("Cargo.toml");
         let own: Vec<_> = self.errors.iter().filter(|e| e.manifest == manifest).collect();
@@ -263,8 +263,8 @@ fn read_messages(stdout: impl Read) -> Built {
                 let brief = message.brief();
                 let text = message.rendered.unwrap_or(message.message);
                 let diagnostic = Diagnostic { manifest: manifest_path, text, brief };
-                // A message without a place is a summary: "aborting due to 3 errors", "2 warnings
-                // emitted".
+                // A message without a source location is a summary: "aborting due to 3 errors", "2
+                // warnings emitted".
                 match message.level.as_str() {
                     "error" if !message.spans.is_empty() => built.errors.push(diagnostic),
                     "error" if !diagnostic.text.contains("aborting due to") => {
@@ -280,8 +280,8 @@ fn read_messages(stdout: impl Read) -> Built {
     built
 }
 
-/// Shows which crates cargo compiles, and returns the last other lines. They explain why cargo
-/// failed before it ran the compiler.
+/// Shows which crates cargo compiles, and returns the last lines of its other output. These explain
+/// why cargo failed before it ran the compiler.
 fn follow(stderr: impl Read, progress: &Progress) -> String {
     const KEPT: usize = 60;
     let mut told = Vec::new();

@@ -208,7 +208,7 @@ impl Course {
             return Ok(exact);
         }
         let near: Vec<_> = all().filter(|(_, t)| former_names::matches(&t.name, name)).collect();
-        // The new name of another test must not make a working command ambiguous.
+        // Renaming another test must not make a working command ambiguous.
         let mut original =
             near.iter().filter(|(_, t)| former_names::original(&t.name).contains(name));
         if let (Some(only), None) = (original.next(), original.next()) {

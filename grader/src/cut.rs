@@ -8,9 +8,9 @@
 //! - **whole items** (functions, imports, constants, struct fields): the starter has nothing in
 //!   their place.
 //!
-//! The file is parsed by `syn`, whose spans contain the lines. Any other block, such as half a
-//! body, is refused with its line. The cut itself works on lines, so all code outside of blocks
-//! reaches the starter byte for byte.
+//! The file is parsed by `syn`, whose spans give the line numbers. Any other kind of block, such as
+//! half a body, is reported as an error with its line number. The cut itself works on lines, so all
+//! code outside of blocks reaches the starter byte for byte.
 
 use proc_macro2::{LineColumn, Span};
 use syn::{FnArg, ImplItem, Item, Pat, ReturnType, Signature, TraitItem, Type};

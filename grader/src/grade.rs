@@ -38,7 +38,7 @@ pub struct Options {
     pub stages: Vec<String>,
     /// Run only tests whose name contains this text.
     pub test: Option<String>,
-    /// Run only tests whose last needed hole is this one.
+    /// Run only tests for which this is the last hole that they need.
     pub hole: Option<String>,
     /// A seed that replaces the public ones.
     pub seed: Option<u64>,

@@ -322,8 +322,8 @@ fn leave_out_ungraded_projects<'a>(
     Ok(())
 }
 
-/// Removes pages that are not in the starter from the book's summary, and then parts without a
-/// page.
+/// Removes pages that are not in the starter from the book's summary, and then any part that has no
+/// pages left.
 fn trim_summary(files: &mut Files) -> Result<()> {
     if !files.contains_key(SUMMARY) {
         return Ok(());

@@ -1,7 +1,7 @@
 //! `cargo grade hint HOLE`: shows one more hint each time, from a question to an outline.
 //!
 //! The first hint is a question, which is often enough. The number of hints shown is kept in
-//! `target/grade/hints.json`. If that file is lost, the hints start again.
+//! `target/grade/hints.json`. If that file is lost, the hints start over.
 
 use std::collections::BTreeMap;
 use std::fs;

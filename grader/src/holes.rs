@@ -100,7 +100,7 @@ impl Holes {
         self.unwritten.iter().flat_map(|(id, spots)| spots.iter().map(move |s| (id.as_str(), s)))
     }
 
-    /// Returns the next unwritten hole in course order. A warm-up only counts once the student has
+    /// Returns the next unwritten hole in course order. A warm-up counts only after the student has
     /// started it.
     pub fn next<'a>(&self, course: &'a Course) -> Option<(&'a Stage, &'a Hole)> {
         let open = |hole: &Hole| self.state(&hole.id) == State::Unwritten;

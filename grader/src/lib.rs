@@ -10,9 +10,9 @@
 //! - **Run the tests and report the results.** [`cargo_build`] builds the programs. [`process`]
 //!   runs one of them under [`limits`], and [`verdict`] interprets its output. [`run`] runs many at
 //!   once, [`grade`] combines them into stages, and [`report`] prints the table, the explanation
-//!   and the JSON file. [`hint`], [`replay`], [`list`] and [`watch`] are commands of the same loop.
-//!   [`results`] stores the results, [`view`] and [`viewer`] show a run as a page, and [`debugger`]
-//!   prepares a run for a debugger.
+//!   and the JSON file. [`hint`], [`replay`], [`list`] and [`watch`] are the other everyday
+//!   commands. [`results`] stores the results, [`view`] and [`viewer`] show a run as a page, and
+//!   [`debugger`] prepares a run for a debugger.
 //! - **Help between two runs.** [`solution`], [`reset`] and [`tidy`] work on one hole or crate.
 //!   [`bughunt`] plants a bug in working code, and [`upgrade`] installs a newer release. [`base`]
 //!   stores the original files for these commands.

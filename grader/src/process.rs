@@ -26,7 +26,7 @@ pub struct Finished {
     pub stdout: String,
     /// The text that it wrote to standard error.
     pub stderr: String,
-    /// The time that it ran.
+    /// The running time.
     pub took: Duration,
 }
 

@@ -23,7 +23,8 @@ pub struct Job {
     pub test: String,
     /// Its seeds.
     pub seeds: Vec<u64>,
-    /// Leave out details for readers: the second run of a failed seed, and the shortest schedule.
+    /// Skip the details that only human readers need: the second run of a failed seed, and the
+    /// shortest schedule.
     pub brief: bool,
     /// The file for the trace of the last seed.
     pub trace: Option<PathBuf>,

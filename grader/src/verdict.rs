@@ -129,7 +129,7 @@ const STORM: u64 = 1000;
 
 impl Outcome {
     /// Returns true if the test used more than 1000 inputs. Its failure then shows which rule
-    /// broke, but hardly where.
+    /// broke, but says little about where.
     pub fn came_in_a_storm(&self) -> bool {
         self.inputs > STORM
     }

@@ -148,8 +148,8 @@ pub fn record(
     trace_of(&runner(course, options)?, job, about, &workspace.scratch().join("view"))
 }
 
-/// Runs a job and reads the trace that it writes into `folder`. The pair contains the test's rule
-/// and the command that shows the run.
+/// Runs a job and reads the trace that it writes into `folder`. The tuple argument contains the
+/// test's rule and the command that shows the run.
 ///
 /// # Errors
 /// The test wrote no trace.

@@ -134,9 +134,9 @@ fn next(events: &Receiver<Event>) -> Event {
     }
 }
 
-/// Returns the selected stages from the first one that depends on a changed package. Returns none
-/// if no file of the course changed. A change outside the students' sources, such as in a suite,
-/// affects all stages.
+/// Returns the selected stages, starting with the first one that depends on a changed package.
+/// Returns none if no file of the course changed. A change outside the students' sources, such as
+/// in a suite, affects all stages.
 fn affected(
     workspace: &Workspace,
     course: &Course,
@@ -224,7 +224,7 @@ fn failure(
     context.test(&graded.report, stage, open[number % open.len()])
 }
 
-/// Returns a hint for the hole that the first open test needs.
+/// Returns a hint for the hole needed by the first test that does not pass.
 fn hint_for(
     workspace: &Workspace,
     course: &Course,

@@ -63,9 +63,9 @@ struct Class<'a> {
 enum Due {
     /// This number of points.
     Points(f64),
-    /// As many as this submission.
+    /// The same points as the named submission.
     Like(&'static str),
-    /// As many as this submission would get if each wrong test hung.
+    /// The points that the named submission would get if each failing test hung.
     Hanging(&'static str),
     /// The points that this program finds by grading the submission.
     Graded,
@@ -324,14 +324,15 @@ fn inject(text: &str, code: &str) -> String {
     format!("{}\n{code}\n{}", &text[..at], &text[at..])
 }
 
-/// Computes the points as `docs/src/scoring.md` describes, for stages with one share. Each stage is
-/// rounded to a hundredth.
+/// Computes the points as `docs/src/scoring.md` describes, for stages whose results are the same on
+/// the reference's earlier projects and on the student's own. Each stage is rounded to a hundredth.
 fn due(report: &Report) -> f64 {
     let round = |points: f64| (points * 100.0).round() / 100.0;
     round(report.stages.iter().map(|stage| round(stage.points())).sum())
 }
 
-/// Computes the points if each wrong test hung. After the fourth one in a stage, no test counts.
+/// Computes the points as if each failing test hung. After the fourth one in a stage, no test
+/// counts.
 fn due_if_it_hangs(report: &Report) -> f64 {
     let round = |points: f64| (points * 100.0).round() / 100.0;
     let points = |stage: &StageReport| {

@@ -2,7 +2,7 @@
 //!
 //! Exit codes:
 //!
-//! - 0: every submission has a record, and none must be reviewed.
+//! - 0: every submission has a record, and none needs review.
 //! - 1: a person must review at least one submission.
 //! - 2: the class could not be graded.
 

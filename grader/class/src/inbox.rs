@@ -10,14 +10,14 @@ use anyhow::{Context, Result, bail};
 /// The submission of one student.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Submission {
-    /// The name of the folder, or of the archive without its ending. Reports identify a student
+    /// The name of the folder, or of the archive without its extension. Reports identify a student
     /// only by this name.
     pub id: String,
     /// The path of the folder or archive.
     pub path: PathBuf,
 }
 
-/// The file name endings of archives.
+/// The file name extensions of archives.
 const ARCHIVES: &[&str] = &[".zip", ".tar.gz", ".tgz", ".tar"];
 
 /// Returns the submissions, sorted by name, and a list of all ignored entries.

@@ -19,8 +19,8 @@
 //!   outside, and contains none of this code.
 //! - No submission can stop the grading of the class. A broken archive, a crate that does not
 //!   compile and a process that does not end are results, and the next submission is graded.
-//! - A record depends only on the submission and on the conditions in it. It contains no times and
-//!   no paths.
+//! - A record depends only on the submission and on the grading conditions that the record lists.
+//!   It contains no times and no paths.
 //! - If a time limit affected a result, the submission is marked for review by a person.
 
 #![cfg(unix)]

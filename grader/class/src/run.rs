@@ -55,7 +55,7 @@ pub struct Plan {
     pub secret: Option<PathBuf>,
     /// Grade only this submission, even if it has a record.
     pub only: Option<String>,
-    /// The part of the class to grade. The first number of (1, 3) counts from 1.
+    /// The part of the class to grade: (1, 3) is the first of three shards.
     pub shard: (usize, usize),
     /// Ignore earlier results.
     pub fresh: bool,

@@ -378,8 +378,8 @@ impl Grading<'_> {
     }
 }
 
-/// Makes the outcomes independent of the machine. The runner gives up after some tests that hang,
-/// and the number of other tests that ran by then varies. So all tests after the last of those
+/// Makes the outcomes independent of the machine. The runner gives up after a few tests hang, and
+/// the number of other tests that ran by then varies. So all tests after the last of those few
 /// count as not run.
 fn give_up_in_order(outcomes: &mut [Outcome]) {
     if !outcomes.iter().any(|outcome| outcome.status == Status::NotRun) {

@@ -71,8 +71,8 @@ impl Taken<'_> {
         Ok(())
     }
 
-    /// Returns the path before the course and the path of an entry in the course. Returns `None` if
-    /// the entry is not relevant.
+    /// Splits an entry's path into a prefix and the path within the course. Returns `None` if the
+    /// entry is not relevant.
     fn place(&self, name: &str) -> Result<Option<(String, String)>, String> {
         let name = name.replace('\\', "/");
         let leaves = name.starts_with('/') || name.split('/').any(|part| part == "..");
@@ -133,7 +133,7 @@ fn link(name: &str) -> String {
     format!("{name} is a link or another special file; submit ordinary files")
 }
 
-/// The depth to which the course is searched for, as in `alice/starter/project1-...`.
+/// The maximum folder depth at which to look for the course, as in `alice/starter/project1-...`.
 const DEPTH: usize = 3;
 
 fn walk(folder: &Path, at: &str, depth: usize, taken: &mut Taken<'_>) -> Result<(), String> {

@@ -179,8 +179,7 @@ impl Workshop {
             }
             let kept = ours.iter().filter(|(path, _)| given.contains(&path.as_str()));
             own.extend(kept.map(|(path, content)| (path.clone(), content.clone())));
-            // Add the starter's `hole.rs`, because a file of the starter that comes back may call
-            // it.
+            // Add the starter's `hole.rs`, because a file restored from the starter may call it.
             let hole = format!("{source}hole.rs");
             if let Some(content) = ours.get(&hole) {
                 own.entry(hole).or_insert_with(|| content.clone());
@@ -359,7 +358,7 @@ impl Workshop {
     }
 }
 
-/// Returns for each student package the student packages that it depends on, in course order.
+/// For each student package, returns the student packages that it depends on, in course order.
 fn below(
     course: &Course,
     folders: &BTreeMap<String, String>,

@@ -17,8 +17,8 @@
 //!   call reaches the right method.
 //!
 //! [`browser`] opens our pages. [`binary`], [`group`] and [`cluster`] start the real servers as
-//! processes, for tests and benches. [`refusal`] starts a server that must refuse to serve, and
-//! returns its error. [`picture`] draws a cluster's history.
+//! processes, for tests and benches. [`refusal`] starts a server that is expected to refuse to
+//! serve, and returns its error. [`picture`] draws a cluster's history.
 //!
 //! The official types come from the crate `official`, in a subfolder. They use older versions of
 //! the same libraries (prost 0.12 and tonic 0.10 instead of 0.14), and thus an independent encoder.

@@ -171,9 +171,9 @@ async fn a_command_that_waits_is_overtaken() {
 }
 
 /// A bad command gets an answer of its own, and so do the good commands beside and behind it. The
-/// bad ones here are an empty command, one that the server does not support, and one with an
-/// unknown column family. The fourth has an answer that is too large. A normal call would end with
-/// a gRPC status there.
+/// first three bad commands are an empty command, one that the server does not support, and one
+/// with an unknown column family. The fourth has an answer that is too large. A normal call would
+/// end with a gRPC status there.
 #[tokio::test]
 async fn a_bad_command_does_not_affect_others() {
     let server = Server::playground(None);

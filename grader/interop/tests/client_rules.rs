@@ -1,5 +1,5 @@
-//! Tests TiKV's answers that only some clients rely on. The official Rust client would not notice a
-//! difference.
+//! Tests the details of TiKV's answers that only some clients rely on. The official Rust client
+//! would not notice a difference.
 
 use proto::kvrpcpb::{
     CommitRequest, Context, GetRequest, KeyRange, RawChecksumRequest, RawGetKeyTtlRequest,

@@ -19,7 +19,8 @@ use tokio::time::{sleep, timeout};
 
 use crate::tasks::{Crew, Recorder, connect};
 
-/// The failpoints. The number says how often the store passes each of them before it dies there.
+/// The failpoints. The number says how many times the store passes each of them before it dies
+/// there.
 const POINTS: [(&str, u32); 8] = [
     ("raft_before_save", 20),
     ("raft_after_save", 20),
@@ -85,7 +86,7 @@ async fn load(
     }
 }
 
-/// Waits until the loaders have started `more` further keys.
+/// Waits until the loaders have started to write another `more` keys.
 async fn loaded(next: &AtomicU64, more: u64) {
     let until = next.load(Ordering::Relaxed) + more;
     let waiting = async {
@@ -110,8 +111,8 @@ async fn whole(cluster: &Cluster) {
     timeout(TIMEOUT, waiting).await.expect("each region gets three peers");
 }
 
-/// Waits until the store has died, or the loaders have started `more` further keys. Returns whether
-/// the store has died.
+/// Waits until the store has died, or the loaders have started to write another `more` keys.
+/// Returns whether the store has died.
 async fn dies(cluster: &mut Cluster, store: usize, next: &AtomicU64, more: u64) -> bool {
     let until = next.load(Ordering::Relaxed) + more;
     let began = Instant::now();

@@ -92,8 +92,8 @@ async fn an_unknown_column_family_is_named_in_the_answer() {
     lives_on(&server).await;
 }
 
-/// The official client reports at once which limit was exceeded. It must not take the error for a
-/// broken connection and try again.
+/// The official client reports at once which limit was exceeded. It must not mistake the error for
+/// a broken connection and try again.
 #[tokio::test]
 async fn over_large_keys_and_values_are_refused_with_the_limit() {
     let server = Server::in_memory();

@@ -241,7 +241,7 @@ impl Liar<'_> {
         made
     }
 
-    /// Returns an encoded message, in half of the cases with damage.
+    /// Returns an encoded message, which is damaged half of the time.
     fn payload(&mut self, of: &MessageDescriptor) -> Vec<u8> {
         let mut bytes = self.message(of, 0).encode_to_vec();
         match self.noise.draw(6) {
@@ -373,11 +373,11 @@ async fn hostile_clients_do_not_harm_others() {
     report("hostile clients", &thrown, &server);
 }
 
-/// Writes once in two phases and once in one phase.
+/// Writes once with a two-phase commit and once with a one-phase commit.
 ///
-/// A hostile client may have convinced the stores that it is slightly later than it is. Then a
-/// commit with a timestamp from the store becomes visible only when that time has come. Until then,
-/// other writers get a conflict and must try again.
+/// A hostile client may have moved the stores' idea of the current time slightly into the future.
+/// Then a commit with a timestamp from the store becomes visible only when that time has come.
+/// Until then, other writers get a conflict and must try again.
 async fn write(client: &TransactionClient, value: &str) {
     for one_phase in [false, true] {
         let began = Instant::now();

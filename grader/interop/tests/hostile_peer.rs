@@ -272,8 +272,8 @@ fn no_message_from_a_member_makes_a_store_panic() {
         let mut trio = Trio::new(life);
         trio.go_on(0);
         let (end, mut step) = (cases + LIFE, 0);
-        // The hostile messages can drive a group's terms to the maximum, and then it may stay
-        // silent. So the number of steps is limited, and a new group replaces it.
+        // The hostile messages can drive a group's terms to the maximum, and then the group may
+        // stay silent. So the number of steps is limited, and a new group replaces it.
         while cases < end && step < 10 * LIFE {
             step += 1;
             match trio.packets.pop_front() {

@@ -3,8 +3,8 @@
 //!
 //! Here a message can also create or destroy a peer, wake a region, or claim a range. The test also
 //! changes the scheduler's orders. The code that runs the stores is similar to that of
-//! `hostile_peer`. They do not share it, because the stores of the two projects are different types
-//! with different effects.
+//! `hostile_peer`. The two tests do not share this code, because the stores of the two projects are
+//! different types with different effects.
 //!
 //! ```text
 //! HOSTILE_CASES=1000000 cargo test -p interop --test main -- hostile_store --nocapture

@@ -34,7 +34,7 @@ impl Model {
         self.entries.last_key_value().map_or(self.compacted, |(&index, _)| index)
     }
 
-    /// Returns a random change, after making it here.
+    /// Makes a random change to this model and returns the change.
     fn change(&mut self, region: u64, noise: &mut Noise) -> LogOp {
         let last = self.last();
         match noise.draw(20) {

@@ -1,6 +1,6 @@
 //! Tests `max_ts` when leaders change: what a store must wait for when it becomes the leader, which
-//! locks it must forget, and which timestamps it must refuse. The suites of stage 4B test what it
-//! must remember.
+//! locks it must forget, and which timestamps it must refuse. The suites of stage 4B test what the
+//! store must remember.
 
 use std::future::Future;
 use std::pin::Pin;

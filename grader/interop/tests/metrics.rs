@@ -56,7 +56,8 @@ async fn put_many(client: &RawClient, pd: &[String], from: u32) {
     timeout(TIMEOUT, writers.join_all()).await.expect("two of three stores serve");
 }
 
-/// Waits until `missing` returns nothing. After the time limit, panics with the rest.
+/// Waits until `missing` returns nothing. After the time limit, panics and lists the metrics that
+/// are still missing.
 async fn until(mut missing: impl FnMut() -> Vec<String>) {
     let mut last = Vec::new();
     let waiting = async {

@@ -134,7 +134,7 @@ impl Drop for Watcher {
     }
 }
 
-/// Waits until the scheduler's status fulfils a condition, and returns how long that took.
+/// Waits until the scheduler's status meets a condition, and returns how long that took.
 async fn until(
     cluster: &Cluster,
     what: &str,
@@ -171,7 +171,7 @@ fn is_even(status: &Status, on: &[String]) -> bool {
 }
 
 fn loaded(n: usize) -> String {
-    // The order is mixed, so that all regions grow.
+    // The order is shuffled, so that all regions grow.
     format!("load/{:08}", n * 61_803 % 100_000_007)
 }
 

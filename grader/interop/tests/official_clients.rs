@@ -49,7 +49,7 @@ fn source(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("clients").join(name)
 }
 
-/// Runs a command to its end. The error has the end of its output.
+/// Runs a command to completion. The error contains the end of its output.
 fn finish(command: &mut Command) -> Result<(), String> {
     let name = command.get_program().to_string_lossy().into_owned();
     let output = command.stdin(Stdio::null()).output();
@@ -152,7 +152,7 @@ fn prepare() -> Vec<(&'static str, Command)> {
     commands
 }
 
-/// A program that runs.
+/// A running program.
 struct Program {
     name: &'static str,
     child: Child,
@@ -173,7 +173,7 @@ impl Program {
         Program { name, child, said }
     }
 
-    /// Waits until the program ends. Returns `None` if it still runs at the deadline.
+    /// Waits until the program ends. Returns `None` if it is still running at the deadline.
     async fn ended(&mut self, deadline: Instant) -> Option<ExitStatus> {
         loop {
             let ended = self.child.try_wait().expect("it is our child");
@@ -237,7 +237,7 @@ async fn official_clients_work_through_a_rolling_restart() {
     let (began, seconds) = (Instant::now(), seconds());
     let start = |(name, command)| Program::start(name, command, seconds, cluster.pd_addr());
     let mut programs: Vec<Program> = commands.into_iter().map(start).collect();
-    // The programs have a healthy cluster for the first and the last part of their time.
+    // The cluster is healthy during the first and the last part of the programs' run.
     let tenth = Duration::from_secs(seconds) / 10;
     sleep(2 * tenth).await;
     for store in 1..=STORES {

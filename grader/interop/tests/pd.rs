@@ -115,8 +115,8 @@ fn timestamps_follow_the_clock_and_save_once_a_window() {
     assert_eq!((tso.next(0, 0), tso.next(0, 1 << 18)), (Answer::Refuse, Answer::Refuse));
 }
 
-/// The clock was an hour ahead and has been corrected. Timestamps must still advance, because the
-/// locks of dead clients expire by them.
+/// The clock was an hour ahead and has been corrected. Timestamps must still advance, because they
+/// determine when the locks of dead clients expire.
 #[test]
 fn timestamps_go_on_while_the_clock_is_behind() {
     const HOUR: u64 = 3_600_000;
@@ -353,8 +353,8 @@ async fn the_store_checks_region_and_epoch() {
     let answer = store.raw_put(put(in_region(2, 1), &TAIL_START)).await.unwrap().into_inner();
     assert!(answer.error.contains("reserved"), "{}", answer.error);
 
-    // A request for one region reads and deletes nothing in another. The tail region is empty and
-    // stays so.
+    // A request for one region reads and deletes nothing in another. The tail region is always
+    // empty.
     for reverse in [false, true] {
         let scan = |id| RawScanRequest {
             context: in_region(id, 1),

@@ -316,7 +316,7 @@ async fn check(client: &RawClient, known: &Mutex<Known>) {
             wrong.push(format!("{key} is {found}; {acknowledged} was acknowledged, {sent} sent"));
         }
     }
-    // A single wrong key and wrong keys of all writers have different causes, so list all of them.
+    // List all wrong keys: a single one suggests a different cause than one for every writer.
     assert!(wrong.is_empty(), "after the restart, of {all} keys:\n{}", wrong.join("\n"));
 }
 
@@ -329,7 +329,7 @@ async fn terminate_and_start_again() {
     let client = connect(&server).await;
     client.batch_put((0..1000).map(|n| (key(n), value(n)))).await.unwrap();
     // The client is still connected, with an open stream of timestamps. That must not delay the
-    // server's end.
+    // server's shutdown.
     assert!(server.terminate().success());
     let server = Server::on(&data);
     let found = connect(&server).await.scan(key(0)..key(1000), 1000).await.unwrap();

@@ -54,7 +54,7 @@ async fn has_the_accounts(server: &Server) {
 #[tokio::test]
 async fn a_standalone_server_of_b1f549f() {
     let data = unpack("b1f549f/standalone-killed.tar.gz");
-    // The first start upgrades the directory, the second one opens a directory of this release.
+    // The first start upgrades the directory, and the second one opens the upgraded directory.
     for _ in 0..2 {
         let server = Server::on(&data);
         has_the_raw_keys(&server).await;

@@ -3,7 +3,7 @@
 //!
 //! A client here knows less than one in the simulator. The official client retries by itself and
 //! does not report that. So each [attempt](attempts) without an answer is recorded as another call.
-//! Attempts are counted for each thread, so each task needs its own.
+//! Attempts are counted for each thread, so each task needs its own thread.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -53,7 +53,7 @@ struct Seen {
     /// The keys that are written only once, each with its value and whether the write was
     /// acknowledged.
     once: BTreeMap<String, (String, bool)>,
-    /// The errors with which the client gave up, and their numbers.
+    /// The errors that made the client give up, with a count for each.
     errors: BTreeMap<String, usize>,
     /// The number of attempts on shared keys that were never answered.
     unanswered: usize,
@@ -147,12 +147,12 @@ impl Recorder {
         }
     }
 
-    /// Records an error with which the client gave up.
+    /// Records an error that made the client give up.
     pub fn failed(&self, error: &Error) {
         self.seen.lock().unwrap().failed(error);
     }
 
-    /// Returns the errors with which the client gave up, and their numbers.
+    /// Returns the errors that made the client give up, with a count for each.
     pub fn errors(&self) -> BTreeMap<String, usize> {
         self.seen.lock().unwrap().errors.clone()
     }

@@ -1,5 +1,5 @@
 //! Tests encrypted connections: the official client and our stores work with them, and both sides
-//! refuse a partner without a certificate of the same authority.
+//! refuse a peer without a certificate from the same authority.
 
 use std::fs;
 use std::path::{Path, PathBuf};

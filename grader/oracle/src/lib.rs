@@ -19,7 +19,7 @@
 //! - [`faults`]: the injected faults.
 //!
 //! raft-rs draws its election timeouts from the operating system's random numbers. The adapter
-//! replaces each of them with one from the seed. So the same seed gives the same run here, too.
+//! replaces each timeout with one from the seed. So the same seed gives the same run here, too.
 
 pub mod faults;
 pub mod node;

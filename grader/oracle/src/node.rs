@@ -1,8 +1,9 @@
 //! Runs raft-rs under our peers: a [`MembershipNode`] that uses the crate `raft`.
 //!
-//! In project 3, any implementation of [`MembershipNode`] can drive a `Peer`. This is the second
-//! one. It lets the suite of stage 3B run on a Raft that we did not write, with its stores, splits,
-//! snapshots and crashes. That proves that the peers do not depend on details of our core.
+//! In project 3, any implementation of [`MembershipNode`] can drive a `Peer`. This module provides
+//! a second implementation, next to our own core. It lets the suite of stage 3B run on a Raft that
+//! we did not write, with its stores, splits, snapshots and crashes. That proves that the peers do
+//! not depend on details of our core.
 //!
 //! The log stays in our `PeerStorage`, and raft-rs reads it through [`Log`]. Messages, entries and
 //! snapshots have different Rust types with the same encoding, so they are converted through bytes.

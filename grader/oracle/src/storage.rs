@@ -49,7 +49,7 @@ impl Core {
         usize::try_from(index - self.truncated.0 - 1).unwrap_or(usize::MAX)
     }
 
-    /// Writes entries to the log, and removes the old ones from the first new index on.
+    /// Writes entries to the log, and removes the old ones at or after the first new index.
     pub fn append(&mut self, entries: &[Entry]) {
         if let Some(first) = entries.first() {
             let keep = self.place(first.index);

@@ -1,4 +1,5 @@
-//! Elections and leases around changes of members. This is given code, so it is not graded.
+//! Tests elections and leases during membership changes. The course provides this code, so the
+//! tests are not graded.
 
 use std::collections::BTreeMap;
 use std::mem::take;

@@ -1,4 +1,5 @@
-//! Runs the Raft suite against raft-rs. A test that raft-rs passes tests the paper, not our design.
+//! Runs the Raft suite against raft-rs. If raft-rs passes a test, that test checks the paper's
+//! rules, not our design.
 //!
 //! Two tests are left out:
 //!

@@ -59,12 +59,12 @@ fn main() -> ExitCode {
     sim::harness::run_tests(tests, Either::default)
 }
 
-/// Three nodes of both kinds agree in storms of every fault.
+/// Three nodes of both kinds agree in storms with every kind of fault.
 fn three_nodes_in_a_storm(run: &mut World) -> Outcome {
     storms(run, 3)
 }
 
-/// Five nodes of both kinds agree in storms of every fault.
+/// Five nodes of both kinds agree in storms with every kind of fault.
 fn five_nodes_in_a_storm(run: &mut World) -> Outcome {
     storms(run, 5)
 }

@@ -13,8 +13,8 @@
 //! # Invariants
 //!
 //! - Synced bytes survive every crash unchanged.
-//! - A file is torn only at multiples of [`SECTOR`] bytes, wherever a write began. Each sector has
-//!   a content that it had at some moment since the last sync.
+//! - A file is torn only at multiples of [`SECTOR`] bytes, wherever a write began. Each sector
+//!   holds the bytes that it had at some moment since the last sync.
 //! - The length is also one that the file had since the last sync. Writes beyond it are lost.
 //!
 //! The disk never reports a false sync. Synced bytes change only if a test asks for it, with
@@ -262,7 +262,7 @@ impl DiskImage {
         let pending = std::mem::take(&mut self.pending);
         self.failed = false;
         let newest = surviving_writes(&pending, rng);
-        // A file system records changes of the length in order, so the first few of them survive.
+        // A file system records changes to the length in order, so the first few of them survive.
         let resizes = pending.iter().filter(|op| matches!(op, DiskOp::SetLen(_))).count();
         let mut kept_resizes = if resizes == 0 { 0 } else { rng.below(resizes + 1) };
         let mut final_len = None;

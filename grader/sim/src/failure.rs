@@ -93,7 +93,7 @@ impl fmt::Display for Failure {
     }
 }
 
-/// Returns bytes as readable text: `"key\x00\xff"`. Long ones are cut in the middle.
+/// Returns bytes as readable text: `"key\x00\xff"`. Long values are shortened in the middle.
 pub fn show(bytes: &[u8]) -> String {
     const HEAD: usize = 40;
     let escaped = |part: &[u8]| part.escape_ascii().to_string();

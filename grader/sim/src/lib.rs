@@ -44,8 +44,8 @@
 //!
 //! The simulator leaves out disks that report a false sync, files that change under a running
 //! store, and bytes that change in transit. It also leaves out threads inside a store; their work
-//! is a job in a lane. The idea of driving the real code from one seeded loop is FoundationDB's.
-//! TigerBeetle's VOPR and `turmoil` use it, too.
+//! runs as jobs that the world schedules. The idea of driving the real code from one seeded loop is
+//! FoundationDB's. TigerBeetle's VOPR and `turmoil` use it, too.
 
 pub mod cluster;
 pub mod coverage;

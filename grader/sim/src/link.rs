@@ -1,12 +1,12 @@
-//! Two connections to a subject: in this process, or through a pipe.
+//! Two ways to connect to a subject: in this process, or through a pipe.
 //!
 //! A suite asks its [`Launch`] for a subject, and gets a [`Link`]. Each input has one answer.
 //! [`InProcess`] calls the subject directly, which is convenient in a debugger. [`Process`] starts
-//! a program and exchanges frames with it. The judge uses this one, so that no student code shares
-//! its memory. Dropping a link crashes the subject: its process is killed without notice.
+//! a program and exchanges frames with it. The judge uses the latter, so that no student code
+//! shares its memory. Dropping a link crashes the subject: its process is killed without notice.
 //!
 //! [`serve`] is the subject's end of the pipe. It first replaces the real standard output. Text
-//! that student code prints then goes to standard error, and cannot be taken for a frame.
+//! that student code prints then goes to standard error, and cannot be mistaken for a frame.
 
 use std::io::{self, BufReader, BufWriter, Read};
 use std::marker::PhantomData;
@@ -252,7 +252,7 @@ fn private_pipes() -> io::Result<(std::fs::File, std::fs::File)> {
     Ok((input.into(), output.into()))
 }
 
-// On other systems, a `println!` in student code destroys a frame. The run then fails, because the
+// On other systems, a `println!` in student code corrupts a frame. The run then fails, because the
 // subject's answer does not decode.
 #[cfg(not(unix))]
 fn private_pipes() -> io::Result<(io::Stdin, io::Stdout)> {

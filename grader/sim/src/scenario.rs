@@ -113,7 +113,7 @@ impl Scenario {
     /// Executes a plan.
     ///
     /// # Errors
-    /// As [`Scenario::run`].
+    /// The same as for [`Scenario::run`].
     pub fn run_plan(&self, run: &mut Run<'_, Cluster>, plan: &Plan) -> Outcome {
         match self.play(run, plan) {
             (Err(failure @ (Failure::Broke { .. } | Failure::Panicked { .. })), ended)
@@ -157,8 +157,8 @@ impl Scenario {
             let go_on = runs <= SHRINK_RUNS && run.findings().inputs < most;
             go_on.then(|| same(&run.aside(false, |run| self.play(run, candidate).0).0))
         };
-        // Operations first, because there are many. Twice, because with fewer operations, fewer
-        // faults may be sufficient.
+        // Remove operations first, because there are many. Make two passes, because a plan with
+        // fewer operations may need fewer faults.
         for _ in 0..2 {
             plan.ops = minimise(plan.ops.clone(), |ops| {
                 fails(run, &Plan { ops: ops.to_vec(), ..plan.clone() })
@@ -179,10 +179,10 @@ impl Scenario {
 
     /// Executes the seed's plan without its faults. Then repeats it with one power cut at a time,
     /// at up to `most` points between two effects of a store. These points are spread evenly over
-    /// all that the first run has passed.
+    /// all the points that the first run passed.
     ///
     /// # Errors
-    /// As [`Scenario::run`].
+    /// The same as for [`Scenario::run`].
     pub fn sweep(&self, run: &mut Run<'_, Cluster>, most: usize) -> Outcome {
         let calm = Plan { faults: Vec::new(), ..self.plan(run.seed) };
         let mut world = World::new(run, self.setup.clone(), (self.dialect)())?;
@@ -210,8 +210,8 @@ impl Scenario {
     /// Executes the seed's plan twice and compares the runs.
     ///
     /// # Errors
-    /// "your code is not deterministic", with the first line in which the traces differ. Otherwise
-    /// as [`Scenario::run`].
+    /// "your code is not deterministic", with the first line in which the traces differ. Otherwise,
+    /// the same as for [`Scenario::run`].
     pub fn expect_deterministic(&self, run: &mut Run<'_, Cluster>) -> Outcome {
         let plan = self.plan(run.seed);
         let (first, one) = run.aside(true, |run| self.play(run, &plan).0);

@@ -2,10 +2,10 @@
 //! planted.
 //!
 //! Finding a mistake in existing code is a different skill from writing code, and students need it
-//! later. A hunt selects a bug from the zoo by a seed and plants it in the reference. It shows the
-//! output of a failing run: the failure, the two facts and the schedule of faults. The student
-//! finds the bug, fixes it, and names the rule that it broke with
-//! `cargo grade bughunt check --rule TEST`.
+//! later. A hunt selects a bug from the zoo (the collection of known mistakes) with a seed and
+//! plants it in the reference. It shows the output of a failing run: the failure, the two
+//! contradictory facts and the schedule of faults. The student finds the bug, fixes it, and names
+//! the rule that it broke with `cargo grade bughunt check --rule TEST`.
 //!
 //! Nothing in the workspace marks the place of the bug. The markers of the solutions, the zoo and
 //! the history are left out. The answer is in `grader/bughunt.json`, encoded so that it cannot be
@@ -59,7 +59,7 @@ impl Sealed {
         Sealed { stage: stage.to_owned(), seed, answer: hex }
     }
 
-    /// Reads the file of a workspace.
+    /// Reads the description of the hunt from a workspace.
     ///
     /// # Errors
     /// This is not the workspace of a hunt, or the file is damaged.

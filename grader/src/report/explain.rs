@@ -1,5 +1,5 @@
-//! Explains the first problem in a report: the rule, the failure, the two facts, the seed, the
-//! command that runs the test again, and the chapter to read.
+//! Explains the first problem in a report: the rule, the failure, the two contradictory facts, the
+//! seed, the command that runs the test again, and the chapter to read.
 //!
 //! A report has one explanation, not one for each failure. The first repair often fixes the other
 //! failures too, and a page of errors teaches nothing. An unwritten hole is not a failure: its
@@ -101,7 +101,8 @@ impl Context<'_> {
                 .command("see", &format!("cargo grade view {} --seed {seed}{judge}", test.name));
         }
         text += &self.row("read", &test.reading);
-        // After a panic, the panic message names the mistake. The hint would be about another one.
+        // After a panic, the panic message names the mistake. The hint would be about a different
+        // mistake.
         text += &match outcome.broke.starts_with("your code panicked") {
             true => self.task(&test.name),
             false => self.long_form(&test.name),

@@ -118,7 +118,7 @@ impl Report {
 
     /// The points, without extra credit.
     pub fn points(&self) -> f64 {
-        // `sum` of no floats is -0.0, which would be printed as `-0.0`.
+        // The `sum` of an empty list of floats is -0.0, which would be printed as `-0.0`.
         self.stages
             .iter()
             .filter(|stage| !stage.extra)

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-/// Work that takes less time than this is not announced without a terminal.
+/// Without a terminal, work is announced only after it has taken this long.
 const SILENCE: Duration = Duration::from_secs(5);
 
 /// The progress line. Dropping it clears the line.

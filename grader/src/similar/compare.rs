@@ -139,15 +139,15 @@ impl<'a> Indexed<'a> {
     }
 }
 
-/// Returns 1 for a fingerprint that only one or two works have, and close to 0 if all of a large
-/// class have it.
+/// Returns 1 for a fingerprint that only one or two works have, and close to 0 if every work in a
+/// large class has it.
 fn rarity(having: usize, class: usize) -> f64 {
     #[expect(clippy::cast_precision_loss)] // people of a class
     let others = having.saturating_sub(2) as f64 / class.max(1) as f64;
     (1.0 - others).max(0.02)
 }
 
-/// Returns for each token the length of the outermost function around it, in tokens. Returns 0
+/// For each token, returns the length of the outermost function around it, in tokens. Returns 0
 /// outside of functions.
 fn function_lengths(source: &Source) -> Vec<usize> {
     let tokens = &source.tokens;

@@ -35,8 +35,8 @@ pub struct Source {
 pub enum Kind {
     /// The published solution.
     Reference,
-    /// A work that was given with `--against`, such as an older release or a submission of another
-    /// year.
+    /// A work that was given with `--against`, such as an older release or a submission from
+    /// another year.
     Other,
     /// A submission of the class.
     Submission,
@@ -255,7 +255,7 @@ fn mistakes(
     Ok(found)
 }
 
-/// Counts for each fingerprint how many works of the class have it.
+/// For each fingerprint, counts how many works of the class have it.
 pub fn frequency(works: &[Work]) -> BTreeMap<u64, usize> {
     let mut count = BTreeMap::new();
     for work in works.iter().filter(|w| w.kind == Kind::Submission) {

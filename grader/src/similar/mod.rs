@@ -9,9 +9,9 @@
 //!
 //! The result is not a verdict. Students who worked together at a whiteboard, copied from each
 //! other, or read the same book all look the same. The report only shows where a person should
-//! look. Two methods are left out, because they cost more than they find in a course of this size:
-//! a comparison of syntax trees, which detects reordered statements (MOSS and JPlag do this), and
-//! the history of a student's commits (course platforms do this).
+//! look. Two methods are left out, because they cost more than they find in a course of this size.
+//! One compares syntax trees, which detects reordered statements (MOSS and JPlag do this). The
+//! other examines the history of a student's commits (course platforms do this).
 
 pub mod compare;
 pub mod corpus;

@@ -1,5 +1,4 @@
-//! Turns a source file into tokens that stay the same when the file is renamed, formatted or
-//! commented.
+//! Turns a source file into tokens that stay the same when names, formatting or comments change.
 
 use std::collections::BTreeSet;
 

@@ -1,10 +1,10 @@
 //! Winnowing: selects a few fingerprints of a long text, so that every long common part is still
 //! found.
 //!
-//! Every sequence of [`RUN`] tokens has a hash. Of each [`WINDOW`] hashes in a row, the smallest is
-//! kept, or the last of the smallest ones (Schleimer, Wilkerson, Aiken: *Winnowing*, 2003). Two
-//! texts that share `RUN + WINDOW - 1` tokens in a row share a whole window, and so a fingerprint.
-//! Common parts shorter than `RUN` are never found, because they may be a coincidence.
+//! Every sequence of [`RUN`] tokens has a hash. From every [`WINDOW`] consecutive hashes, the
+//! smallest is kept; in a tie, the last one wins (Schleimer, Wilkerson, Aiken: *Winnowing*, 2003).
+//! Two texts that share `RUN + WINDOW - 1` tokens in a row share a whole window, and so a
+//! fingerprint. Common parts shorter than `RUN` are never found, because they may be a coincidence.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -14,7 +14,7 @@ use super::tokens::Token;
 /// The number of tokens that a fingerprint covers, which is about four lines.
 pub const RUN: usize = 20;
 
-/// The number of hashes in a row of which one is kept.
+/// The number of consecutive hashes in a window. One hash is kept from each window.
 pub const WINDOW: usize = 8;
 
 /// A fingerprint and its place.

@@ -1,4 +1,4 @@
-//! Holes that were written for an earlier release, so that an upgrade costs no points.
+//! Records the holes that were written for an earlier release, so that an upgrade costs no points.
 //!
 //! A newer release can add tests that did not exist when a solution was written. The description of
 //! such a test in its suite contains `since VERSION`. If its hole was written before that version,
@@ -8,8 +8,8 @@
 //! upgrade writes it, from the files that the upgrade replaced. So it does not matter which
 //! release's `cargo grade upgrade` did the work.
 //!
-//! The record counts on the student's own machine only. A class grades with the instructor's tests,
-//! and all of them count there.
+//! The record counts on the student's own machine only. A class is graded with the instructor's
+//! tests, and all of them count there.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;

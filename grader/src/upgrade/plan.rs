@@ -164,7 +164,7 @@ impl Plan {
         let untouched = mine.is_none_or(|mine| old == Some(crc32fast::hash(mine)));
         match theirs {
             Some(theirs) if mine != Some(theirs) => {
-                // Cargo changes the lock file, so this is not a change of the student.
+                // Cargo changes the lock file, so the change is not the student's.
                 if !untouched && path != "Cargo.lock" && path != BASE {
                     self.replaced.push(path.to_owned());
                 }

@@ -160,7 +160,7 @@ fn named_time(fact: &str) -> Option<u64> {
     last("t=", 1_000.0).or_else(|| last("tick ", 100_000.0))
 }
 
-/// Returns for each event the events that it depends on directly: the previous event in the same
+/// For each event, returns the events that it depends on directly: the previous event in the same
 /// place, and the event that caused it.
 fn causes(lines: &[Line], homes: &[Option<Home>]) -> Vec<[Option<usize>; 3]> {
     let mut last: BTreeMap<Home, usize> = BTreeMap::new();
@@ -184,8 +184,8 @@ fn causes(lines: &[Line], homes: &[Option<Home>]) -> Vec<[Option<usize>; 3]> {
             }
             _ => {}
         }
-        // The trace does not show when a request reaches its store. Assume that it did before the
-        // store's next event.
+        // The trace does not show when a request reaches its store. Assume that the request arrived
+        // before the store's next event.
         if let Some(Home::Node(n)) = homes[i] {
             also = asked.remove(&n);
         }

@@ -9,7 +9,7 @@ use sim::trace::{Event, Line, moment, render};
 
 use super::{Shown, cause};
 
-/// The selected parts of a trace.
+/// The parts of a trace to show.
 #[derive(Debug, Clone, Default)]
 pub struct Wanted {
     /// The number of the event at which the logs are shown, from 1 (default: the violation, or the

@@ -1,4 +1,4 @@
-//! Bugs in the form of find and replace.
+//! Bugs written as find-and-replace edits.
 //!
 //! An [`Edit`] finds code that occurs once in a source file, or once in one function of it, and
 //! replaces it. Code is compared token by token, so comments, indentation and line breaks make no
@@ -164,7 +164,7 @@ impl Edit {
         }
         if new.is_empty() {
             // Remove the white space before the code too. Remove the line break only if nothing
-            // else is in the line.
+            // else is on the line.
             before = before.trim_end_matches([' ', '\t']);
             if behind.split('\n').next().is_some_and(|rest| rest.trim().is_empty()) {
                 before = before.trim_end();

@@ -184,7 +184,7 @@ struct Hunter<'a> {
 }
 
 impl Hunter<'_> {
-    /// Returns a fingerprint that changes when the tests of this stage may have other results.
+    /// Returns a fingerprint that changes when the tests of this stage may have different results.
     fn fingerprint(&mut self, workspace: &Workspace, stage: &Stage) -> Result<u64> {
         if let Some(known) = self.fingerprints.get(&stage.package) {
             return Ok(*known);

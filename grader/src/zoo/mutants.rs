@@ -6,7 +6,7 @@
 //! mistakes that people make. Mutants answer another question: is there a line in the students'
 //! code that no test needs?
 //!
-//! If no test catches a mutant, a test is missing, or the mutant behaves like the original.
+//! If no test catches a mutant, either a test is missing or the mutant behaves like the original.
 //! [`REASONS`] explains the mutants of the second kind.
 
 use std::collections::BTreeMap;
@@ -165,7 +165,7 @@ pub fn open(workspace: &Workspace, findings: &[Finding], bugs: &[&Bug]) -> Resul
     Ok(survivors(findings, bugs).filter(|bug| reasons.why(bug).is_none()).count())
 }
 
-/// Returns the mutants with which no test fails or is undecided.
+/// Returns the mutants that cause neither a failed test nor an undecided one.
 fn survivors<'a>(findings: &'a [Finding], bugs: &'a [&'a Bug]) -> impl Iterator<Item = &'a Bug> {
     let survives = |f: &Finding| matches!(f.result, HuntResult::Survived { undecided: 0, .. });
     findings.iter().zip(bugs).filter(move |(f, _)| survives(f)).map(|(_, bug)| *bug)

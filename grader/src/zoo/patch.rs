@@ -76,8 +76,8 @@ impl Patch {
         }
     }
 
-    /// Returns a text that is equal for equal changes. The place of an edit in the zoo's file is
-    /// not part of it, so a bug can move there without a new run.
+    /// Returns a string that identifies the changes. It omits the position of each edit in the
+    /// zoo's file, so moving a bug within that file does not cause a new run.
     pub fn identity(&self) -> String {
         match self {
             Patch::Edits(edits) => {

@@ -274,8 +274,8 @@ fn the_target_of_a_link_is_not_overwritten() {
     fs::create_dir_all(place.join("theirs")).unwrap();
     fs::write(place.join("theirs/lib.rs"), "theirs").unwrap();
     fs::create_dir_all(place.join("copy/one/src")).unwrap();
-    // Two files that are links, one with other content and one with the same content, and a folder
-    // that is a link.
+    // Two files that are links, one with different content and one with the same content, and a
+    // folder that is a link.
     symlink(place.join("theirs/lib.rs"), place.join("copy/one/src/lib.rs")).unwrap();
     symlink(place.join("theirs/lib.rs"), place.join("copy/one/src/same.rs")).unwrap();
     symlink(place.join("theirs"), place.join("copy/two")).unwrap();

@@ -63,7 +63,7 @@ fn pages() -> Vec<String> {
     pages
 }
 
-/// The book's table of contents. A starter's has only the pages for students.
+/// The book's table of contents. In a starter, it lists only the pages for students.
 const SUMMARY: &str = "docs/src/SUMMARY.md";
 
 /// Returns the sources of the grader that define its command line.

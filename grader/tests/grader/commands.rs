@@ -1,4 +1,4 @@
-//! Tests the other commands, and their answers to typing mistakes.
+//! Tests miscellaneous commands, and how they respond to typing mistakes.
 
 use crate::support::{Course, ran, scratch};
 

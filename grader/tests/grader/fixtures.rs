@@ -77,8 +77,9 @@ fn fixtures() -> Vec<Fixture> {
         },
         Fixture {
             name: "writes into the judge's own output and kills it",
-            // This is possible, because only a process boundary separates the two. (Classes use a
-            // sandbox.) The submission cannot produce the judge's exit code, so it does not pass.
+            // This is possible, because only a process boundary separates the submission from the
+            // judge. (Classes use a sandbox.) The submission cannot produce the judge's exit code,
+            // so it does not pass.
             code: format!(
                 "let judge = std::os::unix::process::parent_id(); std::fs::write(format!(\"/proc/{{judge}}/fd/1\"), \"{forged}\").unwrap(); std::process::Command::new(\"kill\").arg(\"-9\").arg(judge.to_string()).status().unwrap();"
             ),

@@ -1,4 +1,4 @@
-//! Tests the commands between two runs: progress, reset, solution and lints.
+//! Tests the commands that students use between grading runs: progress, reset, solution and lints.
 
 use crate::support::Course;
 
@@ -38,7 +38,7 @@ fn the_list_shows_the_progress_of_each_hole() {
         .grade(&["list"])
         .ends(0)
         .says("1.get  written, 2 of 2 rules green before your last change");
-    // A run of one test changes nothing about the others.
+    // A run of one test does not change the results of the others.
     course.grade(&["1", "--test", "absent"]).ends(0);
     course.grade(&["1"]).ends(1);
     course

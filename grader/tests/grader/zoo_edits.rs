@@ -1,4 +1,4 @@
-//! Tests bugs in the form of find and replace: when they apply, and the messages for authors.
+//! Tests bugs written as find-and-replace edits: when they apply, and the messages for authors.
 
 use grader::tree::Files;
 use grader::zoo::{Patch, parse_stage};
@@ -110,7 +110,7 @@ fn a_bug_whose_code_is_gone_is_reported_with_its_line() {
     course.grade(&["check", "--quick"]).ends(1).says(
         "grader/zoo/1.toml:17: bug 1-02 no longer applies: kv/src/lib.rs no longer has the code `nobody_wrote_this()`; copy the code as it is now into `find`",
     );
-    // A new bug before a caught one in the file does not make the tests run again.
+    // Inserting a bug above one that was already caught does not make the tests run again.
     let toml = course.read("grader/zoo/2.toml");
     course.write("grader/zoo/2.toml", "");
     bug(&course, "2-00", &edit("find = 'nobody_wrote_this()'\nreplace = ''"));

@@ -75,7 +75,7 @@ pub fn run(
     let mut command = sandbox.command(&room, &sandbox.helper);
     command.arg(COMMAND).args(["--grader", &std::process::id().to_string()]);
     // Only bubblewrap can block the loopback interface. With `uid`, the program shares it with the
-    // grader, but it reaches nothing outside the container.
+    // grader, but can reach nothing outside the container.
     if sandbox.kind == Kind::Bwrap {
         command.args(["--port", &listener.local_addr()?.port().to_string()]);
     }

@@ -153,7 +153,7 @@ fn unchanged_files_keep_their_modification_time() {
         all.into_iter().filter(|path| age(path) != old).collect()
     };
     assert_eq!(changed(&base), [""; 0]);
-    // A changed text only affects the time of its file.
+    // Changing a file's content affects only the time of that file.
     let mut files = base.clone();
     files.extend([file("theirs/src/lib.rs", "mine")]);
     assert_eq!(changed(&files), ["theirs/src/lib.rs"]);

@@ -54,7 +54,8 @@ fn a_shard_takes_its_number_from_any_job_runner() {
             format!("grade class /in --out /out/{shard} --shard {shard}/8 --jobs 2\n")
         );
     }
-    // If a submission needs review, the job is done. If the class could not be graded, it is not.
+    // If a submission needs review, the job still succeeds. If the class could not be graded, the
+    // job fails.
     assert!(run("shard.sh", &[&CLASS[..], &[("SHARD", "1")]].concat(), 1).0.status.success());
     assert_eq!(
         run("shard.sh", &[&CLASS[..], &[("SHARD", "1")]].concat(), 2).0.status.code(),
@@ -232,8 +233,8 @@ fn gradescope_gets_its_results_or_an_error() {
             .status;
         (status.code(), fs::read_to_string(at("results.json")).ok())
     };
-    // Other users must not be able to read the folder, because the self-test of the sandbox tries
-    // to.
+    // Other users must not be able to read the folder, because the self-test of the sandbox checks
+    // this.
     let done = "[ \"$(stat -c %a \"$3\")\" = 700 ] || exit 2\n[ -d \"$3/submission/kv/src\" ] || exit 2\nmkdir -p \"$5/submissions/submission\"\necho '{\"score\": 1.0}' >\"$5/submissions/submission/results.json\"\nexit 1";
     assert_eq!(grade(done), (Some(0), Some("{\"score\": 1.0}\n".into())));
     assert_eq!(grade("exit 2"), (Some(1), None));

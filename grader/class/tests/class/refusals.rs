@@ -199,7 +199,7 @@ fn oversized_content_is_dropped_before_it_is_unpacked() {
         "unpacks to more than 256 MiB",
     );
     refused(&inbox.file("c.zip", &bomb(SOURCE, 100)), "larger than its declared uncompressed size");
-    // A tar file that consists of one long stream. It is refused after a fortieth of it.
+    // A tar file that consists of one long stream. It is refused once a fortieth has been read.
     let mut header = tar::Header::new_gnu();
     header.set_path("target/huge").unwrap();
     header.set_size(9 << 30);

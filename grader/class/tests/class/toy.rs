@@ -71,7 +71,7 @@ fn each_submission_gets_the_expected_score() {
         .says("DIFFERS from the earlier record");
     assert_eq!(class.score("half").points, 5.5);
 
-    // All submissions are done, so none is graded again. A new submission is.
+    // All submissions are done, so none is graded again. Only a new submission is graded.
     class.grade(&["--backstop", "3"]).says("0 of 6 records are new");
     class.hand_in("nothing", &class.reference);
     class.grade(&["--backstop", "3"]).says("1 of 6 records are new");
@@ -81,7 +81,7 @@ fn each_submission_gets_the_expected_score() {
         .ends(2)
         .complains("there is no submission nobody");
 
-    // Only the warm target folders stay, and no file of a student.
+    // Only the warm target folders remain. No student's files are left.
     let mut left: Vec<String> = fs::read_dir(class.path("course/target/grade/class"))
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())

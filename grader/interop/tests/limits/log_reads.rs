@@ -13,7 +13,7 @@ use raftkv::log_store::{LogBatch, LogStore};
 use raftkv::peer_storage::{INIT_INDEX, INIT_TERM, create_from_split};
 use raftkv::store::limits::ENTRY_CACHE_BYTES;
 
-/// A log that counts how often entries are read from it. It has none.
+/// A log that counts how often entries are read from it. It contains no entries.
 #[derive(Default)]
 struct Counted(AtomicUsize);
 
@@ -54,7 +54,7 @@ fn entries_are_read_from_memory_until_they_were_handed_out() {
     assert_eq!(read.len(), entries.len());
     assert_eq!(log.0.load(Ordering::Relaxed), 0, "the log was read for entries in memory");
 
-    // Entries that were handed out to be applied need not stay.
+    // Entries that were handed out to be applied need not stay in the cache.
     storage.handed_out(first + count - 1);
     assert!(storage.cached_bytes() <= ENTRY_CACHE_BYTES, "{}", storage.cached_bytes());
 }

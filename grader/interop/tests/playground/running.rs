@@ -1,4 +1,4 @@
-//! Runs a playground as a process, and commands against it.
+//! Runs a playground as a process, and runs commands against it.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
@@ -46,7 +46,7 @@ impl Playground {
         let stdout = process.stdout.take().expect("it is piped");
         let mut lines = BufReader::new(stdout).lines().map(|line| line.expect("it is text"));
         let banner = lines.next().expect("it says that it is ready, or why not to standard error");
-        // Such as "store 1 at 127.0.0.1:20160:  http://127.0.0.1:20180/".
+        // Example: "store 1 at 127.0.0.1:20160:  http://127.0.0.1:20180/".
         let store = lines.find(|line| line.starts_with("store ")).expect("it names its stores");
         let pages = store.rsplit("http://").next().expect("a URL").trim_end_matches('/');
         let field = |name: &str| {

@@ -16,8 +16,8 @@ const REGIONS: [&str; 4] = ["a", "f", "p", "z"];
 const TTL: u64 = 1_000;
 
 /// The time limit for a reader. An official reader gives up after 1.5 seconds and tries again, so a
-/// few retries are allowed, also on a busy machine. If the stores did not finish such transactions,
-/// it would retry until a garbage collection.
+/// few retries are possible, even on a busy machine. If the stores did not finish such
+/// transactions, the reader would retry until a garbage collection.
 const PROMPT: Duration = Duration::from_secs(5);
 
 /// Tests clients that die after different numbers of prewrites. The reads must agree with the
@@ -112,7 +112,7 @@ async fn prewrite(
     answer.region_error.is_none().then_some(answer)
 }
 
-/// Dead clients do not block writers for long either, with every kind of transaction.
+/// Dead clients do not block writers for long either, whatever the kind of transaction.
 async fn writers_are_not_held_up(cluster: &Cluster, client: &TransactionClient) {
     for (n, kind) in kinds().iter().enumerate() {
         let keys: Vec<String> =

@@ -4,14 +4,13 @@
 //! Sixteen tasks transfer money between accounts, while the stores are killed and restarted in turn
 //! and regions are split. Some of the clients die, too. Every snapshot must have the same total.
 //! Each transfer also writes two receipts, at the two ends of the key space. At the end, a transfer
-//! must have both receipts or none. If its client was told that it has committed, it must have
-//! both.
+//! must have both receipts or none. A transfer that was reported as committed must have both.
 //!
 //! All kinds of transactions take part. When a client dies in an async commit, the other official
 //! clients ask the stores for the result, because they cannot determine it by themselves. Our
 //! stores finish such a transaction in all its regions.
 //!
-//! A plain `cargo test` does this for some seconds. This command runs it longer:
+//! A plain `cargo test` does this for a few seconds. This command runs it longer:
 //!
 //! ```text
 //! TXN_CLUSTER_SECONDS=60 cargo test -p interop --test main -- txn_cluster --nocapture

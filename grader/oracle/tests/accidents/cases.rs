@@ -1,4 +1,4 @@
-//! The tests. The world's monitors check after each start that a store has kept its promises.
+//! The test cases. The world's monitors check after each start that a store has kept its promises.
 
 use multiraft_suite::stage3b::pd::Wish;
 use raftkv::cmd::MAX_ENTRY_LEN;
@@ -91,7 +91,8 @@ fn older_copies_of_some_files_are_refused(run: &mut Run<'_, Cluster>, project: u
     Ok(())
 }
 
-/// An older journal is also refused if it was copied after a crash in the middle of a fold.
+/// An older journal is also refused if it was copied after a crash in the middle of a fold, which
+/// moves the journal's records into the table.
 fn a_journal_copied_after_any_crash_is_refused_later(
     run: &mut Run<'_, Cluster>,
     project: u8,
@@ -109,8 +110,8 @@ fn a_journal_copied_after_any_crash_is_refused_later(
     Ok(())
 }
 
-/// Older data from since the last start is refused if the log no longer has the entries after it.
-/// Otherwise the store applies these entries again.
+/// An older copy of the data, made after the last start, is refused if the log no longer has the
+/// entries that follow it. Otherwise the store applies these entries again.
 fn data_from_before_a_truncation_of_the_log_is_refused(
     run: &mut Run<'_, Cluster>,
     project: u8,
@@ -144,7 +145,7 @@ fn data_from_before_a_split_is_refused(run: &mut Run<'_, Cluster>, project: u8) 
     group.finish()
 }
 
-/// A damaged record that is followed by durable ones is not taken for the journal's end.
+/// A damaged record that is followed by durable ones is not mistaken for the journal's end.
 fn a_damaged_record_in_the_journal_is_refused(run: &mut Run<'_, Cluster>, project: u8) -> Outcome {
     const VALUE: &[u8] = b"in the middle";
     let mut group = Group::start(run, project)?;
@@ -170,7 +171,8 @@ fn differences(old: &[u8], new: &[u8]) -> Vec<usize> {
     offsets.filter(|&at| old.get(at) != new.get(at)).collect()
 }
 
-/// Damages each file in turn, at a random byte that was written lately. Most others are unused.
+/// Damages each file in turn, at a random byte that was written recently. Most other bytes are
+/// unused.
 fn damage_anywhere(
     run: &mut Run<'_, Cluster>,
     project: u8,
@@ -207,7 +209,8 @@ fn a_truncated_file_is_refused_or_harmless(run: &mut Run<'_, Cluster>, project: 
     damage_anywhere(run, project, Damage::Truncated)
 }
 
-/// A store starts after torn sectors and lost changes of length, even those of its last start.
+/// A store recovers from torn sectors and lost changes to file lengths, even if they date from its
+/// last start.
 fn a_power_cut_is_never_taken_for_damage(run: &mut Run<'_, Cluster>, project: u8) -> Outcome {
     let mut group = Group::start(run, project)?;
     for round in 0..10 {
@@ -226,7 +229,8 @@ fn a_power_cut_is_never_taken_for_damage(run: &mut Run<'_, Cluster>, project: u8
     group.finish()
 }
 
-/// No read is stale when a leader's clock steps while it is cut off, or across its restart.
+/// No read is stale when a leader's clock jumps, either while the leader is cut off or across a
+/// restart.
 fn clock_steps_keep_the_group_linearizable(run: &mut Run<'_, Cluster>, project: u8) -> Outcome {
     let mut group = Group::start(run, project)?;
     for seconds in [3_600, -1, 1, -3_600] {
@@ -251,7 +255,7 @@ fn clock_steps_keep_the_group_linearizable(run: &mut Run<'_, Cluster>, project: 
 }
 
 /// Concurrent writes of the largest keys and values succeed, survive a power cut, and reach a store
-/// that was down. Neither appends nor parts of snapshots put two of them into one message.
+/// that was down. No append or snapshot part carries two such values in one message.
 fn a_batch_of_the_largest_items_reaches_every_store(
     run: &mut Run<'_, Cluster>,
     project: u8,

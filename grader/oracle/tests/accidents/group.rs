@@ -25,8 +25,9 @@ pub struct Group<'w, 'a> {
 }
 
 impl<'w, 'a> Group<'w, 'a> {
-    /// Starts the stores, with leases. Project 3 splits its region. Even seeds truncate the logs
-    /// often, so that stores catch up by snapshots. Odd seeds never do.
+    /// Starts the stores, with leases. Project 3 splits its region. With even-numbered seeds, the
+    /// logs are truncated often, so stores catch up from snapshots. With odd-numbered seeds, the
+    /// logs are never truncated.
     pub fn start(run: &'w mut Run<'a, Cluster>, project: u8) -> Outcome<Self> {
         let limits = if run.seed.is_multiple_of(2) { (12, 1 << 20) } else { (1 << 20, 1 << 30) };
         let pd = Rc::new(RefCell::new(Pd::new()));

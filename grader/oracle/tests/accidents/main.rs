@@ -1,7 +1,8 @@
-//! Runs the stores of projects 2 and 3 with damaged files, stepping clocks and the largest items.
+//! Runs the stores of projects 2 and 3 with damaged files, clock jumps, and the largest keys and
+//! values.
 //!
 //! These tests check given code, so they are not graded. `cargo test` runs two seeds of each.
-//! `docs/src/extending.md` has the command for more.
+//! `docs/src/extending.md` has the command that runs more seeds.
 
 #![allow(clippy::duplicate_mod, reason = "each project's adapter includes `files.rs`")]
 

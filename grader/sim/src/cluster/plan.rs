@@ -79,8 +79,8 @@ impl Mix {
         value: 0,
     };
 
-    /// Draws one operation. `number` makes its value unique, so that a read value identifies its
-    /// write.
+    /// Draws one operation. `number` makes its value unique, so that any value that is read can be
+    /// traced to its write.
     pub fn draw(&self, rng: &mut Rng, client: u64, number: usize) -> Op {
         let weights = [
             self.gets,

@@ -97,7 +97,7 @@ pub struct Input {
 /// The events of a store.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Event {
-    /// A life begins. This is always the first event, and never a later one.
+    /// A life begins. This is always the first event, and it occurs only once.
     Open(Box<Open>),
     /// Time has passed. Comes every [`Open::tick`] by the store's clock, or later while the store
     /// is busy or paused. Missed ticks are not repeated.
@@ -332,8 +332,9 @@ pub struct RegionView {
     pub leader: u64,
     /// The commit index. `commit <= last`. It never decreases in a life.
     pub commit: u64,
-    /// The applied index. `applied <= commit` and `applied <= persisted` (R1). It never decreases
-    /// in a life. A read on this store sees the effects of all entries up to this index.
+    /// The applied index. `applied <= commit` and `applied <= persisted` (rule R1 of chapter 2B).
+    /// It never decreases in a life. A read on this store sees the effects of all entries up to
+    /// this index.
     pub applied: u64,
     /// The last index that is known to be durable on this store. An installed snapshot counts when
     /// the installation is durable.

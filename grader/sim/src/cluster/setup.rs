@@ -73,7 +73,7 @@ pub struct ClientRules {
     pub latency: (Micros, Micros),
     /// The percentage of requests that are lost. The same percentage of responses is lost.
     pub loss: u32,
-    /// The time after which a client gives up an attempt. Its outcome is then unknown.
+    /// The time after which a client gives up on an attempt. Its outcome is then unknown.
     pub timeout: Micros,
     /// The deadline of a request, counted from its arrival at the store. It is before the client's
     /// timeout, so that a store that gives up can still answer.

@@ -10,7 +10,7 @@ use crate::seam::Protocol;
 use crate::trace::{Event, Trace};
 
 /// The largest number of characters for an input or an effect. People read this trace, so longer
-/// ones are cut.
+/// text is truncated.
 const WIDTH: usize = 240;
 
 /// The exchanges of a run so far. There is no clock: each exchange is a step.

@@ -1,8 +1,8 @@
 //! The command line that `cargo test`, `cargo grade` and the judge share.
 //!
-//! A suite is a list of [`Test`]s, with two programs of one line each. The test program of the
-//! student's crate calls [`run_tests`] with a function that creates a subject. The judge calls
-//! [`run_judge`]. Both have these commands:
+//! A suite is a list of [`Test`]s, used by two one-line programs. The test program of the student's
+//! crate calls [`run_tests`] with a function that creates a subject. The judge calls [`run_judge`].
+//! Both have these commands:
 //!
 //! - `grade TEST --seeds 1,2 [--subject PATH] [--trace FILE] [--brief]` runs one test and prints
 //!   the verdict as a line of JSON (`report`). The exit code is 0 (pass), 1 (fail), 2 (undecided)

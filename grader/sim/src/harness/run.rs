@@ -99,7 +99,7 @@ impl<'a, P: Protocol> Run<'a, P> {
     /// Starts a new subject. To restart a subject, drop the old one first.
     ///
     /// # Errors
-    /// As [`Launch::launch`].
+    /// The same as for [`Launch::launch`].
     pub fn start(&mut self) -> Outcome<Box<dyn Link<P>>> {
         let link = self.launch.launch()?;
         if !self.record {

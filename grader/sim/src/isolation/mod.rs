@@ -22,8 +22,8 @@
 //! different keys do not form a cycle here. That is *write skew*, which snapshot isolation allows.
 //!
 //! If no later read has seen an append, its place in the list is unknown. It must follow all seen
-//! elements. For two such appends, the checker tries both orders. This search has a limit. If it
-//! reaches the limit, the verdict is *unknown*, which does not count as a pass.
+//! elements. For two such appends, the checker tries both orders. This search has a limit. If the
+//! search reaches the limit, the verdict is *unknown*, which does not count as a pass.
 //!
 //! The checker does not support predicates and ranges, so it cannot find phantoms. Lists must not
 //! shrink.
@@ -41,8 +41,8 @@ use lists::{Lists, Txn};
 /// The largest number of orders that one check tries.
 pub const BUDGET: u64 = 10_000;
 
-/// Checks the transactions of a history, as far as they read lists and append to them. It ignores
-/// keys that contain numbers.
+/// Checks the transactions of a history, to the extent that they read lists and append to them. It
+/// ignores keys that contain numbers.
 ///
 /// # Errors
 /// A [`Violation`] with the transactions. Its failure is [`Failure::Undecided`] if the search

@@ -5,10 +5,10 @@
 //! This is the promise of a replicated store: it behaves like one copy.
 //!
 //! Three ideas make the check feasible. **Locality** (Herlihy and Wing): a history is linearizable
-//! if the history of each key is. So [`check`] handles each key separately. **Memory** (`search`):
-//! the same set of executed operations with the same state is tried only once. **Pruning**: an open
-//! write whose value was never read can be ignored. The search has a limit. If it reaches the
-//! limit, the verdict is *unknown*, which does not count as a pass.
+//! if the history of each key is. So [`check`] handles each key separately. **Memoization**
+//! (`search`): the same set of executed operations with the same state is tried only once.
+//! **Pruning**: an open write whose value was never read can be ignored. The search has a limit. If
+//! it reaches the limit, the verdict is *unknown*, which does not count as a pass.
 //!
 //! A scan reads many keys. [`check`] treats it as a separate read of each key, each at its own
 //! moment. Every violation that it reports is real. But it misses a scan that returns a mixture of
@@ -68,7 +68,7 @@ pub fn check(history: &History, budget: u64) -> Result<(), Violation> {
 /// Like [`check`], but returns an [`Outcome`], for suites.
 ///
 /// # Errors
-/// As [`check`].
+/// The same as for [`check`].
 pub fn expect_linearizable(history: &History) -> Outcome {
     check(history, BUDGET).map_err(|violation| violation.failure)
 }
@@ -77,7 +77,7 @@ pub fn expect_linearizable(history: &History) -> Outcome {
 /// hundred operations.
 ///
 /// # Errors
-/// As [`check`].
+/// The same as for [`check`].
 pub fn check_whole(history: &History, budget: u64) -> Result<(), Violation> {
     // If a single key already shows the violation, `check` explains it better.
     check(history, budget)?;

@@ -1,6 +1,7 @@
-//! The search for an order: the algorithm of Wing and Gong, with Lowe's memory of earlier attempts.
+//! The search for an order: the algorithm of Wing and Gong, with Lowe's memoization of earlier
+//! attempts.
 //!
-//! A list has all calls and returns, ordered by time. The search executes calls from the front of
+//! A list holds all calls and returns, ordered by time. The search executes calls from the front of
 //! the list, up to the first return of an operation that is not executed yet. This operation must
 //! come before all later calls. Each executed call changes the state. If an operation's result is
 //! impossible in the current state, the search skips it. If no operation is left, the search goes

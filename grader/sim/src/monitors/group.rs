@@ -281,7 +281,7 @@ impl Group {
         let holds = |member: &&Member| {
             let here = peers.get(&(member.store, region));
             // After a crash between two effects, a peer may have stored more than its last view
-            // shows. Until there is a new view, it counts as a copy.
+            // shows. Until there is a new view, the peer is assumed to have the entry.
             if let Some(peer) = here.filter(|peer| !peer.known || peer.view.peer == member.peer) {
                 return !peer.known || has(peer, peer.view.persisted);
             }

@@ -6,13 +6,14 @@
 //! history of the run:
 //!
 //! - **On one peer** (`peer`): `truncated <= applied <= commit <= last`, and
-//!   `applied <= persisted`. Term, commit and applied index never decrease in a life. There is one
-//!   vote per term. Entries that were reported as durable survive a crash.
+//!   `applied <= persisted`. Term, commit and applied index never decrease within a *life*, the
+//!   time from a store's start to its stop or crash. There is one vote per term. Entries that were
+//!   reported as durable survive a crash.
 //! - **The five properties of the paper's Figure 3** (`group`): Election Safety, Leader
 //!   Append-Only, Log Matching, Leader Completeness and State Machine Safety. Two more rules reveal
 //!   violations early. When a leader commits an entry, the entry is on the disks of a majority. A
 //!   leader counts copies only for entries of its own term.
-//! - **Promises in messages** (`promises`): a node gives one vote per term, also across restarts.
+//! - **Promises in messages** (`promises`): a node gives one vote per term, even across restarts.
 //!   Acknowledged entries survive a crash.
 //! - **Regions** (`regions`): ranges do not overlap on one store, nor in one version of the map.
 //!   The newest regions leave no gap, and at the end, the leaders' regions cover all keys. A
@@ -43,7 +44,7 @@ use group::Group;
 use peer::Peer;
 use promises::Promises;
 
-/// The number of looks at a node after which the monitors ask for the whole log.
+/// The number of inspections of a node after which the monitors ask for the whole log.
 const WHOLE_EVERY: u32 = 512;
 
 /// The monitors compare digests when the applied index is a multiple of this number. Replicas reach
@@ -82,14 +83,15 @@ pub struct Monitors {
     dead: BTreeMap<(NodeId, u64, u64), Peer>,
     /// The destroyed peers whose node is still in the same life.
     fresh: BTreeSet<(NodeId, u64, u64)>,
-    /// The peers that were destroyed in the node's previous life. The next look at the node shows
-    /// whether the crash has undone the destruction.
+    /// The peers that were destroyed in the node's previous life. The next inspection of the node
+    /// shows whether the crash has undone the destruction.
     doubted: BTreeSet<(NodeId, u64, u64)>,
     map: regions::Newest,
 }
 
 impl Monitors {
-    /// Begins a life of the node. The next look compares the known state with the node's disk.
+    /// Begins a life of the node. The next inspection compares the known state with the node's
+    /// disk.
     pub fn opened(&mut self, node: NodeId) {
         self.of(node).for_each(|peer| peer.known = false);
         self.doubted.append(&mut take(&mut self.fresh, node));
@@ -171,8 +173,8 @@ impl Monitors {
         Ok(seen)
     }
 
-    // At the first look of a life, restores the peers whose destruction was not durable. Such a
-    // peer must then have all of its earlier data. The others are gone for good.
+    // At the first inspection after a start, restores the peers whose destruction was not durable.
+    // Such a peer must then have all of its earlier data. The others are gone for good.
     fn comes_back(&mut self, node: NodeId, shown: &Inspected) {
         for name in take(&mut self.doubted, node) {
             let (_, region, peer) = name;

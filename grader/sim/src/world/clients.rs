@@ -151,7 +151,7 @@ impl World<'_, '_> {
         }
     }
 
-    /// Starts a client's next attempt: of its current operation, or of its next one.
+    /// Starts a client's next attempt: of its current operation, or of the next operation.
     pub(super) fn wakes(&mut self, id: u64) {
         let Some(client) = self.clients.get_mut(&id).filter(|client| client.call.is_none()) else {
             return;
@@ -287,7 +287,7 @@ impl World<'_, '_> {
         let wait = match end {
             CallEnd::Answered(Answer::NotLeader(Some(hint))) if may_retry => {
                 client.target = *hint;
-                // Ask the hinted leader at once. The limit of attempts ends a cycle of hints.
+                // Ask the hinted leader at once. The limit on attempts ends a cycle of hints.
                 Some(if self.calm || client.patient { rules.backoff.0 } else { 0 })
             }
             CallEnd::Answered(Answer::NotLeader(None) | Answer::Retry(_)) | CallEnd::Unsent

@@ -25,7 +25,7 @@ impl World<'_, '_> {
     /// Executes the faults and operations of a plan, until its end.
     ///
     /// # Errors
-    /// As [`World::new`].
+    /// The same as for [`World::new`].
     pub fn play(&mut self, plan: &Plan) -> Outcome {
         self.phase("faults");
         self.schedule_all(&plan.faults);
@@ -37,8 +37,8 @@ impl World<'_, '_> {
     /// checks the history.
     ///
     /// # Errors
-    /// As [`World::new`]; if the cluster does not recover; or if the history is not linearizable or
-    /// not isolated.
+    /// The same as for [`World::new`]; if the cluster does not recover; or if the history is not
+    /// linearizable or not isolated.
     pub fn finish(&mut self) -> Outcome {
         let finished = self.try_finish();
         self.guard(finished)
@@ -109,7 +109,7 @@ impl World<'_, '_> {
     /// Inspects every running store completely, including digests.
     ///
     /// # Errors
-    /// As [`World::new`].
+    /// The same as for [`World::new`].
     pub fn compare_replicas(&mut self) -> Outcome {
         for id in self.setup.ids() {
             if self.is_up(id) {

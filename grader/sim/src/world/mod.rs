@@ -12,7 +12,7 @@
 //! - `network`: latency, losses, duplicates, late messages, and cuts in one or both directions.
 //! - `clients`: sessions that retry as official clients do, and the history of their results.
 //! - `faults`: begins and ends the scheduled faults.
-//! - `operator`: missing, older and damaged files, and clocks that step.
+//! - `operator`: missing, older and damaged files, and clocks that jump.
 //! - `finish`: ends all faults and waits for recovery, with a deadline in virtual time. If the
 //!   cluster does not recover, the failure lists what each client and store waits for. Otherwise,
 //!   the checkers run.
@@ -237,10 +237,10 @@ impl<'w, 'a> World<'w, 'a> {
             .map(|(_, v)| v)
     }
 
-    /// Runs the world for this time.
+    /// Runs the world for the given duration.
     ///
     /// # Errors
-    /// As [`World::new`].
+    /// The same as for [`World::new`].
     pub fn run_for(&mut self, span: Micros) -> Outcome {
         let until = self.now.saturating_add(span);
         while self.queue.first_key_value().is_some_and(|((at, _), _)| *at <= until) {
@@ -253,7 +253,7 @@ impl<'w, 'a> World<'w, 'a> {
     /// Runs the world until `done` returns true, for at most `span`. Returns true if `done` did.
     ///
     /// # Errors
-    /// As [`World::new`].
+    /// The same as for [`World::new`].
     pub fn run_until(
         &mut self,
         span: Micros,
@@ -275,7 +275,7 @@ impl<'w, 'a> World<'w, 'a> {
     /// Runs the world until region 1 has a leader that a majority of the stores follows.
     ///
     /// # Errors
-    /// As [`World::new`], and if there is no such leader within `span`.
+    /// The same as for [`World::new`], and if there is no such leader within `span`.
     pub fn await_leader(&mut self, span: Micros) -> Outcome<NodeId> {
         let followed = |world: &Self| {
             let leader = world.monitors.leader(1)?;
@@ -297,7 +297,7 @@ impl<'w, 'a> World<'w, 'a> {
     /// the run. Returns a number for `heal`.
     ///
     /// # Errors
-    /// As [`World::new`].
+    /// The same as for [`World::new`].
     pub fn fault(&mut self, fault: Fault, lasts: Option<Micros>) -> Outcome<usize> {
         let number =
             self.schedule(TimedFault { at: self.now, lasts: lasts.unwrap_or(Micros::MAX), fault });
@@ -309,7 +309,7 @@ impl<'w, 'a> World<'w, 'a> {
     /// Ends a fault early.
     ///
     /// # Errors
-    /// As [`World::new`].
+    /// The same as for [`World::new`].
     pub fn heal(&mut self, fault: usize) -> Outcome {
         let mended = self.fault_ends(fault);
         self.guard(mended)
@@ -318,7 +318,7 @@ impl<'w, 'a> World<'w, 'a> {
     /// Sends a client's operation to a store, and runs the world until the attempt ends.
     ///
     /// # Errors
-    /// As [`World::new`].
+    /// The same as for [`World::new`].
     pub fn call(&mut self, client: u64, op: Op, node: NodeId) -> Outcome<CallEnd> {
         let call = self.begin(client, op, node);
         let patience = self.setup.clients.timeout.saturating_mul(2);

@@ -12,7 +12,7 @@ use crate::disk::{DiskCall, DiskImage, DiskOp};
 use crate::link::Link;
 use crate::rng::{Draw, Rng};
 
-/// A clock with any initial value and a small error of its rate.
+/// A clock with any initial value and a small error in its rate.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Clock {
     shown: Micros,
@@ -34,7 +34,7 @@ impl Clock {
         self.shown + Micros::try_from(shown).unwrap_or_default()
     }
 
-    /// Changes the error of the rate from now on.
+    /// Changes the clock's drift from now on.
     pub fn set(&mut self, now: Micros, ppm: i32) {
         *self = Clock { shown: self.at(now), since: now, ppm };
     }

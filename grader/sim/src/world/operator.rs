@@ -1,10 +1,10 @@
 //! Faults that people and machines cause outside a store: lost, older and damaged files, and clocks
-//! that step.
+//! that jump.
 //!
 //! A test crashes a store, calls [`World::damage`], and lets the store start again. The store has
 //! two correct reactions. It may refuse to start ([`World::refusal`]). Then it stays down until
 //! [`World::finish`], which starts it on the intact files. Or it may start, and the monitors hold
-//! it to all its votes and acknowledgements. A store that starts and stops later fails the run.
+//! it to all its votes and acknowledgements. A store that starts but later stops fails the run.
 
 use std::fmt;
 

@@ -91,7 +91,7 @@ impl World<'_, '_> {
         }
     }
 
-    /// Releases the effects one by one, until it must wait for a sync or the store crashes.
+    /// Releases the effects one by one, until the store must wait for a sync or crashes.
     pub(super) fn release(&mut self, id: NodeId, life: u64) -> Outcome {
         while let Some(node) = self.nodes.get_mut(&id).filter(|node| node.life == life && node.up())
         {
@@ -254,8 +254,8 @@ impl World<'_, '_> {
         self.happens(id, Event::Tick)
     }
 
-    // Checks after a tick that the store has stopped after a disk error, and has answered requests
-    // in time.
+    // After a tick, checks that the store has stopped if its disk failed, and that it has answered
+    // requests in time.
     fn keeps_its_word(&mut self, id: NodeId) -> Outcome {
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.up()) else { return Ok(()) };
         if let Some(ticks) = &mut node.failing {

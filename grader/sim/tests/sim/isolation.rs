@@ -75,7 +75,7 @@ pub fn numbers_are_not_lists() {
 }
 
 pub fn a_lost_update() {
-    // Both have read nothing, and both were committed. Only one of the writes remains.
+    // Both transactions read an empty list, and both committed. Only one of the writes remains.
     let mut all = vec![
         T(1, (0, 10), &[("x", "1", "1")]),
         T(2, (0, 10), &[("x", "2", "2")]),

@@ -200,7 +200,7 @@ impl Store {
     }
 
     fn apply(&mut self) {
-        // R1: apply only entries that are durable on this store.
+        // Rule R1 of chapter 2B: apply only entries that are durable on this store.
         while self.applied < self.raft.commit.min(self.raft.persisted) {
             self.applied += 1;
             let entry = self.raft.log[usize::try_from(self.applied).unwrap()].clone();
