@@ -10,7 +10,8 @@
 //! All the time, a probe writes and reads keys among the loaded ones. Its longest operation,
 //! with all retries, is the *longest wait*. Memory and files are those of the largest store.
 //!
-//! `SCALE_MB` has the amounts of data ("100,1000"). This bench needs Linux.
+//! `SCALE_MB` has the amounts of data ("100,1000"), and `SCALE_REGIONS` the number of regions per
+//! megabyte (1). This bench needs Linux.
 
 #[allow(dead_code)] // the other benches need more of it
 mod rivals;
@@ -127,8 +128,9 @@ async fn measure(megabytes: u64) {
     report(&cluster, "load", began.elapsed(), &longest);
 
     let began = Instant::now();
-    for part in 1..megabytes {
-        cluster.split(&[[key_at(part, megabytes), b"0".to_vec()].concat()]).await;
+    let each: u64 = rivals::wanted("SCALE_REGIONS", "1")[0].parse().expect("a number");
+    for part in 1..megabytes * each {
+        cluster.split(&[[key_at(part, megabytes * each), b"0".to_vec()].concat()]).await;
     }
     report(&cluster, "split", began.elapsed(), &longest);
     sleep(REST).await;

@@ -130,8 +130,8 @@ pub trait LogStore: Send + Sync + 'static {
         Ok(0)
     }
 
-    /// Carries out removals that were postponed. Returns the engine that holds the entries, if
-    /// there is one, so that the caller can shrink its file. Call this every few seconds.
+    /// Carries out postponed removals. Returns the engine with the entries, so that the caller can
+    /// shrink its file, or `None` if the log is busy or has no engine. Call this every few seconds.
     ///
     /// # Errors
     /// See [`commit`](Self::commit).

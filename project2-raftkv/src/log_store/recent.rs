@@ -43,7 +43,7 @@ impl Recent {
                 LogOp::Append { region, entries } => {
                     let known = &mut self.0.entry(*region).or_default().entries;
                     let Some(first) = entries.first() else { continue };
-                    known.truncate(known.partition_point(|entry| entry.index < first.index));
+                    while known.pop_if(|entry| entry.index >= first.index).is_some() {}
                     known.extend(entries.iter().cloned());
                 }
                 LogOp::State { region, state } => {

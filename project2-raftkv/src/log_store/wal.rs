@@ -138,10 +138,13 @@ impl LogStore for WalLog {
 
     fn reclaim(&self) -> Result<Option<Engine>> {
         let mut journal = lock(&self.journal);
-        // A busy journal is folded often enough, whenever it is full.
-        let slow = self.reclaimed.swap(journal.epoch, Ordering::Relaxed) == journal.epoch;
-        if slow && lock(&self.recent).has_removals() {
+        // A busy journal is folded whenever it is full, and its table needs its free pages again.
+        if self.reclaimed.swap(journal.epoch, Ordering::Relaxed) != journal.epoch {
+            return Ok(None);
+        }
+        if lock(&self.recent).has_removals() {
             self.fold(&mut journal)?;
+            self.reclaimed.store(journal.epoch, Ordering::Relaxed);
         }
         self.table.reclaim()
     }

@@ -48,7 +48,7 @@ impl MemoryBudget {
 /// The data is synced in portions of this many bytes. Otherwise the log would wait for twenty
 /// megabytes of data if both are on the same disk. (Smaller portions slow down the data more than
 /// they help the log.)
-const PORTION_BYTES: usize = 256 << 10;
+const PORTION_BYTES: usize = 1 << 20;
 
 /// An open store with its files.
 pub struct Opened<S> {

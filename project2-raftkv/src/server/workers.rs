@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use standalone::engine::{Durability, Engine, WasteCheck};
 use tokio::sync::mpsc::UnboundedSender;
 
+use super::sync_pace::SyncPace;
 use crate::Result;
 use crate::error::Error;
 use crate::log_store::{LogBatch, LogStore};
@@ -94,6 +95,7 @@ fn write_logs<J>(
 pub struct KvWriter {
     kv: Engine,
     queue: SyncSender<KvWrite>,
+    pace: Arc<SyncPace>,
 }
 
 impl KvWriter {
@@ -107,15 +109,19 @@ impl KvWriter {
         done: UnboundedSender<Done<J>>,
         took: impl Fn(Duration, Durability) + Send + 'static,
     ) -> Result<Self> {
-        let engine = kv.clone();
+        let pace = Arc::new(SyncPace::new());
+        let (engine, measured) = (kv.clone(), pace.clone());
         let queue = worker("kv writer", KV_QUEUE, done, move |mut write: KvWrite| {
             let began = Instant::now();
             write.batch.simplify();
             let done = write.run(&engine);
+            if write.durability == Durability::Immediate {
+                measured.synced(began.elapsed());
+            }
             took(began.elapsed(), write.durability);
             Done::Kv(done)
         })?;
-        Ok(KvWriter { kv, queue })
+        Ok(KvWriter { kv, queue, pace })
     }
 
     /// Writes the data, or passes it to the thread. Returns true if the write is already complete.
@@ -124,6 +130,9 @@ impl KvWriter {
     /// # Errors
     /// Any error of the disk, or the writer thread has ended.
     pub fn write(&self, mut write: KvWrite, idle: bool) -> Result<bool> {
+        if self.pace.add(write.batch.len() as u64) {
+            write.durability = Durability::Immediate;
+        }
         let small = write.durability == Durability::None && write.batch.bytes() <= SMALL_BYTES;
         if idle && small {
             write.batch.simplify();
@@ -181,7 +190,7 @@ pub(super) fn shrinker<J: Send + 'static>(
         while sleep(SHRINK_CHECK) {
             match log.reclaim() {
                 Ok(Some(table)) => shrink("raft.redb", &table, &mut log_check),
-                Ok(None) => {}
+                Ok(None) => log_check = WasteCheck::default(),
                 Err(error) => return drop(done.send(Done::Log(Err(error)))),
             }
             shrink("kv.redb", &kv, &mut kv_check);

@@ -1,0 +1,58 @@
+//! Keeps the syncs of the data short, because readers wait for them.
+//!
+//! Rule R5 limits unsynced bytes, but the time of a sync depends on the disk and on the keys. Writes
+//! to random keys change a page each, and writes to adjacent keys share one. So the kv writer
+//! measures its syncs, and adds one when more writes are unsynced than fit into [`TARGET`].
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+/// The time that a sync should take at most.
+const TARGET: Duration = Duration::from_millis(120);
+
+/// The lowest limit. On a disk where even an empty sync is slow, more syncs would not help.
+const LEAST_WRITES: u64 = 256;
+
+/// Counts unsynced writes. The loop and the kv writer use it in turns, never at the same time.
+pub(super) struct SyncPace {
+    unsynced: AtomicU64,
+    limit: AtomicU64,
+}
+
+impl SyncPace {
+    pub(super) fn new() -> Self {
+        SyncPace { unsynced: 0.into(), limit: LEAST_WRITES.into() }
+    }
+
+    /// Counts the writes of a commit. Returns true if that commit should be synced.
+    pub(super) fn add(&self, writes: u64) -> bool {
+        self.unsynced.fetch_add(writes, Relaxed) + writes >= self.limit.load(Relaxed)
+    }
+
+    /// Adjusts the limit after a sync.
+    pub(super) fn synced(&self, took: Duration) {
+        let (writes, limit) = (self.unsynced.swap(0, Relaxed), self.limit.load(Relaxed));
+        let fitting = u128::from(writes) * TARGET.as_micros() / took.as_micros().max(1);
+        let fitting = u64::try_from(fitting).unwrap_or(u64::MAX).min(2 * writes);
+        // A short sync never lowers the limit: it may only have had little to do.
+        let least = if took > TARGET { LEAST_WRITES } else { limit };
+        self.limit.store(fitting.max(least), Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_limit_follows_the_speed_of_the_disk() {
+        let pace = SyncPace::new();
+        let writes_until_sync = |took| {
+            let writes = (1..10_000).find(|_| pace.add(1));
+            pace.synced(took);
+            writes.unwrap()
+        };
+        let times = [TARGET / 8, TARGET / 8, TARGET * 2, TARGET * 100, TARGET];
+        assert_eq!(times.map(writes_until_sync), [256, 512, 1024, 512, 256]);
+    }
+}
