@@ -1,8 +1,8 @@
 //! `cargo grade tidy [STAGE]`: turns the compiler's lints back on in finished crates.
 //!
-//! Cut code leaves unused helpers and imports, so the crates of a starter allow them. The attribute
-//! for this is at the root of the crate and applies to all its stages. It can be removed when the
-//! last hole of the crate is written.
+//! Removing the solutions leaves unused helpers and imports, so the crates of a starter allow them.
+//! The attribute for this is at the root of the crate and applies to all its stages. It can be
+//! removed when the last hole of the crate is written.
 
 use anyhow::Result;
 

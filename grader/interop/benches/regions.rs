@@ -2,8 +2,8 @@
 //! regions: `cargo bench -p interop --bench regions`.
 //!
 //! A scheduler and three stores of `tinykv` run next to three etcd processes, as in the bench
-//! `cluster`. Each region has a replica on every store. 64 clients put into 1, 4, 16 and 64
-//! regions, in turns with etcd.
+//! `cluster`. Each region has a replica on every store. 64 clients write to 1, 4, 16 and 64
+//! regions. The runs alternate between TinyKV and etcd.
 //!
 //! The table also shows the number of fsyncs per put, as counted by the processes of each side. It
 //! should be lower when more regions share a log.
@@ -89,7 +89,7 @@ impl Client {
 impl Calls for Client {
     async fn nth(&mut self, n: u64) -> bool {
         let (key, value) = pair(n);
-        let region = usize::try_from(n).expect("not so many puts") % self.regions;
+        let region = usize::try_from(n).expect("the put count fits in usize") % self.regions;
         if !self.lines.contains_key(&region) && !self.look(region).await {
             return false;
         }

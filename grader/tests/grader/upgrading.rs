@@ -12,8 +12,8 @@ use crate::support::{Course, scratch};
 
 const LIB: &str = "kv/src/lib.rs";
 
-/// Returns a starter of release 0.0.1 with a written hole, a helper and a field, and the reference
-/// of 0.0.2.
+/// Returns a 0.0.1 starter and the 0.0.2 reference. In the starter, a student has filled one hole
+/// and added a helper and a field.
 fn releases(name: &str) -> (Course, Course) {
     let old = Course::toy_starter(name);
     old.replace(

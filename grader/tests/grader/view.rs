@@ -67,7 +67,7 @@ fn two_stories() -> Vec<Line> {
 #[test]
 fn the_cause_is_the_last_event_that_both_facts_depend_on() {
     let points = cause::find(&two_stories());
-    // n3 received the second message of n1. Before it, n1 sent the first one, which n2 received.
+    // n1 sent to n2 first and then to n3, so both facts depend on the first send.
     assert_eq!(points, Points { facts: vec![Some(7), Some(8)], cause: Some(3) });
     assert_eq!(cause::find(&[]), Points::default());
 }
@@ -136,7 +136,7 @@ fn a_page_is_one_file_and_makes_no_requests() {
         assert!(!page.contains(outside), "the page must not load anything: {outside}");
     }
     assert!(page.contains("<title>a &lt;b> &amp; c</title>"));
-    assert!(!page.contains("alert(1)</script>"), "no text of a trace ends the script");
+    assert!(!page.contains("alert(1)</script>"), "trace text must not close the script tag");
     assert_eq!(page.matches("</script>").count(), 2, "the data and the modules");
     assert!(page.contains("openPage(JSON.parse("));
 }

@@ -30,8 +30,8 @@ fn data_bytes(entries: &[Entry]) -> u64 {
 }
 
 impl<N: RaftNode> Peer<N> {
-    /// Takes one Ready, if there is one, and adds its work to the round. Returns true if there was
-    /// one, and there may be another.
+    /// Takes one Ready, if there is one, and adds its work to the round. Returns true if it took a
+    /// Ready. In that case, another may be waiting.
     ///
     /// # Errors
     /// The storage failed.
@@ -97,7 +97,7 @@ impl<N: RaftNode> Peer<N> {
             entries: entries.map(|(first, last)| (first.index, last.index)),
         });
         if let Some(first) = ready.entries.first() {
-            // The entries that these replace are no longer in the log, durable or not.
+            // The overwritten entries are no longer in the log, even if they were durable.
             self.persisted = self.persisted.min(first.index - 1);
         }
         if let Some(snapshot) = ready.snapshot.take() {
@@ -196,7 +196,7 @@ impl<N: RaftNode> Peer<N> {
         let later = self.proposals.split_off(&(upto + 1, 0));
         for (_, proposal) in std::mem::replace(&mut self.proposals, later) {
             let unknown =
-                crate::Refusal::Unknown("a snapshot has replaced its place in the log".into());
+                crate::Refusal::Unknown("a snapshot has replaced the proposal's log entry".into());
             round.answers.push(super::Answer::Write(proposal.callback, Err(unknown)));
         }
     }

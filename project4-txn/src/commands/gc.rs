@@ -28,7 +28,7 @@ pub struct Garbage {
     /// The keys. Their garbage fits into one portion, unless there is only one key.
     pub keys: Vec<Vec<u8>>,
     /// The key at which the next search starts, or `None` if there is no more garbage. If the last
-    /// of `keys` has more garbage than fits into the portion, this is that key.
+    /// key in `keys` has more garbage than fits into the portion, the search resumes at that key.
     pub next: Option<Vec<u8>>,
 }
 

@@ -32,8 +32,8 @@ pub struct PlaygroundConfig {
     pub status_addr: String,
     /// The address of each store.
     pub addrs: Vec<String>,
-    /// The data directory. It also contains the stores that were added in an earlier run, which
-    /// start again.
+    /// The data directory. If it contains stores that were added in an earlier run, the playground
+    /// restarts them too.
     pub data: PathBuf,
     /// Memory for cached pages, in bytes per store.
     pub cache_bytes: usize,

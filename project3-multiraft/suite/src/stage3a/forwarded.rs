@@ -69,7 +69,7 @@ fn a_forwarded_change_that_may_not_be_made_becomes_an_empty_entry(run: &mut Worl
     let normal = i32::from(EntryType::EntryNormal);
     expect::that(
         kinds == [(normal, &b"x"[..]), (normal, b""), (normal, b"y")],
-        "a change that is not allowed is not replaced by an empty entry",
+        "the leader must replace a disallowed change with an empty entry",
         why,
         format!("the log continues with {}: {kinds:?}", notation::entries(&seen)),
     )

@@ -239,7 +239,7 @@ fn the_safe_point_only_grows(run: &mut World) -> Outcome {
         "the answer to a late hold does not show that it is too late",
         "the safe point is 200, and the request is for a hold at 120",
         format!(
-            "the answer's lowest point is {late}, so the service thinks that its versions are safe"
+            "`min_safe_point` is {late}, so the service thinks that its versions are safe"
         ),
     ))
 }
