@@ -212,7 +212,7 @@ impl<S: Storage> Raft<S> {
     /// Returns whether a log that ends with this entry is at least as up to date as this node's log
     /// (paper, 5.4.1).
     ///
-    /// You will need `log.last_term` and `log.last_index`. Which of the two decides first?
+    /// You will need `log.last_term` and `log.last_index`. Which do you compare first?
     pub(crate) fn is_up_to_date(&self, last_index: u64, last_term: u64) -> bool {
         // BEGIN SOLUTION 2AA.request_vote
         // 5.4.1: the later term wins. A log with an old last term may lack committed entries,

@@ -2,9 +2,9 @@
 //!
 //! A node that answers a heartbeat votes for no other node for one election timeout after it
 //! *received* that heartbeat ([`check_quorum`](crate::check_quorum)). It received the heartbeat
-//! after the leader sent it. So once a quorum has answered, there is no other leader for almost one
-//! minimum election timeout after the *send* time. During that time, the leader's commit index is
-//! also the group's commit index.
+//! after the leader sent it. So once a quorum has answered, no other node can become leader for a
+//! while. This period starts at the *send* time and lasts almost the minimum election timeout.
+//! During that time, the leader's commit index is also the group's commit index.
 //!
 //! The lease is a little shorter because the nodes measure time with different clocks. We assume
 //! that no clock runs more than 25% faster than another. If a clock breaks that assumption, a read

@@ -79,8 +79,8 @@ impl<S: Storage> RaftLog<S> {
         &mut self.store
     }
 
-    /// Returns the index of the last entry. If the log is empty, returns the index of its truncated
-    /// entry.
+    /// Returns the index of the last entry. If the log is empty, returns the index of the last
+    /// compacted entry.
     pub fn last_index(&self) -> u64 {
         self.unstable.last_index()
     }
@@ -117,8 +117,8 @@ impl<S: Storage> RaftLog<S> {
     /// is beyond the end or compacted.
     ///
     /// You will need [`Unstable::term`], [`Storage::term`] and [`StorageError::Compacted`]. Which
-    /// error of the storage does not mean damage? If the storage and the unstable part both have an
-    /// index, which one is right? What does the storage still hold while a snapshot waits to be
+    /// storage error does not indicate corruption? If the storage and the unstable part both have
+    /// an index, which one is right? What does the storage still hold while a snapshot waits to be
     /// installed?
     pub fn term(&self, index: u64) -> Result<Option<u64>> {
         // BEGIN SOLUTION 2AB.maybe_append

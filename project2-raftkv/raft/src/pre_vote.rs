@@ -7,8 +7,8 @@
 //! campaign.
 //!
 //! A voter says yes if the candidate's log is up to date and the voter could still vote in that
-//! term. The thesis adds that the voter must not hear from a leader. Here, as in raft-rs,
-//! CheckQuorum does that ([`check_quorum`](crate::check_quorum)).
+//! term. The thesis adds that the voter must not have heard from a leader recently. Here, as in
+//! raft-rs, CheckQuorum enforces that ([`check_quorum`](crate::check_quorum)).
 //!
 //! A yes carries the term of the request. A no carries the voter's own term, so a candidate that is
 //! behind learns that term.

@@ -110,7 +110,7 @@ impl<S: Storage> Raft<S> {
         size_of(&entries[own..])
     }
 
-    /// Subtracts bytes that were handed out to be applied from the uncommitted size.
+    /// Reduces the uncommitted size by the bytes that were handed out to be applied.
     pub fn release(&mut self, size: u64) {
         self.uncommitted_size = self.uncommitted_size.saturating_sub(size);
     }

@@ -177,8 +177,8 @@ impl<S: Storage> Raft<S> {
     /// Set these fields: the term and the vote (when does an old vote stay valid?), the leader,
     /// both timers, the votes, `opening`, `reads` and `uncommitted_size`. Draw a new election
     /// timeout with `draw_election_timeout`. Call [`Progress::reset`] for each member; its next
-    /// index is one after the end of the log. This node's own match index is its durable part of
-    /// the log, `log.persisted`.
+    /// index is one after the end of the log. This node's own match index is its last durable
+    /// index, `log.persisted`.
     pub(crate) fn reset(&mut self, term: u64) {
         // BEGIN SOLUTION 2AA.become_follower
         // 5.2: one vote per term. A vote given in this term stays valid.
@@ -324,7 +324,7 @@ impl<S: Storage> Raft<S> {
         &self.conf
     }
 
-    /// Returns whether this node is a voter in its own configuration. Other nodes never campaign.
+    /// Returns whether this node is a voter in its own configuration. Only voters campaign.
     pub fn promotable(&self) -> bool {
         self.promotable
     }

@@ -83,20 +83,20 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Handles an append of this term's leader. Send exactly one answer.
+    /// Handles an append from this term's leader. Send exactly one answer.
     ///
     /// You will need `log.maybe_append`, `log.find_conflict_by_term` and `send`. Answer an accepted
-    /// append with the index of its last entry. Answer a refused one with `reject`, the refused
-    /// `index`, and in `reject_hint` and `log_term` the last entry that may be in both logs. All
-    /// entries up to `committed` are certainly in the leader's log. So what is the answer to a late
-    /// append that starts before that index?
+    /// append with the index of its last entry. Answer a refused one with `reject` and the refused
+    /// `index`. Set `reject_hint` and `log_term` to the index and term of the last entry that may
+    /// be in both logs. All entries up to `committed` are certainly in the leader's log. So what is
+    /// the answer to a late append that starts before that index?
     pub(crate) fn handle_append_entries(&mut self, m: Message) -> Result<()> {
         // BEGIN SOLUTION 2AB.handle_append
         let committed = self.log.committed;
         let answer =
             Message { commit: committed, ..message(MessageType::MsgAppendResponse, m.from) };
         if m.index < committed {
-            // A late append. Tell the leader how far this log certainly agrees.
+            // A late append. Tell the leader the last index that is known to match.
             self.send(Message { index: committed, ..answer });
             return Ok(());
         }
@@ -118,7 +118,7 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Handles a member's answer to an append or a snapshot of this leadership.
+    /// Handles a member's answer to an append or a snapshot sent in this leader's term.
     pub(crate) fn handle_append_response(&mut self, m: &Message) -> Result<()> {
         let Some(progress) = self.progress.get_mut(&m.from) else { return Ok(()) };
         progress.recent_active = true;
@@ -217,8 +217,8 @@ impl<S: Storage> Raft<S> {
         self.announced = self.log.last_index();
     }
 
-    /// Records that this node's disk has all entries up to this one, as they were when they were
-    /// handed out to be written. They count as durable only if no later write removes them.
+    /// Records that a disk write of the entries up to this index and term has finished. The entries
+    /// count as durable only if no later write removes them.
     ///
     /// # Errors
     /// The storage failed.

@@ -58,8 +58,8 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Handles a snapshot of this term's leader. Send exactly one answer: a MsgAppendResponse with
-    /// the index up to which this node's log now certainly agrees with the leader's.
+    /// Handles a snapshot from this term's leader. Send exactly one answer: a MsgAppendResponse
+    /// with the index up to which this node's log now certainly agrees with the leader's.
     ///
     /// You will need `restore` and `send`. Which index is that if the snapshot was not used?
     pub(crate) fn handle_snapshot(&mut self, m: Message) -> Result<()> {
@@ -94,8 +94,7 @@ impl<S: Storage> Raft<S> {
         let conf = conf.unwrap_or_default();
         let lists = [&conf.voters, &conf.learners, &conf.voters_outgoing];
         if !lists.iter().any(|ids| ids.contains(&self.id)) {
-            // The snapshot is older than this node's membership. A later one will include this
-            // node.
+            // The snapshot was taken before this node joined. A later one will include this node.
             return Ok(false);
         }
         // Section 7, InstallSnapshot 6: the log continues after the snapshot, so keep it.

@@ -30,7 +30,7 @@ pub(crate) struct Unstable {
 }
 
 impl Unstable {
-    /// Creates an empty part after a storage that ends with this entry.
+    /// Creates an empty unstable part that starts after the given entry, the last one in storage.
     pub(crate) fn new(last_index: u64, last_term: u64) -> Self {
         Unstable {
             snapshot: None,

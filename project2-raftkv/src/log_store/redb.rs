@@ -1,4 +1,4 @@
-//! The log in redb. The entries that a region writes in one round are one value.
+//! The log in redb. The entries that a region writes in one round are stored as one value.
 //!
 //! ```text
 //!   round of   1..4        5..6      7..9       then entries 6..7 arrive and replace 6..9:
@@ -8,9 +8,9 @@
 //!              [1 2 3 4]   [5 6]     [6 7]
 //! ```
 //!
-//! There is one value per round, because a B-tree needs about as much time for a key as for a page.
-//! So sixty-four small entries under one key cost as much as one entry. In return, a value may
-//! contain entries that are no longer valid, and readers must *clip* it:
+//! There is one value per round, because writing one key to a B-tree takes about as long as writing
+//! a whole page. So sixty-four small entries under one key cost as much as one entry. In return, a
+//! value may contain entries that are no longer valid, and readers must *clip* it:
 //!
 //! - at its end, by the next key: a later round replaces the entries of an earlier one;
 //! - at its start, by the caller, which does not ask for compacted entries.
@@ -55,8 +55,8 @@ impl RedbLog {
     fn append(batch: &mut WriteBatch, region: u64, entries: &[Entry]) {
         // BEGIN SOLUTION 2B.log_append
         let Some(first) = entries.first() else { return };
-        // Every round that starts at or after the first new entry has only replaced entries. A
-        // round that starts before it may have some, too, but the new key clips them.
+        // Every round that starts at or after the first new entry is replaced entirely. A round
+        // that starts before it may also contain replaced entries, but the new key clips them.
         batch.delete_range(CF_DEFAULT, keys::log_range(region, first.index, None));
         batch.put(CF_DEFAULT, keys::log_key(region, first.index), encode(entries));
         // END SOLUTION

@@ -69,7 +69,7 @@ impl<N: RaftNode> Peer<N> {
     }
 
     /// Handles the report that entries are applied and that readers can see their data. Returns the
-    /// result's outcomes for the store.
+    /// outcomes that the store must handle.
     ///
     /// You will need [`Peer::answer`] for the entries whose proposers have no answer yet. Tell the
     /// node which index is applied (`advance_apply_to`), and update `self.applied`. Then grant the

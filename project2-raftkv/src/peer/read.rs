@@ -6,9 +6,10 @@
 //!   fresh --- consensus is asked ---> asked --- a quorum has answered: index i ---> at i --- applied >= i ---> granted
 //! ```
 //!
-//! All reads of one round share one question ([`RaftNode::read_index`]). If the role or the term
-//! changes, all waiting reads are refused, because they relied on the old leadership. Their clients
-//! look for the new leader. A read changes nothing, so its refusal is always definite.
+//! All reads of one round share one read index request ([`RaftNode::read_index`]). If the role or
+//! the term changes, all waiting reads are refused, because they relied on the old leadership.
+//! Their clients look for the new leader. A read changes nothing, so its refusal is always
+//! definite.
 //!
 //! If the node uses leases, the second step needs no messages. Consensus answers at once while the
 //! current time ([`RaftNode::set_now`]) is within the lease. This module does not need to know.
@@ -30,7 +31,7 @@ const MAX_READS: usize = 16 << 10;
 #[derive(Default)]
 pub(super) struct Reads {
     fresh: Vec<Read>,
-    /// Reads that wait for an answer from consensus, by the number of their question.
+    /// Reads that wait for an answer from consensus, keyed by request number.
     asked: VecDeque<(u64, Vec<Read>)>,
     /// Reads that wait until an index is applied, by this index.
     at: VecDeque<(u64, Vec<Read>)>,
@@ -100,9 +101,9 @@ impl<N: RaftNode> Peer<N> {
 
     /// Asks consensus for one index on behalf of all fresh reads. There is at least one.
     ///
-    /// You will need `node.read_index` and `reads.asked`. The context of the question must identify
-    /// this group of reads, because `reads_answered` gets it back. Consensus refuses the question
-    /// if the leader has not committed an entry of its own term yet. The reads then stay fresh, and
+    /// You will need `node.read_index` and `reads.asked`. The context of the request must identify
+    /// this group of reads, because `reads_answered` gets it back. Consensus refuses the request if
+    /// the leader has not committed an entry of its own term yet. The reads then stay fresh, and
     /// the next round asks again.
     fn ask_for_reads(&mut self) {
         // BEGIN SOLUTION 2B.read
@@ -119,8 +120,8 @@ impl<N: RaftNode> Peer<N> {
 
     /// Handles an answer from consensus. Its reads can be served when `state.index` is applied.
     ///
-    /// Answers come in the order of the questions. If an earlier question got no answer, this
-    /// answer also counts for its reads. It never counts for reads of a later question.
+    /// Answers come in the order of the requests. If an earlier request got no answer, this answer
+    /// also covers that request's reads. It never covers the reads of a later request.
     pub(super) fn reads_answered(&mut self, state: &ReadState) {
         // BEGIN SOLUTION 2B.read
         let Ok(number) = <[u8; 8]>::try_from(&state.request_ctx[..]) else { return };
@@ -172,8 +173,7 @@ impl<N: RaftNode> Peer<N> {
     }
 
     /// Refuses these reads with `NotLeader`. A leader that cannot serve them names no leader. If it
-    /// named itself, its clients would return at once, again and again, until it reaches a
-    /// majority.
+    /// named itself, its clients would retry in a tight loop until it could reach a majority.
     pub(super) fn refuse_reads(&self, reads: Vec<Read>, round: &mut Round) {
         let other = self.certain_leader().filter(|_| !self.node.status().is_leader());
         for read in reads {

@@ -27,8 +27,8 @@ use crate::log_store::{LogBatch, LogOp, LogStore};
 use crate::region::data_spans;
 use crate::{Result, keys};
 
-/// The index of the entry before the first one in the log of a first region. No peer ever proposed
-/// it (TiKV's `RAFT_INIT_LOG_INDEX`). A peer that is added later starts at 0. So it needs a
+/// The log of an initial region starts after this index. No peer ever proposed an entry at this
+/// index (TiKV's `RAFT_INIT_LOG_INDEX`). A peer that is added later starts at 0. So it needs a
 /// snapshot, and gets the data with it.
 pub const INIT_INDEX: u64 = 5;
 
@@ -48,8 +48,8 @@ pub struct Opened {
 /// again.
 ///
 /// # Errors
-/// Any error of the disk, and [`Error::Corrupt`] if this log was used before, because the other
-/// file was then lost.
+/// Any error of the disk, and [`Error::Corrupt`] if this log was used before, which means that the
+/// other file was lost.
 pub fn create(log: &dyn LogStore, region: &Region, kv: &mut WriteBatch) -> Result<()> {
     let hard_state = HardState { term: INIT_TERM, vote: 0, commit: INIT_INDEX };
     let state = RaftLocalState { hard_state: Some(hard_state), last_index: INIT_INDEX };

@@ -103,10 +103,10 @@ impl PeerStorage {
 
     /// Adds a Ready's entries and hard state to the round's batch, and makes them readable at once.
     ///
-    /// You will need [`LogOp::Append`], [`LogOp::State`] and the cache. The new entries end the
-    /// log. So update the last index in the state, and `last_term` with it, even if the old log was
-    /// longer. Entries and state go into the *same* batch. Otherwise a crash could leave a state
-    /// that names missing entries.
+    /// You will need [`LogOp::Append`], [`LogOp::State`] and the cache. The log now ends with the
+    /// new entries. So update the last index in the state, and `last_term` with it, even if the old
+    /// log was longer. Entries and state go into the *same* batch. Otherwise a crash could leave a
+    /// state that names missing entries.
     ///
     /// A new commit index alone needs no write (R2). Remember it, and write it with the next
     /// change.
@@ -123,8 +123,8 @@ impl PeerStorage {
             self.state.hard_state = Some(*hard_state);
         }
         if let Some(last) = entries.last() {
-            // Do not use the larger of the two indexes: the new entries end the log, even if the
-            // old log was longer.
+            // Do not use the larger of the two indexes: the log now ends with the new entries, even
+            // if the old log was longer.
             self.state.last_index = last.index;
             self.last_term = last.term;
             self.cache.append(entries);

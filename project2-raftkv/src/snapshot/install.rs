@@ -62,16 +62,16 @@ impl Install {
     /// - At most `at_once` bytes are staged, and the old data is small. Then a single durable
     ///   [`Engine::write`] replaces all data of the region, in every column family.
     /// - Otherwise use `pieces`. From the first change until the end, the peer must durably be
-    ///   `PeerState::Applying`. The same first commit has the state that [`resume`] reads after a
-    ///   crash: the snapshot under [`keys::snapshot_install_key`], and the raft state under
+    ///   `PeerState::Applying`. The first commit also stores the state that [`resume`] reads after
+    ///   a crash: the snapshot under [`keys::snapshot_install_key`], and the raft state under
     ///   [`keys::snapshot_raft_state_key`].
     ///
     /// In both cases, `finish` adds the state that makes the new data valid. It must be durable at
     /// the end.
     ///
     /// # Errors
-    /// Any error of the disk, and damage. The store must then stop, and the next start completes
-    /// the installation.
+    /// A disk error or corrupt data. The store must then stop, and the next start completes the
+    /// installation.
     pub fn run(&self, kv: &Engine) -> Result<()> {
         // BEGIN SOLUTION 2CB.snap_install
         let (_, data) = label(&self.snapshot).ok_or_else(unlabelled)?;
@@ -134,7 +134,7 @@ impl Install {
 /// this before a region is opened.
 ///
 /// # Errors
-/// Any error of the disk, and damage.
+/// A disk error or corrupt data.
 pub fn resume(kv: &Engine, region_id: u64) -> Result<()> {
     let view = kv.snapshot()?;
     let key = keys::snapshot_install_key(region_id);

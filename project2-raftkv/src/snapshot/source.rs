@@ -53,8 +53,8 @@ impl SnapSource {
     /// family.
     ///
     /// # Errors
-    /// Any error of the disk, and damage. Also fails if this store has no peer of the region, or if
-    /// the peer is not `Normal`, because its data is then incomplete.
+    /// Fails on a disk error or corrupt data. Also fails if this store has no peer of the region,
+    /// or if the peer is not `Normal`, because its data is then incomplete.
     pub fn build(kv: &Engine, region: u64, part_bytes: usize) -> Result<SnapSource> {
         // BEGIN SOLUTION 2CB.snap_build
         let view = kv.snapshot()?;

@@ -13,7 +13,7 @@ use crate::Result;
 use crate::apply::Compacted;
 use crate::log_store::{LogBatch, LogOp};
 
-/// The life of the only peer, which is never replaced.
+/// The incarnation number of the only peer. It is constant because the peer is never replaced.
 const LIFE: u64 = 0;
 
 impl Store {

@@ -65,8 +65,8 @@ impl<S: Storage> MemberNode<S> {
         if change.node_id == self.raw.raft().id() { self.last_other_voter(change) } else { None }
     }
 
-    /// Returns the only other voter, if this change takes away this leader's own vote and leaves
-    /// that voter alone.
+    /// Returns the only other voter, if the group has two voters and this change removes or demotes
+    /// this leader.
     ///
     /// Such a leader must hand over first. Both voters must commit the removal. Suppose the leader
     /// applies the removal and is destroyed before the other voter learns of the commit. The other

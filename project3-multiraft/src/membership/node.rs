@@ -26,8 +26,8 @@ pub struct MemberNode<S: Storage> {
     pub(super) transferee: u64,
     /// Ticks since the transfer began. `0 .. election_tick`
     pub(super) transfer_elapsed: u64,
-    /// True once this leadership has sent a `MsgTimeoutNow`. From then on another node may campaign
-    /// at any time, so no lease is safe.
+    /// True once this leader has sent a `MsgTimeoutNow` in its current term. From then on another
+    /// node may campaign at any time, so no lease is safe.
     pub(super) let_go: bool,
 }
 

@@ -53,7 +53,7 @@ impl<S: Storage> MemberNode<S> {
         // END SOLUTION
     }
 
-    /// Checks that this node can take over leadership now. It must
+    /// Checks that the given node can take over leadership now. It must
     ///
     /// - be a voter,
     /// - not be waiting for a snapshot, because it would not catch up in time, and

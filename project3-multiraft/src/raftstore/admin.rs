@@ -99,10 +99,10 @@ pub fn check_conf_ver(region: &Region, named: Option<&RegionEpoch>) -> Result<()
 
 /// Returns the region after this change of members, with `conf_ver` raised by one.
 ///
-/// The change must name a peer and its store, both not 0.
+/// The change must name a peer and its store, and neither id may be 0.
 ///
 /// - Adding a voter or a learner: the store must not have a peer of the region yet. The one
-///   exception is to add a learner again as a voter, which promotes it.
+///   exception is adding an existing learner as a voter, which promotes it.
 /// - Removing a peer: the region must have it, with the same id on the same store. At least one
 ///   voter must be left.
 /// - Everything else is refused. So a change that would change nothing does not raise `conf_ver`.

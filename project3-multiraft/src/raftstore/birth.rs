@@ -5,8 +5,8 @@
 //! only its own id. The leader's snapshot gives it the rest.
 //!
 //! But a message may be outdated. Its sender may have been removed without knowing it. Its receiver
-//! may have been removed, and must not be created again. An empty log and vote, under the id of a
-//! member that had both, would break the group. So the store checks each message first:
+//! may have been removed, and must not be created again. A member that came back under its old id
+//! without its log and vote would break the group. So the store checks each message first:
 //!
 //! | message | action |
 //! |---|---|
@@ -62,9 +62,9 @@ impl<N: MembershipNode> MultiStore<N> {
     /// The table of this module lists the cases. Also note:
     ///
     /// - Drop a message without a sender or a receiver, and one for another store.
-    /// - A peer here, or a tombstone, shows that a sender was removed if its members do not include
-    ///   the sender, and its `conf_ver` is newer than that of the message. The peer must be
-    ///   initialized, and the tombstone must know its members (`knows_members`).
+    /// - The sender was removed if a local peer or tombstone has a newer `conf_ver` than the
+    ///   message and does not list the sender as a member. The peer must be initialized, and the
+    ///   tombstone must know its members (`knows_members`).
     /// - If a newer peer has replaced ours, destroy ours with the epoch of the message, and drop
     ///   the message.
     /// - A message for our peer passes only if `has_room` allows it.
@@ -131,7 +131,7 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Only a first message to a peer with an id may do so, and only if there is room. A destroyed
     /// peer must not return: what would happen to its group if it voted with an empty log? While
     /// the data of an earlier peer is still being removed, no peer may be created either. The new
-    /// peer stores the range that the message names in `claimed`.
+    /// peer stores the message's range in `claimed`.
     ///
     /// You will need `is_first_word`, `died_here`, `self.burying`, `has_room` and
     /// `self.create_uninitialized`.

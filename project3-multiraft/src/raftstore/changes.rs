@@ -2,9 +2,9 @@
 //!
 //! An entry is *applied* in two steps:
 //!
-//! 1. It is executed into the batch for the data's next commit. From then on, [`Apply`] has the
-//!    region as the entry leaves it. Clients that only wrote get their answer now, unless an
-//!    earlier write in the log still waits for its answer.
+//! 1. It is executed into the batch for the data's next commit. From then on, [`Apply`] holds the
+//!    updated region. Clients that only wrote get their answer now, unless an earlier write in the
+//!    log still waits for its answer.
 //! 2. The batch is committed, and synced if a region has changed (R3). Now the peer learns of the
 //!    change: the new region, its members, the parts of a split. Reads that waited for the entry
 //!    can continue.
@@ -223,11 +223,11 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Reacts to a durable split. The region with the old id is smaller now, and its peer knows
     /// that already. Each of the other regions gets a peer.
     ///
-    /// - No two regions in the map may overlap at any time. In which order do you enter them?
+    /// - No two regions in the map may overlap at any time. In which order do you insert them?
     /// - All parts get an equal share of the old region's `size`. Reset the old region's `grown`
     ///   and `splitting`, and send its heartbeat at once (`heartbeat_in`).
     /// - If this store leads the old region, it should lead the new ones at once, because clients
-    ///   already use this store. No other peer of them is a candidate yet, so it is enough to
+    ///   already use this store. The new regions have no other candidates yet, so it is enough to
     ///   campaign.
     /// - A leader also reports the split to the scheduler (`ToScheduler::ReportSplit`).
     ///
@@ -310,7 +310,7 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     /// Returns true if the peer that a split would create here was removed before this store
-    /// applied the split. Then a newer peer has its place, or it was destroyed.
+    /// applied the split. In that case, the peer has been destroyed or replaced by a newer one.
     pub(super) fn was_removed_before_split(&self, region: u64, peer: u64) -> bool {
         match self.replicas.get(&region) {
             Some(present) => present.me.id > peer,

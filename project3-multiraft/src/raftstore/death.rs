@@ -20,8 +20,8 @@ use super::{Job, MultiStore};
 use crate::membership::MembershipNode;
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Destroys this peer. `told` is the epoch of the message that caused this; `None` if the log
-    /// did.
+    /// Destroys this peer. `told` is the epoch of the message that caused the removal, or `None` if
+    /// a log entry caused it.
     ///
     /// First close the peer (`self.close_peer`): that answers all waiting requests. Record a
     /// tombstone on the disk and in `self.tombstones`, and the region in `self.burying`. Then

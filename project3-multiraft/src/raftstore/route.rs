@@ -153,9 +153,10 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Begins to transfer leadership. That writes nothing to the log, so the answer only says that
     /// the transfer has begun.
     ///
-    /// A member that has been silent for an election timeout is refused. A leader accepts no
-    /// proposals during a transfer, so waiting for a failed store would stop the region. A
-    /// scheduler that has not noticed the failure yet would stop the region again with each order.
+    /// Refuses a transfer to a member that has been silent for an election timeout. A leader
+    /// accepts no proposals during a transfer, so waiting for a failed store would stop the region.
+    /// A scheduler that has not noticed the failure yet would stop the region again with each
+    /// order.
     fn hand_over(&mut self, header: RaftRequestHeader, write: Write) -> Option<(Refusal, Write)> {
         let replica = self.replicas.get_mut(&header.region_id)?;
         let admin = write.request.admin_request.clone().unwrap_or_default();
@@ -215,8 +216,8 @@ impl<N: MembershipNode> MultiStore<N> {
         self.round.answers.push(request.refuse(why));
     }
 
-    /// Adds the next region to an `EpochNotMatch` error. After a split, the client lacks that one,
-    /// too.
+    /// Adds the next region to an `EpochNotMatch` error. After a split, the client does not know
+    /// about that region either.
     pub(super) fn complete(&self, answer: &mut Answer) {
         let (Answer::Write(_, Err(refusal)) | Answer::NoRead(_, refusal)) = answer else { return };
         let Refusal::Region(error) = refusal else { return };

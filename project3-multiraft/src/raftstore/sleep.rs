@@ -4,10 +4,11 @@
 //! such regions keep a core busy. So an idle region goes to sleep: its peers get no ticks, and none
 //! of them campaigns. The store decides this; the consensus core does not know of it.
 //!
-//! - **Falling asleep** requires that all members have all entries. The leader asks when all logs
-//!   match, everything is applied, no request waits, and nothing has happened for a while. Each
-//!   follower agrees if it has applied everything, too. The leader goes to sleep when all have
-//!   agreed. A follower goes to sleep when it agrees; the next heartbeat would wake it.
+//! - **Falling asleep** requires that all members have all entries. The leader asks its followers
+//!   to sleep when all logs match, everything is applied, no request waits, and nothing has
+//!   happened for a while. Each follower agrees if it has applied everything, too. The leader goes
+//!   to sleep when all have agreed. A follower goes to sleep when it agrees; the next heartbeat
+//!   would wake it.
 //! - **Any event wakes the region**: a message, a request, or an operator. A peer that wakes waits
 //!   a full election timeout before it campaigns, because its last event was a message from its
 //!   leader. In that time it wakes the leader, which it would otherwise replace.
@@ -108,8 +109,8 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Wakes the leader of a follower that has woken alone. This is repeated at each tick until the
-    /// follower hears from the leader, because the message may be lost.
+    /// Wakes the leader after a follower has woken on its own. This is repeated at each tick until
+    /// the follower hears from the leader, because the message may be lost.
     pub(super) fn wake_leader(&mut self, region: u64) {
         if let Some(replica) = self.replicas.get(&region)
             && replica.leader_may_sleep

@@ -1,11 +1,11 @@
 //! Sending, receiving and installing snapshots.
 //!
-//! A snapshot brings a region with its range. It must not be accepted if another initialized region
-//! overlaps that range. Two peers would then write to the same keys, and destroying one would
-//! remove the other's data. The other region is usually the parent, whose split is not applied here
-//! yet. A moment later there is room, or the split has created the peer. So the store refuses the
-//! snapshot for now, and the sender tries again. The other region's peer may also be obsolete, so
-//! it asks whether it is still a member.
+//! A snapshot contains a region and its key range. It must not be accepted if another initialized
+//! region overlaps that range. Two peers would then write to the same keys, and destroying one
+//! would remove the other's data. The other region is usually the parent, whose split is not
+//! applied here yet. A moment later there is room, or the split has created the peer. So the store
+//! refuses the snapshot for now, and the sender tries again. The other region's peer may also be
+//! obsolete, so it asks whether it is still a member.
 
 use std::sync::Arc;
 
@@ -219,8 +219,8 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Removes the data of the ranges that a region has lost with a snapshot, if no other peer here
-    /// has them.
+    /// Removes the data in ranges that a region no longer covers after a snapshot, unless another
+    /// peer on this store owns them.
     fn sweep_around(&mut self, before: &Region, after: &Region) {
         if before.peers.is_empty() {
             return;

@@ -22,9 +22,9 @@ use super::region::RegionInfo;
 ///
 /// - Sources: [`Board::sources`], the fullest first. If no region can leave one source, try the
 ///   next.
-/// - Regions of a source, in this order: those whose peer there is pending (it needs a snapshot
-///   anyway), those that the store follows, those that it leads. Only in the first group may the
-///   region have pending peers.
+/// - Regions: first try those whose peer on the source is pending (it needs a snapshot anyway).
+///   Then try those where that peer is a follower, and finally those where it is the leader. Only
+///   in the first group may the region have pending peers.
 /// - A region must have exactly `max_replicas` peers, and [`Board::is_movable`] must accept it.
 /// - Target: the first of [`Board::targets`] that has no peer of the region.
 /// - The move must be worthwhile: `score(source) - score(target) > 2 * weight(region)`.

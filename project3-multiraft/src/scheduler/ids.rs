@@ -12,7 +12,8 @@ pub const ID_STEP: u64 = 1000;
 
 /// The largest id that a report may claim to be in use; larger ones are ignored. No real cluster
 /// gets that far. Status pages show ids as JSON numbers, which are exact up to twice this value. So
-/// even if a forged report names this id, half of the exact ids are still available.
+/// even if a forged report names this id, half of the ids that JSON can represent exactly are still
+/// available.
 pub const MAX_ID: u64 = 1 << 52;
 
 /// The source of ids.

@@ -64,13 +64,13 @@ pub struct Influence {
 
 impl Operator {
     /// Compares the region with the plan, skips all steps that are done, and returns the next order
-    /// or the operator's end. Checks in this order:
+    /// or the operator's final status. Checks in this order:
     ///
     /// 1. All steps are done: ends with `Success`, even after the timeout.
     /// 2. More than `timeout` has passed since `started`: ends with `Timeout`.
     /// 3. Someone else changed the peers: ends with `Cancel`, since the plan was made for other
-    ///    members. This is the case if `conf_ver` has grown by more than the number of steps, up to
-    ///    and including the current one, that have changed the peers.
+    ///    members. To detect this, count the steps that have changed the peers, up to and including
+    ///    the current one. Cancel if `conf_ver` has grown by more than that count.
     /// 4. The current step has an obstacle: ends with `Cancel`.
     /// 5. Otherwise returns the current step's order, and sets `ordered` to `now`.
     ///
@@ -114,7 +114,7 @@ impl Operator {
         (added, removed)
     }
 
-    /// Adds the changes that this operator has yet to make to `all`, by store.
+    /// Adds this operator's remaining changes to `all`, by store.
     pub(super) fn influence(&self, region: &RegionInfo, all: &mut BTreeMap<u64, Influence>) {
         let size = region.size.cast_signed();
         let mut leader = region.leader_store();

@@ -21,7 +21,7 @@ pub struct Ended {
     pub status: Status,
     /// A human-readable reason.
     pub reason: &'static str,
-    /// The time of its end, in uptime.
+    /// The scheduler's uptime when the operator ended.
     pub at: Millis,
 }
 
@@ -60,7 +60,7 @@ impl Operators {
         self.history.iter()
     }
 
-    /// Accepts an operator, which then runs and uses up the store limits. Refuses it if:
+    /// Accepts an operator, which then runs and counts against the store limits. Refuses it if:
     ///
     /// - it has no steps;
     /// - the region has changed since it was planned (its epoch differs), or has no known leader;
@@ -126,8 +126,8 @@ impl Operators {
     }
 
     /// Returns the changes that running operators will make, by store. Schedulers count them as
-    /// done. Otherwise each tick would find the same store the emptiest, and overfill it before the
-    /// first peer arrives.
+    /// done. Otherwise each tick would pick the same store as the emptiest, and overfill it before
+    /// the first peer arrives.
     pub fn influence<'r>(
         &self,
         region: impl Fn(u64) -> Option<&'r RegionInfo>,

@@ -32,7 +32,7 @@ pub struct StoreInfo {
     pub store: metapb::Store,
     /// The last report, or `None` if none came since the scheduler started.
     pub stats: Option<StoreStats>,
-    /// The time of the last message from the store, in uptime.
+    /// The scheduler's uptime when the store's last message arrived.
     pub heard: Millis,
     /// The budget for adding peers to this store.
     pub adding: Budget,

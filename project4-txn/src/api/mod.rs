@@ -129,8 +129,8 @@ impl<S: Storage> TxnApi<S> {
     /// After the write, wake the requests that wait for the changed locks.
     ///
     /// # Errors
-    /// The errors of the command; then nothing is written. And the errors of the storage: unless
-    /// such an error is definite, the write may have happened.
+    /// If the command fails, nothing is written. If the storage fails, the write may have happened,
+    /// unless the error is definite.
     async fn execute<R: Send>(
         &self,
         context: &Context,
@@ -165,7 +165,7 @@ impl<S: Storage> TxnApi<S> {
         }
     }
 
-    /// Refuses to lock keys for a transaction that is older than the collected garbage. The
+    /// Refuses to lock keys for a transaction that started at or before the GC safe point. The
     /// transaction may have been rolled back, and its rollback record may have been collected.
     /// Check again after the reader is open, because a collection may run during any wait.
     ///
@@ -181,9 +181,9 @@ impl<S: Storage> TxnApi<S> {
         Err(KeyError { abort, ..Default::default() }.into())
     }
 
-    /// Registers a read inside a write of the transaction `start_version`, which tells its client
-    /// about the values of `keys` at `ts`. Call this while the latches are held. Any memory locks
-    /// then belong to writes with an unknown outcome.
+    /// Registers a read that is part of a write by the transaction `start_version`. Such a write
+    /// tells its client about the values of `keys` at `ts`. Call this while the latches are held.
+    /// Any memory locks then belong to writes with an unknown outcome.
     ///
     /// # Errors
     /// The errors of [`Concurrency::begin_read`].

@@ -43,7 +43,8 @@ impl Client {
     /// - No error: the transaction is committed. Commit the other keys in the background and end
     ///   with `Committed`. Use the timestamp of the *response*, because an earlier attempt may have
     ///   committed at another one.
-    /// - `commit_ts_expired`: a reader relies on a later commit, so get a new commit timestamp.
+    /// - `commit_ts_expired`: a reader was promised that the commit comes after its read, so get a
+    ///   new commit timestamp.
     /// - Any other error: there is neither a lock nor a commit, so others have rolled back the
     ///   transaction. This is final, even if an earlier commit request is still on its way, because
     ///   it will not find a lock either.

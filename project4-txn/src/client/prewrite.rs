@@ -22,9 +22,9 @@ impl Client {
     /// Creates the request for a part of the keys.
     ///
     /// You will need [`Mutation`] with `Op::Put` or `Op::Del`, `self.txn`, `self.config` and
-    /// `self.in_one_phase` (for `try_one_pc`). Every lock names the primary. Stores count the
-    /// `lock_ttl` from the start of the transaction. So it is the configured time to live plus the
-    /// transaction's current age (`self.now` and `self.txn.began`).
+    /// `self.in_one_phase` (for `try_one_pc`). Every lock names the primary. A store measures
+    /// `lock_ttl` from the start of the transaction. So set it to the configured time to live plus
+    /// the transaction's current age (`self.now` and `self.txn.began`).
     pub(super) fn prewrite_request(&self, keys: &[Key]) -> Request {
         // BEGIN SOLUTION 4D.prewrite
         let mutation = |key: &Key| {

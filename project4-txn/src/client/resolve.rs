@@ -38,9 +38,9 @@ impl Client {
         // END SOLUTION
     }
 
-    /// Creates the status check for a lock's owner, at this time. If the primary has no lock and no
-    /// record yet, the prewrite may still be on its way. So the owner counts as alive until its
-    /// time to live has expired.
+    /// Creates the status check for a lock's owner, using the given timestamp as the current time.
+    /// If the primary has no lock and no record yet, the prewrite may still be on its way. So the
+    /// owner counts as alive until its time to live has expired.
     pub(super) fn check_request(&self, lock: &LockInfo, at: TimeStamp) -> Request {
         let expires = TimeStamp::new(lock.lock_version).physical() + lock.lock_ttl;
         Request::CheckTxnStatus(CheckTxnStatusRequest {
@@ -57,7 +57,8 @@ impl Client {
     ///
     /// You will need `self.pause`, `self.fates` and `self.clear`. If the owner is alive (`lock_ttl`
     /// is above 0), pause. An error says nothing about the owner, so pause, too. Otherwise, record
-    /// the outcome and continue: it is the `commit_version`, which is zero after a rollback.
+    /// the outcome and continue. The outcome is the `commit_version`, which is zero after a
+    /// rollback.
     pub(super) fn checked(&mut self, work: Work, response: &CheckTxnStatusResponse) {
         // BEGIN SOLUTION 4D.resolve
         if response.error.is_some() || response.lock_ttl > 0 {

@@ -37,8 +37,8 @@ pub fn commit(reader: &MvccReader, request: &CommitRequest) -> Result<Decided<Co
 /// # Errors
 /// - `commit_ts_expired`: `commit_ts` is below the lock's `min_commit_ts`. Readers rely on that
 ///   promise.
-/// - `retryable` ([`errors::lock_not_found`]): the transaction has no lock here, or only a
-///   pessimistic one, and no commit record.
+/// - `retryable` ([`errors::lock_not_found`]): the transaction has neither a commit record nor a
+///   lock here. A pessimistic lock does not count.
 pub(super) fn commit_key(
     reader: &MvccReader,
     txn: &mut MvccTxn,

@@ -20,9 +20,10 @@
 //! The outcome is then written at the primary. From there on, the transaction is like any other. If
 //! another observer was faster, it has written the same outcome.
 //!
-//! Official clients leave this work to each other, and the Rust client does it only during garbage
-//! collection. Until then, readers of a dead client's keys would have to wait. So this server
-//! finishes the transaction itself when a CheckTxnStatus or a Cleanup finds such a lock.
+//! In TiKV, the client that finds the lock does this work, but the official Rust client does it
+//! only during garbage collection. Until then, readers of a dead client's keys would have to wait.
+//! So this server finishes the transaction itself when a CheckTxnStatus or a Cleanup finds such a
+//! lock.
 
 use std::collections::BTreeSet;
 

@@ -3,7 +3,7 @@
 //! Each key is checked separately. If any key fails its check, nothing is written. This file has
 //! the checks of optimistic transactions; `prewrite_pessimistic.rs` has those of pessimistic ones.
 //!
-//! Two optimizations that save the second phase share this code:
+//! Two optimizations that avoid waiting for the second phase share this code:
 //!
 //! - *Async commit*: the transaction is committed as soon as all its locks are written. Its commit
 //!   timestamp is the largest `min_commit_ts` of these locks. A client that finds one of the locks
@@ -11,9 +11,9 @@
 //! - *One-phase commit*: all keys are in this request, so the store writes commit records instead
 //!   of locks.
 //!
-//! In both cases, this store chooses the timestamp, not the oracle. It must be above every read
-//! that the store has served. [`Concurrency`](crate::Concurrency) chooses it and passes it in as
-//! `min_commit_ts`.
+//! In both cases, this store, not the oracle, chooses the timestamp. The timestamp must be above
+//! every read that the store has served. [`Concurrency`](crate::Concurrency) chooses it and passes
+//! it in as `min_commit_ts`.
 
 use proto::kvrpcpb::prewrite_request::PessimisticAction;
 use proto::kvrpcpb::write_conflict::Reason;
@@ -219,15 +219,16 @@ fn check_optimistic(reader: &MvccReader, request: &PrewriteRequest, key: &[u8]) 
     }
     match reader.find_record(key, start_ts)? {
         Record::Committed { commit_ts, .. } => return Ok(Checked::Committed(commit_ts)),
-        // A late message. A new lock could still be committed, with the other keys rolled back.
+        // A late message. If it locked the key again, this key could be committed even though the
+        // other keys were rolled back.
         Record::RolledBack => {
             return Err(errors::rolled_back(key, &request.primary_lock, start_ts).into());
         }
         Record::None => {}
     }
     match reader.newest_commit(key)? {
-        // Compare the commit: a transaction that started earlier and committed later is not in our
-        // snapshot.
+        // Compare the commit timestamp: a transaction that started earlier and committed later is
+        // not in our snapshot.
         Some((commit_ts, write)) if commit_ts > start_ts => {
             let newest = (commit_ts, &write);
             let primary = &request.primary_lock;

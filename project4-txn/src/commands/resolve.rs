@@ -29,8 +29,8 @@ pub struct FoundLocks {
     pub next: Option<Vec<u8>>,
 }
 
-/// The maximum number of locks that one search reads, of any transaction. A region may have any
-/// number of locks, and the search blocks its thread.
+/// The maximum number of locks that one search reads, including those of other transactions. A
+/// region may have any number of locks, and the search blocks its thread.
 const SEARCH: usize = 4096;
 
 /// Returns all keys that a ResolveLock has to resolve. These are the keys in the request or, if it

@@ -182,7 +182,7 @@ pub fn remove_outdated_lock(
 }
 
 /// Sets the action to `MinCommitTsPushed` if the caller may ignore the locks of this live
-/// transaction, whichever call has pushed them.
+/// transaction, even if an earlier call did the push.
 ///
 /// The caller may ignore them if the transaction can only commit after the caller's timestamp. A
 /// caller at [`TimeStamp::MAX`] reads the newest committed version of one key, and this transaction

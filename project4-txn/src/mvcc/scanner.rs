@@ -100,7 +100,7 @@ impl<'r> Scanner<'r> {
         self.reader.load_value(key, write)
     }
 
-    /// Returns the next key in the direction of the scan, out of the keys at the two cursors.
+    /// Returns whichever of the two cursors' keys comes first in the direction of the scan.
     ///
     /// You will need `direction`. Either cursor may be at its end.
     fn nearest(&self) -> Option<Vec<u8>> {
@@ -115,7 +115,7 @@ impl<'r> Scanner<'r> {
         // END SOLUTION
     }
 
-    /// Returns the lock of `key` and advances the cursor over locks, if that cursor is at `key`.
+    /// Returns the lock of `key` and advances the lock cursor, if that cursor is at `key`.
     fn take_lock(&mut self, key: &[u8]) -> Result<Option<Lock>> {
         if self.lock_key.as_deref() != Some(key) {
             return Ok(None);
@@ -126,7 +126,7 @@ impl<'r> Scanner<'r> {
         Ok(Some(lock))
     }
 
-    /// Moves the cursor over records past all versions of `key`, without reading them.
+    /// Moves the record cursor past all versions of `key`, without reading them.
     ///
     /// You will need `seek` and [`key::after_versions`]. In reverse, you will need
     /// [`key::lock_key`], which sorts just before all versions of the key.

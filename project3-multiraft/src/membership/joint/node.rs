@@ -81,7 +81,7 @@ impl<S: Storage> JointNode<S> {
     /// proposal was only sent to the leader.
     ///
     /// The rules are those of `MemberNode::propose_conf_change`. You will need the same functions,
-    /// but this node's `may_change` and `must_go_to`.
+    /// but use this node's versions of `may_change` and `must_go_to`.
     ///
     /// # Errors
     /// Nothing was appended.

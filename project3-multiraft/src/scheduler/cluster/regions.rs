@@ -45,7 +45,7 @@ impl Cluster {
     }
 
     /// Updates the map with a region from a leader's report, unless the report is stale. The report
-    /// is stale if one of these is known:
+    /// is stale if the map already has one of these:
     ///
     /// - the same region with a larger `version` or a larger `conf_ver` (one of them is enough,
     ///   since they count different changes);
@@ -54,7 +54,8 @@ impl Cluster {
     /// - another region that overlaps the reported range and has a larger `version`.
     ///
     /// A report with the same epoch and term is accepted: the leader, the size and the pending
-    /// peers change without the epoch. The report replaces all regions that overlap it.
+    /// peers can change while the epoch stays the same. The report replaces all regions that
+    /// overlap it.
     ///
     /// If the region's id, range, epoch or peers have changed, save the region under
     /// `saved::region_key`. Delete the saved entries of the replaced regions. These writes need not
