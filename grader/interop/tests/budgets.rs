@@ -27,7 +27,6 @@ fn region(n: u8) -> Region {
         end_key: vec![n + 1].into(),
         region_epoch: Some(RegionEpoch { conf_ver: 1, version: 1 }),
         peers: (1..=3).map(peer).collect(),
-        ..Region::default()
     }
 }
 

@@ -78,7 +78,7 @@ impl WasteCheck {
     /// # Errors
     /// The file cannot be read.
     pub fn should_shrink(&mut self, engine: &Engine) -> Result<bool> {
-        let Some((path, _)) = &engine.shared.file else { return Ok(false) };
+        let Some(path) = engine.path() else { return Ok(false) };
         let len = path.metadata().map_err(failed)?.len();
         let view = engine.snapshot()?;
         let tables = engine.cfs.iter().map(|cf| view.table(cf)).collect::<Result<Vec<_>>>()?;
@@ -99,10 +99,20 @@ impl WasteCheck {
         *self = WasteCheck { most_keys: keys, skip, wasteful: wasteful && !twice };
         Ok(twice)
     }
+
+    /// Skips the next measurements, unless more keys are deleted. Call this after a failed shrink.
+    pub fn postpone(&mut self) {
+        self.skip = CHECKS;
+    }
 }
 
 impl Engine {
-    /// Returns true while [`Engine::shrink`] runs. A write may then wait for an fsync.
+    /// Returns the path of the database, if it is in a file.
+    pub fn path(&self) -> Option<&Path> {
+        self.shared.file.as_ref().map(|(path, _)| path.as_path())
+    }
+
+    /// Returns true while [`Engine::shrink`] is copying. A write may then wait for an fsync.
     pub fn is_shrinking(&self) -> bool {
         self.shared.shrinking.load(Ordering::Relaxed)
     }
@@ -111,8 +121,8 @@ impl Engine {
     /// another shrink is running.
     ///
     /// `pause` is called between two steps. It should sleep for a moment, so that writers get their
-    /// turn. If it returns false, the shrink ends at once, and open snapshots may fail. So do that
-    /// only at shutdown.
+    /// turn. If it returns false, the shrink ends at once. Once [`Engine::is_shrinking`] is false,
+    /// that makes the snapshots of the old file fail, so do it only at shutdown.
     ///
     /// # Errors
     /// Any error of the disk, such as no space for the copy. No data is lost.

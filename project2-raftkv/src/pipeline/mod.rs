@@ -141,7 +141,8 @@ impl<O, J, E: From<LogWrite> + From<KvWrite> + From<J>> Pipeline<'_, O, J, E> {
     /// If another commit is in progress.
     pub fn commit(&mut self) {
         assert!(self.committing.is_none(), "only one commit of the data may be in progress");
-        if self.lazy && !self.resting.is_urgent() && self.data.bytes() < LAZY_BYTES {
+        let small = self.data.bytes() < LAZY_BYTES && !is_behind(self.data);
+        if self.lazy && small && !self.resting.is_urgent() {
             return;
         }
         let (batch, resting) = (mem::take(self.data), mem::take(self.resting));

@@ -6,11 +6,13 @@
 //! overtake them. To Raft this looks like a slow network.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use prost::Message as _;
 use proto::eraftpb::MessageType;
 
 use super::inputs::Input;
+use crate::region::not_leader;
 use crate::store::Request;
 
 /// The data that the store gets in one round, in bytes. The last input may exceed it.
@@ -44,6 +46,13 @@ fn data_bytes<W>(input: &Input<W>) -> Option<usize> {
     }
 }
 
+/// Identifies an append: its region, term, base index and number of entries.
+fn append_id<W>(input: &Input<W>) -> Option<(u64, u64, u64, usize)> {
+    let Input::Message(envelope) = input else { return None };
+    let message = envelope.message.as_ref()?;
+    Some((envelope.region_id, message.term, message.index, message.entries.len()))
+}
+
 impl<W> Backlog<W> {
     pub(super) fn new() -> Self {
         Backlog { waiting: VecDeque::new(), bytes: 0 }
@@ -56,9 +65,32 @@ impl<W> Backlog<W> {
     /// Keeps an input that brings data. Returns any other input.
     pub(super) fn filter(&mut self, input: Input<W>) -> Option<Input<W>> {
         let Some(bytes) = data_bytes(&input) else { return Some(input) };
+        // A leader that probes repeats its append for each answered heartbeat. The copies of a large
+        // one would fill the backlog.
+        if bytes >= ROUND_BYTES / 4
+            && let Some(id) = append_id(&input)
+            && self.waiting.iter().any(|(_, other)| append_id(other) == Some(id))
+        {
+            return None;
+        }
         self.bytes += bytes + INPUT_BYTES;
         self.waiting.push_back((bytes + INPUT_BYTES, input));
         None
+    }
+
+    /// Refuses the writes that have waited for `limit`. They were not proposed, so their clients
+    /// can safely retry.
+    pub(super) fn expire(&mut self, limit: Duration) {
+        for (bytes, input) in std::mem::take(&mut self.waiting) {
+            match input {
+                Input::Request(Request::Write(request, callback), at) if at.elapsed() >= limit => {
+                    self.bytes -= bytes;
+                    let region = request.header.unwrap_or_default().region_id;
+                    callback.complete(Err(not_leader(region, None)));
+                }
+                input => self.waiting.push_back((bytes, input)),
+            }
+        }
     }
 
     /// Removes and returns the inputs for one round.
@@ -97,16 +129,29 @@ mod tests {
     #[test]
     fn heartbeats_and_votes_pass_the_entries_that_wait() {
         let mut backlog = Backlog::new();
-        for (region, bytes) in [(1, ROUND_BYTES), (2, 0), (3, 10)] {
+        for (region, bytes) in [(1, ROUND_BYTES), (1, ROUND_BYTES), (2, 0), (3, 10)] {
             assert!(backlog.filter(message(MessageType::MsgAppend, region, bytes)).is_none());
         }
         for kind in [MessageType::MsgHeartbeat, MessageType::MsgRequestVote] {
             assert!(backlog.filter(message(kind, 1, 0)).is_some());
         }
         assert!(released(&mut backlog, true).is_empty());
-        assert_eq!(released(&mut backlog, false), [1]);
+        assert_eq!(released(&mut backlog, false), [1], "the repeated append is dropped");
         assert_eq!(released(&mut backlog, false), [2, 3]);
         assert!(backlog.is_empty());
+    }
+
+    #[test]
+    fn a_write_that_waits_too_long_is_refused() {
+        let (mut backlog, (callback, mut answer)) = (Backlog::new(), crate::callback::callback());
+        let write = Request::Write(Box::default(), callback);
+        backlog.filter(Input::Request(write, std::time::Instant::now()));
+        backlog.filter(message(MessageType::MsgAppend, 1, 0));
+        backlog.expire(Duration::MAX);
+        assert!(answer.try_take().is_none());
+        backlog.expire(Duration::ZERO);
+        assert!(matches!(answer.try_take(), Some(Some(Err(crate::Refusal::Region(_))))));
+        assert_eq!(released(&mut backlog, false), [1]);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::num::NonZero;
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
@@ -164,6 +164,9 @@ fn take<D: Driven>(
 ) -> Result<bool> {
     if matches!(input, Input::Stop) {
         return Ok(false);
+    }
+    if matches!(input, Input::Tick) {
+        backlog.expire(Duration::from_micros(TIMEOUT));
     }
     if let Some(input) = backlog.filter(input) {
         driven.input(input, now)?;

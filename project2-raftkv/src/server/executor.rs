@@ -5,14 +5,15 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::mpsc::{Sender, SyncSender, TrySendError};
+use std::sync::mpsc::{SyncSender, TrySendError};
 use std::time::Duration;
 
 use standalone::engine::{Durability, Engine};
 use tokio::sync::mpsc::UnboundedSender;
 
+use super::shrinker::Shrinker;
 use super::transport::{Neighbours, Transport};
-use super::workers::{Done, KvWriter, REGION_QUEUE, log_writer, shrinker, worker};
+use super::workers::{Done, KvWriter, REGION_QUEUE, log_writer, worker};
 use crate::log_store::LogStore;
 use crate::pipeline::{Action, LogWrite, answer};
 use crate::store::limits::BEHIND_BYTES;
@@ -64,7 +65,7 @@ pub struct Executor<J, N: Neighbours> {
     region: Queue<Box<J>>,
     /// The number of unfinished jobs.
     jobs: usize,
-    _shrinker: Sender<()>,
+    _shrinker: Shrinker,
 }
 
 impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
@@ -84,7 +85,7 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
         let engine = kv.clone();
         let run = move |job: Box<J>| Done::Job(run(&job, &engine));
         Ok(Executor {
-            _shrinker: shrinker(kv.clone(), log.clone(), done.clone())?,
+            _shrinker: Shrinker::start(kv.clone(), log.clone(), done.clone())?,
             log: Queue::new(log_writer(log, done.clone())?),
             log_writes: VecDeque::new(),
             data: KvWriter::start(kv.clone(), done.clone(), took)?,

@@ -93,8 +93,7 @@ impl<W: Send + 'static> Inputs<W> {
 
 impl<W: Send + 'static> Inbox for Inputs<W> {
     async fn send(&self, request: Request) {
-        // The clock is read here only to measure how long the request waits. No decision depends on
-        // it.
+        // The time is for metrics, and for the time limit of a write that waits in the backlog.
         self.put(Input::Request(request, Instant::now())).await;
     }
 }

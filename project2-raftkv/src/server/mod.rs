@@ -16,7 +16,7 @@
 //! - `executor`: passes each action of the pipeline to a worker or to the transport.
 //! - `workers`: the log writer merges all waiting writes into one commit. The kv writer and the
 //!   region worker do one job after the other. If the loop is idle, it does small writes of the
-//!   data itself. The shrinker gives unused disk space back. `sync_pace` keeps syncs short.
+//!   data itself. `shrinker` gives unused disk space back. `sync_pace` keeps syncs short.
 //! - `transport`: two bounded queues and connections for each other store, so that a slow or dead
 //!   store does not delay the others, and heartbeats do not wait behind entries. There is a growing
 //!   pause between attempts to connect. A snapshot has its own stream.
@@ -68,6 +68,7 @@ mod inputs;
 mod member;
 mod pd;
 mod service;
+mod shrinker;
 mod sync_pace;
 mod transport;
 mod workers;

@@ -1,11 +1,11 @@
-//! The threads for slow work: the log writer, the kv writer, the region worker and the shrinker.
+//! The threads for slow work: the log writer, the kv writer, and the region worker.
 
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, channel, sync_channel};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use standalone::engine::{Durability, Engine, WasteCheck};
+use standalone::engine::{Durability, Engine};
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::sync_pace::SyncPace;
@@ -26,10 +26,6 @@ const SMALL_BYTES: u64 = 16 << 10;
 
 /// The maximum number of jobs that wait for the region worker.
 pub const REGION_QUEUE: usize = 64;
-
-/// The time between two checks of the files for unused space, and between two steps of a shrink.
-const SHRINK_CHECK: Duration = Duration::from_secs(5);
-const SHRINK_PAUSE: Duration = Duration::from_millis(5);
 
 /// The result of a worker. The queue of results has no bound of its own: there are never more
 /// results than requests, and the queues of requests are bounded. With a bound, a worker could wait
@@ -166,35 +162,4 @@ pub fn worker<W: Send + 'static, J: Send + 'static>(
         }
     })?;
     Ok(queue)
-}
-
-/// Starts the thread that shrinks the files of the data and the log. The thread ends when the
-/// returned sender is dropped.
-pub(super) fn shrinker<J: Send + 'static>(
-    kv: Engine,
-    log: Arc<dyn LogStore>,
-    done: UnboundedSender<Done<J>>,
-) -> Result<Sender<()>> {
-    let (alive, dropped) = channel();
-    spawn("shrinker", move || {
-        let sleep = |time| dropped.recv_timeout(time) == Err(RecvTimeoutError::Timeout);
-        let shrink = |file: &str, engine: &Engine, check: &mut WasteCheck| {
-            let result = check.should_shrink(engine).and_then(|wasteful| {
-                if wasteful { engine.shrink(|| sleep(SHRINK_PAUSE)) } else { Ok(()) }
-            });
-            if let Err(error) = result {
-                tracing::warn!(file, %error, "could not shrink a file: will try again");
-            }
-        };
-        let (mut kv_check, mut log_check) = (WasteCheck::default(), WasteCheck::default());
-        while sleep(SHRINK_CHECK) {
-            match log.reclaim() {
-                Ok(Some(table)) => shrink("raft.redb", &table, &mut log_check),
-                Ok(None) => log_check = WasteCheck::default(),
-                Err(error) => return drop(done.send(Done::Log(Err(error)))),
-            }
-            shrink("kv.redb", &kv, &mut kv_check);
-        }
-    })?;
-    Ok(alive)
 }

@@ -78,8 +78,12 @@ impl<N: MembershipNode> MultiStore<N> {
             }
             let large = total > budget / 2 && bytes >= average;
             if replica.leads() && bytes >= IDLE_LOG_BYTES && (large || idle) {
+                // The receiver of a snapshot needs the entries after it. Without them, it would need
+                // one snapshot after another.
+                let forced =
+                    large && total > budget && !replica.peer.node().storage().holds_snapshot();
                 // `log_gc` ignores slow members if the log has twice this size.
-                let bytes = if large && total > budget { bytes / 2 } else { bytes };
+                let bytes = if forced { bytes / 2 } else { bytes };
                 long.push((region, GcLimits { bytes, ..self.config.gc }));
             }
         }

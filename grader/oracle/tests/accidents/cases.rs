@@ -1,6 +1,6 @@
 //! The test cases. The world's monitors check after each start that a store has kept its promises.
 
-use multiraft_suite::stage3b::pd::Wish;
+use multiraft_suite::stage3b::pd::Goal;
 use raftkv::cmd::MAX_ENTRY_LEN;
 use raftkv::openings::{DATA, FILES, JOURNAL, LOG};
 use sim::cluster::faults::{Cut, Fault, Point, Who};
@@ -135,7 +135,7 @@ fn data_from_before_a_truncation_of_the_log_is_refused(
 fn data_from_before_a_split_is_refused(run: &mut Run<'_, Cluster>, project: u8) -> Outcome {
     let mut group = Group::start(run, project)?;
     let copy = group.copy(DATA);
-    group.pd.borrow_mut().wish(b"q", Wish::Split(b"q".to_vec()));
+    group.pd.borrow_mut().add_goal(b"q", Goal::Split(b"q".to_vec()));
     group.world.run_for(3 * SECOND)?;
     group.put(b"in the new region")?;
     let crash = group.crash(Cut::Kill)?;

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use multiraft_suite::stage3b::dialect::ManyRegions;
-use multiraft_suite::stage3b::pd::{Pd, Wish};
+use multiraft_suite::stage3b::pd::{Goal, Pd};
 use sim::cluster::faults::{Cut, Fault, Who};
 use sim::cluster::plan::{Mix, Plan, PlannedOp};
 use sim::cluster::protocol::{Cluster, NodeId};
@@ -40,7 +40,7 @@ impl<'w, 'a> Group<'w, 'a> {
             let mut config = multiraft_suite::stage3b::config::StoreConfig::new(3, 3);
             (config.disciplined, config.lease_read) = (true, true);
             (config.gc_entries, config.gc_bytes) = limits;
-            pd.borrow_mut().wish(b"k4", Wish::Split(b"k4".to_vec()));
+            pd.borrow_mut().add_goal(b"k4", Goal::Split(b"k4".to_vec()));
             World::new(run, config.setup(), Box::new(ManyRegions { pd: pd.clone() }))?
         };
         world.await_leader(10 * SECOND)?;

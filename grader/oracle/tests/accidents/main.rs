@@ -13,6 +13,7 @@ mod group;
 mod project2 {
     mod calls;
     pub mod files;
+    mod jobs;
     mod look;
     pub mod subject;
 }

@@ -238,8 +238,6 @@ fn the_safe_point_only_grows(run: &mut World) -> Outcome {
     Err(Failure::broke(
         "the answer to a late hold does not show that it is too late",
         "the safe point is 200, and the request is for a hold at 120",
-        format!(
-            "`min_safe_point` is {late}, so the service thinks that its versions are safe"
-        ),
+        format!("`min_safe_point` is {late}, so the service thinks that its versions are safe"),
     ))
 }

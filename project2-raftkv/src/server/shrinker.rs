@@ -1,0 +1,102 @@
+//! The thread that shrinks the files of the data and the log; see [`Engine::shrink`].
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use standalone::engine::{Engine, WasteCheck};
+use tokio::sync::mpsc::UnboundedSender;
+
+use super::workers::Done;
+use crate::log_store::LogStore;
+use crate::{Error, Result};
+
+/// The time between two checks of the files, and between two steps of a shrink.
+const CHECK: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_millis(5);
+
+/// The disk space that a copy must leave free, in bytes. A full disk would stop the store.
+const RESERVE_BYTES: u64 = 64 << 20;
+
+/// The running thread. Dropping this waits for its end, so that the files can be opened again.
+pub(super) struct Shrinker(Option<(Sender<()>, JoinHandle<()>)>);
+
+impl Shrinker {
+    /// Starts the thread. It reports a failure of the log to `done`.
+    pub(super) fn start<J: Send + 'static>(
+        kv: Engine,
+        log: Arc<dyn LogStore>,
+        done: UnboundedSender<Done<J>>,
+    ) -> Result<Self> {
+        let (alive, stop) = channel();
+        let thread = thread::Builder::new().name("shrinker".into()).spawn(move || {
+            if let Err(error) = run(&kv, &*log, &stop) {
+                // The loop may have ended already.
+                let _ = done.send(Done::Log(Err(error)));
+            }
+        });
+        let thread =
+            thread.map_err(|e| Error::System { doing: "start a thread", what: e.to_string() })?;
+        Ok(Shrinker(Some((alive, thread))))
+    }
+}
+
+impl Drop for Shrinker {
+    fn drop(&mut self) {
+        if let Some((alive, thread)) = self.0.take() {
+            drop(alive);
+            // A panic of the thread was already printed.
+            let _ = thread.join();
+        }
+    }
+}
+
+/// Sleeps. Returns false at once if the thread must end.
+fn sleep(stop: &Receiver<()>, time: Duration) -> bool {
+    stop.recv_timeout(time) == Err(RecvTimeoutError::Timeout)
+}
+
+fn run(kv: &Engine, log: &dyn LogStore, stop: &Receiver<()>) -> Result<()> {
+    let (mut kv_check, mut log_check) = (WasteCheck::default(), WasteCheck::default());
+    while sleep(stop, CHECK) {
+        match log.reclaim()? {
+            Some(table) => shrink(&table, &mut log_check, stop),
+            None => log_check = WasteCheck::default(),
+        }
+        if sleep(stop, PAUSE) {
+            shrink(kv, &mut kv_check, stop);
+        }
+    }
+    Ok(())
+}
+
+/// Shrinks a file if it is mostly unused.
+fn shrink(engine: &Engine, check: &mut WasteCheck, stop: &Receiver<()>) {
+    let Some(file) = engine.path() else { return };
+    let mut full = false;
+    let pause = || {
+        full = engine.is_shrinking() && free_bytes(file).is_some_and(|free| free < RESERVE_BYTES);
+        !full && sleep(stop, PAUSE)
+    };
+    let wasteful = check.should_shrink(engine);
+    let error = match wasteful.and_then(|yes| if yes { engine.shrink(pause) } else { Ok(()) }) {
+        Err(error) => error.to_string(),
+        Ok(()) if full => "the disk has no room for a copy".into(),
+        Ok(()) => return,
+    };
+    tracing::warn!(file = %file.display(), error, "could not shrink a file: will try again later");
+    check.postpone();
+}
+
+/// Returns the free space on a file's disk, if the system reports it.
+#[cfg(unix)]
+fn free_bytes(file: &Path) -> Option<u64> {
+    rustix::fs::statvfs(file).ok().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+#[cfg(not(unix))]
+fn free_bytes(_: &Path) -> Option<u64> {
+    None
+}
