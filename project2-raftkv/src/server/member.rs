@@ -76,13 +76,8 @@ impl Member {
             Error::Config(format!("--id {} is not in --peers, which has {ids:?}", config.id))
         })?;
         let mut data = DataDir::open(&config.data, &LAYOUT)?;
-        let listener = Listener::bind("--peers", own).await?;
-        let addr = listener.addr();
-        let extra = match &config.pd_addr {
-            Some(pd_addr) => Some(Listener::bind("--pd-addr", pd_addr).await?),
-            None => None,
-        };
-        let pd_addr = extra.as_ref().map_or(addr, Listener::addr);
+        // Only check the address for now, so that no client waits there while the files are opened.
+        drop(Listener::bind("--peers", own).await?);
 
         let members: Vec<u64> = config.peers.keys().copied().collect();
         let mut setup = store::Config::new(config.id, members);
@@ -97,6 +92,13 @@ impl Member {
             Store::open(kv.clone(), log.clone(), setup.clone(), 0)
         })?;
         data.complete()?;
+        let listener = Listener::bind("--peers", own).await?;
+        let addr = listener.addr();
+        let extra = match &config.pd_addr {
+            Some(pd_addr) => Some(Listener::bind("--pd-addr", pd_addr).await?),
+            None => None,
+        };
+        let pd_addr = extra.as_ref().map_or(addr, Listener::addr);
 
         let (views, watched) = watch::channel(None);
         store.observe(Box::new(ViewForwarder(views)));

@@ -38,9 +38,9 @@
 //! | inputs of the loop | 4096 | clients' calls and other stores' streams wait |
 //! | parts of snapshots among these inputs | 64 | the streams with the parts wait |
 //! | entries in the backlog | 64 MiB | the oldest go to the store |
-//! | writes for the log writer | 64, or 512 KiB | new entries stay in the backlog |
+//! | writes for the log writer | 64, or 256 KiB | new entries stay in the backlog |
 //! | writes for the kv writer | 1 | never: the store requests one commit at a time |
-//! | data for the next such commit | 512 KiB | new entries stay in the backlog |
+//! | data for the next such commit | 256 KiB | new entries stay in the backlog |
 //! | the same, if the backlog is full | 64 MiB | the store takes no Ready until it has caught up |
 //! | jobs for the region worker | 64 | the executor keeps them; a region has only a few |
 //! | messages to another store, per connection | 4096 | the message is dropped; Raft repeats what matters |

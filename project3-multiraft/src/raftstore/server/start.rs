@@ -107,10 +107,10 @@ impl StoreServer {
         let lost = |error| advise(&settings.data, error);
         let mut data = DataDir::open(&settings.data, &LAYOUT).map_err(|e| lost(e.into()))?;
         let advertised = options.advertise_addr.as_deref();
-        let listener = Listener::bind_advertised(&settings.addr, advertised).await?;
-        let listener = listener.with_security(settings.security.clone());
+        // Only check the address for now. Opening large files takes many seconds, and clients would
+        // wait at an open port instead of going to the new leaders.
+        drop(Listener::bind_advertised(&settings.addr, advertised).await?);
         let pages = crate::pages::bind(&settings.status_addr).await?;
-        let (addr, status_addr) = (listener.addr(), pages.local_addr()?);
         let pd = Pd::wait_for(&settings.scheduler, &settings.security).await?;
         let identity = identify(&data, &pd).await.map_err(failed)?;
         let record = Record::load(data.path()).map_err(lost)?;
@@ -134,6 +134,9 @@ impl StoreServer {
         });
         let Opened { kv, log, mut store } = opened.map_err(lost)?;
         data.complete()?;
+        let listener = Listener::bind_advertised(&settings.addr, advertised).await?;
+        let listener = listener.with_security(settings.security.clone());
+        let (addr, status_addr) = (listener.addr(), pages.local_addr()?);
         let mut about = metapb::Store {
             id,
             address: listener.advertised().to_owned(),
