@@ -51,7 +51,7 @@ pub enum Progress {
     Rules {
         /// The number of tests that passed.
         green: usize,
-        /// The number of all its tests.
+        /// The total number of tests for the hole.
         of: usize,
         /// True if the sources have changed since the run.
         old: bool,

@@ -51,7 +51,7 @@ pub fn find(lines: &[Line]) -> Points {
     }
     let cause = match found[..] {
         [Some(a), Some(b)] if a != b => {
-            // Every event depends on a first start, so it explains nothing.
+            // A node's first start is not a useful cause, because all its events depend on it.
             let tells = |place: &usize| {
                 *place < a.max(b) && !matches!(lines[*place].event, Event::Open { life: 1, .. })
             };

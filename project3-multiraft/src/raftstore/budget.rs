@@ -40,7 +40,7 @@ pub struct Budget {
 }
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Sets the limits for all regions together. Without this call, only each region is limited.
+    /// Sets the limits for all regions together. Without this call, only per-region limits apply.
     pub fn set_budget(&mut self, budget: Budget) {
         self.budget = Some(budget);
     }

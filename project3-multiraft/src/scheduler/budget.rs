@@ -1,4 +1,4 @@
-//! The store limit: a token bucket that fills with time and that operators empty.
+//! The store limit: a token bucket that refills over time. Each operator consumes tokens.
 //!
 //! Without a limit, a new or returning store would be the best target for every move, and would get
 //! a hundred snapshots at once.

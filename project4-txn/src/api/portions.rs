@@ -1,8 +1,9 @@
-//! Splits calls over any number of keys into portions. Each portion is latched, decided and written
-//! separately.
+//! Splits a call's keys into portions, because a call may have any number of keys. Each portion is
+//! latched, decided and written separately.
 //!
 //! Portions are only for commands that handle each key separately and may stop after any of them.
-//! If the client repeats the call, the rest is done. For the sizes, see `commands/portion.rs`.
+//! If the client repeats the call, the remaining keys are processed. For the sizes, see
+//! `commands/portion.rs`.
 
 use proto::kvrpcpb::Context;
 use standalone::Storage;

@@ -1,5 +1,5 @@
-//! The commands' access to the scheduler (PD). Each call ends within seconds, with an answer or
-//! with the reason why there is none.
+//! The scheduler (PD) client that the commands use. Each call returns an answer or an error within
+//! seconds.
 
 use std::time::Duration;
 
@@ -134,7 +134,7 @@ impl Scheduler {
     }
 
     /// Raises the safe point as far as the holds allow, and returns it. Unlike the newer calls,
-    /// this one accepts that another client has already gone further.
+    /// this one succeeds even if another client has already set a higher safe point.
     pub async fn raise_safe_point(&self, safe_point: u64) -> Result<u64, String> {
         let ask = UpdateGcSafePointRequest { header: Some(self.pd.header()), safe_point };
         let answer = self.ask(self.pd.client().update_gc_safe_point(ask)).await?;

@@ -55,7 +55,7 @@ pub type Fate = TxnOutcome;
 /// You will need `commit_ts` and `locks` of the answers, `secondaries` and `min_commit_ts` of the
 /// primary's lock, and the table at the top of this file. The order of its rows matters: if one key
 /// is committed, a missing lock on another key has already been resolved. A transaction without
-/// secondaries is complete with the primary's lock.
+/// secondaries is committed as soon as the primary's lock is written.
 #[allow(deprecated, reason = "a new signature would conflict with solutions in an upgrade")]
 pub fn async_fate(primary: &LockInfo, answers: &[CheckSecondaryLocksResponse]) -> Fate {
     // BEGIN SOLUTION 4C.async_fate

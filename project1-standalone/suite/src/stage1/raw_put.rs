@@ -56,7 +56,7 @@ fn expect_stored(kv: &mut Kv, cf: Cf, key: &[u8], expected: Option<Vec<u8>>) -> 
 }
 
 // graded: 1 after 1.raw_put, chapter-1.md#the-raw-handlers
-/// An answered put is in the storage.
+/// An acknowledged put is in the storage.
 ///
 /// The storage has the value and its expiry (`stored_value`) under the engine key
 /// (`keys::raw_key`).

@@ -45,7 +45,7 @@ pub struct Service {
 }
 
 impl Service {
-    /// Creates the service of the only member. Its streams end with `stop`.
+    /// Creates the service for a single-member scheduler. Its streams end when `stop` fires.
     pub fn new(driver: Arc<Driver>, member: Member, stop: Stop) -> Self {
         Service { driver, member, stop }
     }
@@ -141,7 +141,8 @@ impl Pd for Service {
         request: Request<GetRegionRequest>,
     ) -> Answered<GetRegionResponse> {
         let request = request.into_inner();
-        // No region and no error is a complete answer, too: the first region has no left neighbour.
+        // An answer with neither a region nor an error is also complete: the first region has no
+        // left neighbour.
         let known = |answer: &GetRegionResponse| {
             let failed = answer.header.as_ref().is_none_or(|header| header.error.is_some());
             is_led(answer) || (answer.region.is_none() && !failed)

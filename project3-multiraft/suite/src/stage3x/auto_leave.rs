@@ -51,7 +51,7 @@ fn a_joint_configuration_ends_automatically(run: &mut World) -> Outcome {
 }
 
 // graded: 3X after 3X.auto_leave, chapter-3a.md#joint-consensus
-/// A leader proposes the end of a joint configuration only after it has applied the beginning.
+/// A leader proposes leaving a joint configuration only after applying the entry that began it.
 ///
 /// Until then, this leader still counts majorities of the old half alone.
 ///
@@ -108,8 +108,9 @@ fn a_new_leader_ends_an_inherited_joint_configuration(run: &mut World) -> Outcom
 // graded: 3X after 3X.auto_leave, chapter-3a.md#joint-consensus
 /// A leader that is only in the old half hands over before the joint configuration ends.
 ///
-/// A voter of the old half can be elected in between. It must not propose an end that takes away
-/// its own vote. So it hands over to a voter that stays, and that one proposes the end.
+/// A voter of the old half can be elected in between. It must not propose leaving the joint
+/// configuration, because it would lose its own vote. So it hands over to a voter that stays, and
+/// the new leader makes the proposal.
 ///
 /// Hint: the end is a change like any other, so `must_go_to` applies to it.
 fn a_leader_of_the_old_half_hands_over_before_the_end(run: &mut World) -> Outcome {

@@ -34,7 +34,8 @@ const LISTED: usize = 10;
 pub struct Degraded;
 
 impl Degraded {
-    /// The exit code. 1 stands for all errors, and 2 for a wrong command line.
+    /// The exit code for a degraded cluster. An invalid command line exits with 2, and any other
+    /// error with 1.
     pub const EXIT_CODE: u8 = 3;
 }
 
