@@ -101,7 +101,7 @@ pub fn of_playground(
 /// Returns the page with the state of garbage collection.
 fn gc_page(driver: Arc<Driver>, collector: Arc<Collector>) -> Router {
     let page = move || std::future::ready(Json(view::of_gc(&driver, &collector)));
-    Router::new().route(gc::PATH, get(page))
+    Router::new().route(gc::PATH, get(page)).layer(from_fn(guard::no_foreign_name))
 }
 
 /// Returns the pages of a store.
