@@ -28,6 +28,8 @@ pub struct Resting<O, J> {
     pub log: LogBatch,
     /// Jobs that need this commit and the log operations after it.
     pub jobs: Vec<J>,
+    /// The last applied index in this commit, in a store with one peer.
+    pub upto: u64,
     /// True if the commit is synced, or must be.
     pub synced: bool,
     /// True if the commit must not be postponed, for example because a reader waits for it.
@@ -42,6 +44,7 @@ impl<O, J> Default for Resting<O, J> {
             applied: Vec::new(),
             log: LogBatch::default(),
             jobs: Vec::new(),
+            upto: 0,
             synced: false,
             needed: false,
             unanswered: BTreeSet::new(),

@@ -31,6 +31,7 @@ impl Store {
                 break;
             }
         }
+        self.resting.upto = self.apply.state().applied_index;
         self.resting.needed |= self.peer.has_readers() || self.round.restore.is_some();
         // Snapshots are built and installed after all other work of the round.
         let (restore, build) = (self.round.restore.take(), mem::take(&mut self.round.build));
@@ -77,7 +78,7 @@ impl Store {
         }
         self.pipeline().start(done.jobs);
         if done.synced {
-            self.on_synced(self.peer.applied());
+            self.on_synced(done.upto);
         }
         Ok(())
     }
