@@ -42,11 +42,8 @@ impl Cursor {
         direction: Direction,
         reader: Arc<()>,
     ) -> Result<Self> {
-        let mut cursor =
-            Cursor { table, range, direction, inner: None, current: None, _reader: reader };
-        let (start, end) = (cursor.range.start.clone(), cursor.range.end.clone());
-        cursor.reopen(&start, &end, false)?;
-        Ok(cursor)
+        let inner = open_range(&table, &range.start, &range.end, false)?;
+        Ok(Cursor { table, range, direction, inner, current: None, _reader: reader })
     }
 
     /// Moves to the next pair in the cursor's direction. Returns false at the end of the range.
@@ -74,12 +71,13 @@ impl Cursor {
     /// # Errors
     /// See [`Cursor::advance`].
     pub fn seek(&mut self, key: &[u8]) -> Result<bool> {
-        let KeyRange { start, end } = self.range.clone();
-        match self.direction {
-            Direction::Forward => self.reopen(key.max(&start), &end, false)?,
-            Direction::Reverse if key >= &end[..] => self.reopen(&start, &end, false)?,
-            Direction::Reverse => self.reopen(&start, key, true)?,
-        }
+        let (table, KeyRange { start, end }) = (&self.table, &self.range);
+        self.current = None;
+        self.inner = match self.direction {
+            Direction::Forward => open_range(table, key.max(start), end, false)?,
+            Direction::Reverse if key >= &end[..] => open_range(table, start, end, false)?,
+            Direction::Reverse => open_range(table, start, key, true)?,
+        };
         self.advance()
     }
 
@@ -100,20 +98,15 @@ impl Cursor {
     pub fn value(&self) -> &[u8] {
         self.current.as_ref().expect("the cursor is on a pair").1.value()
     }
+}
 
-    fn reopen(&mut self, start: &[u8], end: &[u8], end_included: bool) -> Result<()> {
-        self.current = None;
-        let empty = if end_included { end < start } else { end <= start };
-        let range = match (empty, end_included) {
-            // redb panics on an inverted range.
-            (true, _) => {
-                self.inner = None;
-                return Ok(());
-            }
-            (false, true) => self.table.range(start..=end),
-            (false, false) => self.table.range(start..end),
-        };
-        self.inner = Some(range.map_err(|e| open::storage_error("open a range", e.into()))?);
-        Ok(())
-    }
+/// Opens a range of a table. Returns `None` for an empty range, because redb panics on an inverted
+/// one.
+fn open_range(table: &Table, start: &[u8], end: &[u8], with_end: bool) -> Result<Option<Inner>> {
+    let range = if with_end {
+        (start <= end).then(|| table.range(start..=end))
+    } else {
+        (start < end).then(|| table.range(start..end))
+    };
+    range.transpose().map_err(|e| open::storage_error("open a range", e.into()))
 }

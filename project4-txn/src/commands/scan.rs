@@ -48,14 +48,16 @@ pub fn scan(reader: MvccReader, request: &ScanRequest, reading: Reading) -> Resu
         if request.sample_step > 0 && (met - 1) % request.sample_step != 0 {
             continue;
         }
-        let mut pair = KvPair { key: key.clone().into(), ..Default::default() };
+        // A pair has room for every kind of error, so it is large. Fill it in place.
+        response.pairs.push(KvPair::default());
+        let pair = response.pairs.last_mut().expect("it was just added");
         match found {
             Found::Locked(lock) => pair.error = Some(errors::locked(&key, &lock)),
             Found::Value(_) if request.key_only => {}
             Found::Value(write) => pair.value = scanner.load_value(&key, write)?.into(),
         }
-        len.add(&pair)?;
-        response.pairs.push(pair);
+        pair.key = key.into();
+        len.add(pair)?;
     }
     Ok(response)
 }

@@ -44,7 +44,7 @@ const TS_LEN: usize = 8;
 /// group is all padding. Without it, no marker would show where the key ends.
 pub fn encode(key: &[u8]) -> Vec<u8> {
     // BEGIN SOLUTION 4A.key
-    let mut encoded = Vec::with_capacity((key.len() / GROUP + 1) * (GROUP + 1) + 1 + TS_LEN);
+    let mut encoded = Vec::with_capacity((key.len() / GROUP + 1) * (GROUP + 1) + 2 + TS_LEN);
     let mut groups = key.chunks_exact(GROUP);
     for group in &mut groups {
         encoded.extend_from_slice(group);
@@ -65,7 +65,7 @@ pub fn encode(key: &[u8]) -> Vec<u8> {
 /// `Corrupt`, for bytes that [`encode`] cannot produce: a marker below `f7`, padding that is not
 /// zero, an incomplete group.
 pub fn decode(mut bytes: &[u8]) -> Result<(Vec<u8>, &[u8])> {
-    let mut key = Vec::new();
+    let mut key = Vec::with_capacity(bytes.len() / (GROUP + 1) * GROUP);
     loop {
         let Some((group, rest)) = bytes.split_at_checked(GROUP + 1) else {
             return Err(Error::corrupt("a transactional key is cut short"));

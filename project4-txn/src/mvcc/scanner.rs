@@ -5,7 +5,7 @@ use standalone::keys::KeyRange;
 use standalone::storage::DynCursor;
 
 use super::{Lock, MvccReader, Reading, Write, WriteKind, key};
-use crate::Result;
+use crate::{Result, TimeStamp};
 
 /// The result of a scan at one key.
 #[derive(Debug)]
@@ -21,8 +21,9 @@ pub enum Found {
 /// Two cursors move side by side: one over the records and one over the locks. A key that is being
 /// written for the first time has a lock but no record.
 ///
-/// A key may have thousands of versions, and only one is needed. So a key usually costs two seeks,
-/// however many versions it has: one to the visible version, and one past all the others.
+/// A key may have thousands of versions, and only one is needed. So a key usually costs one or two
+/// seeks, however many versions it has: one to the visible version unless it is the newest, and one
+/// past all the others.
 pub struct Scanner<'r> {
     reader: MvccReader<'r>,
     reading: Reading,
@@ -59,7 +60,7 @@ impl<'r> Scanner<'r> {
     /// range.
     ///
     /// You will need `nearest`, `take_lock`, `pass_writes`, [`Lock::blocks`] and
-    /// [`MvccReader::seek_change`]. A key may have a lock, records, or both. Skip a key that has
+    /// `visible_change`. A key may have a lock, records, or both. Skip a key that has
     /// neither a blocking lock nor a visible value, because it is deleted or not yet written. Both
     /// cursors must leave a key before you return it.
     ///
@@ -79,7 +80,7 @@ impl<'r> Scanner<'r> {
             if !has_writes {
                 continue;
             }
-            let change = self.reader.seek_change(&key, self.reading.ts)?;
+            let change = self.visible_change(&key)?;
             self.pass_writes(&key)?;
             match change {
                 Some((_, write)) if write.kind == WriteKind::Put => {
@@ -124,6 +125,22 @@ impl<'r> Scanner<'r> {
         self.lock_key =
             if self.locks.advance()? { Some(key::key_of_lock(self.locks.key())?) } else { None };
         Ok(Some(lock))
+    }
+
+    /// Returns the result of [`MvccReader::seek_change`] for `key`. A forward cursor at `key` is on
+    /// its newest record, which is usually the answer. So call this before `pass_writes`.
+    #[allow(dead_code, reason = "a solution may call `seek_change` itself")]
+    fn visible_change(&self, key: &[u8]) -> Result<Option<(TimeStamp, Write)>> {
+        if self.direction == Direction::Forward && self.write_key.as_deref() == Some(key) {
+            let (_, commit_ts) = key::key_of_version(self.writes.key())?;
+            if commit_ts <= self.reading.ts {
+                let write = Write::parse(self.writes.value())?;
+                if matches!(write.kind, WriteKind::Put | WriteKind::Delete) {
+                    return Ok(Some((commit_ts, write)));
+                }
+            }
+        }
+        self.reader.seek_change(key, self.reading.ts)
     }
 
     /// Moves the record cursor past all versions of `key`, without reading them.
