@@ -11,7 +11,7 @@ use standalone::server::{SystemClock, TikvService};
 
 use super::elsewhere::AllRegions;
 use super::leaderships::Leaderships;
-use super::measured::Measured;
+use super::measured::{self, Measured};
 use super::regions::Regions;
 use super::seen::Seen;
 use super::tracked::Tracker;
@@ -82,10 +82,12 @@ fn serve(
         counted: Arc::default(),
     });
     let regions = Regions { inputs, pd, leaderships };
-    let clients = TxnService::new(TikvService::new(raw), txn, stop)
+    let times = measured::register(&registry).expect("a store's registry is its own");
+    let service = TxnService::new(TikvService::new(raw), txn, stop)
         .with_regions(regions)
         .with_tracker(tracker)
+        .with_metric(times.clone())
         .into_server();
-    let clients = Measured::new(clients, &registry).expect("a store's registry is its own");
+    let clients = Measured { service, times };
     Served { clients, pages }
 }

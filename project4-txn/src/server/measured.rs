@@ -1,15 +1,16 @@
 //! The duration of client calls, per call, under TiKV's metric name
 //! `tikv_grpc_msg_duration_seconds`.
 //!
-//! The duration is measured from the request's headers to the response's headers. The commands
-//! inside a stream (`BatchCommands`) are not measured.
+//! The duration is measured from the request's headers to the response's headers. A command
+//! inside a stream (`BatchCommands`) counts like its unary call.
 
 use std::convert::Infallible;
 use std::task::{Context, Poll};
 use std::time::Instant;
 
 use multiraft::raftstore::server::Clients;
-use prometheus::{HistogramOpts, HistogramVec, Registry, exponential_buckets};
+use prometheus::{HistogramOpts, HistogramTimer, HistogramVec, Registry, exponential_buckets};
+use proto::tikvpb::batch_commands_request::request::Cmd;
 use tonic::body::Body;
 use tonic::codegen::{BoxFuture, Service, http};
 
@@ -52,25 +53,54 @@ pub fn reads(label: &str) -> bool {
     READS.iter().any(|(_, name)| *name == label)
 }
 
-/// A service that measures the duration of its calls.
-#[derive(Clone)]
-pub(super) struct Measured<S> {
-    service: S,
-    times: HistogramVec,
+/// Creates the metric and registers it.
+///
+/// # Errors
+/// The registry already has a metric with this name.
+pub(super) fn register(registry: &Registry) -> prometheus::Result<HistogramVec> {
+    let options = HistogramOpts::new(CALLS, "Duration of client calls in seconds, by call.");
+    let options = options.buckets(exponential_buckets(0.000_1, 2., 18)?);
+    let times = HistogramVec::new(options, &["type"])?;
+    registry.register(Box::new(times.clone()))?;
+    Ok(times)
 }
 
-impl<S> Measured<S> {
-    /// Wraps `service` and registers the metric with `registry`.
-    ///
-    /// # Errors
-    /// The registry already has a metric with this name.
-    pub(super) fn new(service: S, registry: &Registry) -> prometheus::Result<Self> {
-        let options = HistogramOpts::new(CALLS, "Duration of client calls in seconds, by call.");
-        let options = options.buckets(exponential_buckets(0.000_1, 2., 18)?);
-        let times = HistogramVec::new(options, &["type"])?;
-        registry.register(Box::new(times.clone()))?;
-        Ok(Measured { service, times })
-    }
+/// Measures a command until the result is dropped.
+pub(super) fn time_command(times: &HistogramVec, command: &Cmd) -> Option<HistogramTimer> {
+    let label = match command {
+        Cmd::RawGet(_) => "raw_get",
+        Cmd::RawBatchGet(_) => "raw_batch_get",
+        Cmd::RawScan(_) => "raw_scan",
+        Cmd::RawBatchScan(_) => "raw_batch_scan",
+        Cmd::Get(_) => "kv_get",
+        Cmd::BatchGet(_) => "kv_batch_get",
+        Cmd::Scan(_) => "kv_scan",
+        Cmd::ScanLock(_) => "kv_scan_lock",
+        Cmd::RawPut(_) => "raw_put",
+        Cmd::RawBatchPut(_) => "raw_batch_put",
+        Cmd::RawDelete(_) => "raw_delete",
+        Cmd::RawBatchDelete(_) => "raw_batch_delete",
+        Cmd::RawDeleteRange(_) => "raw_delete_range",
+        Cmd::Prewrite(_) => "kv_prewrite",
+        Cmd::Commit(_) => "kv_commit",
+        Cmd::BatchRollback(_) => "kv_batch_rollback",
+        Cmd::PessimisticLock(_) => "kv_pessimistic_lock",
+        Cmd::PessimisticRollback(_) => "kv_pessimistic_rollback",
+        Cmd::TxnHeartBeat(_) => "kv_txn_heart_beat",
+        Cmd::CheckTxnStatus(_) => "kv_check_txn_status",
+        Cmd::ResolveLock(_) => "kv_resolve_lock",
+        Cmd::Cleanup(_) => "kv_cleanup",
+        Cmd::DeleteRange(_) => "kv_delete_range",
+        _ => return None,
+    };
+    Some(times.with_label_values(&[label]).start_timer())
+}
+
+/// A service that measures the duration of its unary calls.
+#[derive(Clone)]
+pub(super) struct Measured<S> {
+    pub(super) service: S,
+    pub(super) times: HistogramVec,
 }
 
 impl<S: Clients> Service<http::Request<Body>> for Measured<S> {

@@ -15,6 +15,7 @@
 use std::future::Future;
 use std::sync::Arc;
 
+use prometheus::HistogramVec;
 use proto::kvrpcpb::{
     BatchGetRequest, BatchGetResponse, BatchRollbackRequest, BatchRollbackResponse,
     CheckSecondaryLocksRequest, CheckSecondaryLocksResponse, CheckTxnStatusRequest,
@@ -41,6 +42,7 @@ use standalone::{Error, Storage};
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::measured::time_command;
 use super::regions::Regions;
 use super::tracked::{SkipRollbacks, Tracker};
 use crate::api::{self, TxnApi, respond};
@@ -53,6 +55,7 @@ pub struct TxnService<S> {
     /// The calls about regions. `None` for a store without regions.
     regions: Option<Arc<Regions>>,
     tracker: Option<Tracker>,
+    times: Option<HistogramVec>,
     stop: Stop,
 }
 
@@ -63,6 +66,7 @@ impl<S> Clone for TxnService<S> {
             txn: self.txn.clone(),
             regions: self.regions.clone(),
             tracker: self.tracker.clone(),
+            times: self.times.clone(),
             stop: self.stop.clone(),
         }
     }
@@ -71,7 +75,7 @@ impl<S> Clone for TxnService<S> {
 impl<S: Storage> TxnService<S> {
     /// Creates the service from these handlers. Its streams end at `stop`.
     pub fn new(raw: TikvService<S>, txn: TxnApi<S>, stop: Stop) -> Self {
-        TxnService { raw: Arc::new(raw), txn, regions: None, tracker: None, stop }
+        TxnService { raw: Arc::new(raw), txn, regions: None, tracker: None, times: None, stop }
     }
 
     /// Adds the calls about regions.
@@ -84,6 +88,12 @@ impl<S: Storage> TxnService<S> {
     #[must_use]
     pub(super) fn with_tracker(self, tracker: Tracker) -> Self {
         TxnService { tracker: Some(tracker), ..self }
+    }
+
+    /// Adds the metric for the commands of streams.
+    #[must_use]
+    pub(super) fn with_metric(self, times: HistogramVec) -> Self {
+        TxnService { times: Some(times), ..self }
     }
 
     /// Returns handlers that see no rollbacks except those of the transaction `own`. Do not commit
@@ -365,6 +375,7 @@ macro_rules! commands {
     ($($command:ident => $call:ident),+ $(,)?) => {
         impl<S: Storage> Commands for TxnService<S> {
             async fn run(&self, command: Cmd) -> Result<Answered, Status> {
+                let _timer = self.times.as_ref().and_then(|times| time_command(times, &command));
                 match command {
                     $(Cmd::$command(request) => {
                         let answer = self.$call(Request::new(request)).await?;
