@@ -79,7 +79,9 @@ fn main() -> ExitCode {
 
 fn run(command: Command) -> Result<(), AnyError> {
     let runtime = match command {
-        Command::Store { .. } => raftkv::server::runtime()?,
+        // These pass many small messages between tasks. On two cores, waking a second thread for
+        // each costs more than the thread helps.
+        Command::Store { .. } | Command::Bench(_) => raftkv::server::runtime()?,
         _ => tokio::runtime::Builder::new_multi_thread().enable_all().build()?,
     };
     match command {

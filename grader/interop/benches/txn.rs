@@ -7,11 +7,11 @@
 //! One of ten reads all accounts in one snapshot; a wrong total ends the run.
 //!
 //! Our side is `tinykv bench bank` with a scheduler and three stores. A transfer gets a timestamp,
-//! reads both accounts, locks them in one round, gets another timestamp, and commits the primary.
-//! The other key is committed in the background. With `--one-pc`, the store commits at once.
+//! reads both accounts, and locks them in one round. With async commit, it is then committed, and
+//! replaces its locks in the background. With `--one-pc`, the store commits at once.
 //!
 //! The other side is three etcd processes. One transaction reads both accounts. A second one
-//! compares their revisions and writes. So a transfer needs one write to etcd's log, but three to
+//! compares their revisions and writes. So a transfer needs one write to etcd's log, but two to
 //! ours (one with 1PC).
 //!
 //! On both sides, each answer waits for an fsync on a majority. A transfer that fails because of a

@@ -24,6 +24,7 @@ use txn::client::{Request, Response};
 use super::calls::{self, Call};
 use super::gc::holds::Holds;
 use super::pd::{Scheduler, said};
+use super::stream::CommandStream;
 use super::tso::Tso;
 use crate::AnyError;
 
@@ -42,6 +43,7 @@ pub struct Client {
     pd: Scheduler,
     tso: Tso,
     holds: Arc<Holds>,
+    uses_streams: bool,
     // Mutexes, because many tasks share these fields. They are held for a few operations, never
     // across a wait.
     /// Background work of commits and rollbacks.
@@ -56,6 +58,7 @@ struct Map {
     regions: BTreeMap<Vec<u8>, Route>,
     addresses: BTreeMap<u64, String>,
     connections: BTreeMap<String, Connections>,
+    streams: BTreeMap<String, CommandStream>,
 }
 
 /// A region and its presumed leader.
@@ -100,7 +103,19 @@ impl Client {
         let pd = Scheduler::connect(address, security).await?;
         let tso = Tso::new(pd.line().clone());
         let holds = Holds::new(pd.clone())?;
-        Ok(Client { pd, tso, holds, behind: Mutex::default(), map: Mutex::default() })
+        Ok(Client {
+            pd,
+            tso,
+            holds,
+            uses_streams: false,
+            behind: Mutex::default(),
+            map: Mutex::default(),
+        })
+    }
+
+    /// Makes transactions share a [`CommandStream`] to each store.
+    pub fn with_streams(self) -> Client {
+        Client { uses_streams: true, ..self }
     }
 
     /// Starts work in the background.
@@ -236,7 +251,14 @@ impl Client {
         let context = request.context();
         let (region, peer) = (context.region_id, context.peer.unwrap_or_default());
         let (connection, address) = self.store(store).await.map_err(Attempt::why)?;
-        match calls::deliver(request, connection).await {
+        let response = if self.uses_streams {
+            let open = || CommandStream::new(connection);
+            let stream = self.map().streams.entry(address.clone()).or_insert_with(open).clone();
+            stream.deliver(request).await
+        } else {
+            Box::pin(calls::deliver(request, connection)).await
+        };
+        match response {
             Ok(response) => {
                 if let Some(error) = response.region_error() {
                     self.learn(region, peer, error);

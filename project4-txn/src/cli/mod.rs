@@ -10,5 +10,6 @@ mod pd;
 pub mod playground;
 pub mod process;
 pub mod show;
+mod stream;
 mod tso;
 mod txn;

@@ -8,8 +8,8 @@
 //! The client has no scans. [`Txn::scan`] scans region by region, and lets the client read the
 //! locked keys, because it knows how to resolve locks.
 //!
-//! Transactions are optimistic and do not use async commit, which is enough for the commands.
-//! Applications should use an official client.
+//! Transactions are optimistic, which is enough for the commands. Applications should use an
+//! official client.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -56,6 +56,16 @@ pub enum Failed {
     Client(#[from] client::Failed),
 }
 
+/// The way in which a transaction commits. If it does not qualify, it uses two phases.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Protocol {
+    TwoPhases,
+    /// For a transaction with few keys.
+    Async,
+    /// For a transaction in one region.
+    OnePhase,
+}
+
 /// A transaction. If it is dropped without a commit, it has written nothing.
 pub struct Txn {
     shared: Arc<Client>,
@@ -85,16 +95,20 @@ pub struct Committed {
 }
 
 impl Txn {
-    /// Begins a transaction at the current time. With `one_pc`, a store may commit at once if it
-    /// has all keys of the transaction (TiKV's 1PC).
+    /// Begins a transaction at the current time.
     ///
     /// # Errors
     /// There is no timestamp.
-    pub async fn begin(shared: Arc<Client>, one_pc: bool) -> Result<Txn, Failed> {
+    pub async fn begin(shared: Arc<Client>, protocol: Protocol) -> Result<Txn, Failed> {
+        let one_pc = protocol == Protocol::OnePhase;
         let config = Config { one_pc, tries: TRIES, ..Config::default() };
+        let mut decider = decider::Client::new(config);
+        if protocol == Protocol::Async {
+            decider = decider.with_async_commit();
+        }
         let mut txn = Txn {
             shared,
-            decider: decider::Client::new(config),
+            decider,
             start: TimeStamp::default(),
             writes: BTreeMap::new(),
             zero: Instant::now(),
@@ -178,7 +192,8 @@ impl Txn {
         let own: BTreeMap<Key, _> = own.into_iter().map(|(k, v)| (k.clone(), v.clone())).collect();
         // The transaction's own deletions may hide this many of the committed pairs.
         let hidden = u32::try_from(own.len()).unwrap_or(u32::MAX);
-        let mut found = self.committed(start, end, limit.saturating_add(hidden)).await?;
+        let found = self.committed(start, end, limit.saturating_add(hidden)).await?;
+        let mut found = BTreeMap::from_iter(found);
         for (key, write) in own {
             match write {
                 Some(value) => drop(found.insert(key, value)),
@@ -189,14 +204,14 @@ impl Txn {
     }
 
     /// Reads the committed pairs of a range, region by region, without the transaction's own
-    /// writes.
+    /// writes. Keys that were locked are out of order.
     async fn committed(
         &mut self,
         start: &[u8],
         end: &[u8],
         limit: u32,
-    ) -> Result<BTreeMap<Key, Vec<u8>>, Failed> {
-        let mut found = BTreeMap::new();
+    ) -> Result<Vec<(Key, Vec<u8>)>, Failed> {
+        let mut found = Vec::new();
         let mut from = start.to_vec();
         while found.len() < limit as usize {
             let left = limit - u32::try_from(found.len()).unwrap_or(limit);
@@ -216,10 +231,10 @@ impl Txn {
             let full = answer.pairs.len() >= left as usize;
             let last = answer.pairs.last().map(|pair| pair.key.to_vec());
             let mut locked = Vec::new();
-            for pair in answer.pairs {
+            for pair in &answer.pairs {
                 match &pair.error {
                     Some(error) => locked.push(lock(error)?.key.to_vec()),
-                    None => drop(found.insert(pair.key.to_vec(), pair.value.to_vec())),
+                    None => found.push((pair.key.to_vec(), pair.value.to_vec())),
                 }
             }
             if !locked.is_empty() {

@@ -30,8 +30,8 @@
 //! # Invariants
 //!
 //! - The primary is one key, the same in all requests of a transaction.
-//! - A secondary is committed only after the primary's store has confirmed the commit of the
-//!   primary.
+//! - With two phases, a secondary is committed only after the primary's store has confirmed the
+//!   commit of the primary.
 //! - [`Outcome::Committed`] and [`Outcome::Aborted`] are final. If the response to a commit is
 //!   lost, and no later response settles the question, the outcome is [`Outcome::Unknown`]. Nothing
 //!   is rolled back then, because the transaction may be committed.
@@ -42,15 +42,14 @@
 //! - Scans and pessimistic locks.
 //! - Heartbeats. If a transaction takes longer than its locks live, others may roll it back. Its
 //!   user then gets an error.
-//! - Async commit. After the client's death, another client would have to check all secondaries,
-//!   which TiKV's Rust client does not do either.
 //! - Several transactions at a time. Use one client for each.
 //! - Random pauses. TiKV's Go client uses them so that the losers of a race do not collide again.
 //!   Here, as in the Rust client, the pauses double and are always the same.
 //!
 //! The protocol is in section 2.2 of the Percolator paper. TiKV's clients add the one-phase commit
-//! ([`Config::one_pc`]).
+//! ([`Config::one_pc`]) and async commit ([`Client::with_async_commit`]).
 
+mod async_commit;
 mod commit;
 mod parts;
 mod prewrite;
@@ -167,8 +166,8 @@ enum Phase {
     Active,
     /// Waits for the values of the keys in `left`.
     Reading { left: BTreeSet<Key>, found: BTreeMap<Key, Option<Vec<u8>>> },
-    /// Waits for the locks of the keys in `left`. `unsure` is true if a one-phase commit was sent
-    /// and not answered.
+    /// Waits for the locks of the keys in `left`. `unsure` is true if a one-phase or async commit
+    /// was sent and not answered.
     Prewriting { left: BTreeSet<Key>, unsure: bool },
     /// Waits for the primary's commit. `unsure` is true if a commit was sent and not answered.
     Committing { unsure: bool },
@@ -184,12 +183,15 @@ struct Txn {
     writes: BTreeMap<Key, Option<Vec<u8>>>,
     /// The first key that was written.
     primary: Option<Key>,
+    /// During an async commit, the largest timestamp that a store has chosen so far.
+    async_ts: Option<TimeStamp>,
 }
 
 /// A client. See the module documentation.
 #[derive(Debug)]
 pub struct Client {
     config: Config,
+    async_commit: bool,
     regions: Regions,
     txn: Txn,
     phase: Phase,
@@ -212,6 +214,7 @@ impl Client {
     pub fn new(config: Config) -> Self {
         Client {
             config,
+            async_commit: false,
             regions: Regions::default(),
             txn: Txn::default(),
             phase: Phase::Idle,

@@ -10,6 +10,7 @@ impl Client {
     pub(super) fn prewrite(&mut self) {
         let keys: Vec<Key> = self.txn.writes.keys().cloned().collect();
         self.phase = Phase::Prewriting { left: keys.iter().cloned().collect(), unsure: false };
+        self.choose_protocol(&keys);
         self.start(Job::Prewrite, keys);
     }
 

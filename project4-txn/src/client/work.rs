@@ -156,7 +156,7 @@ impl Client {
             }
             (_, Job::CommitRest(start, at), _) => Self::commit_request(start, at, &part.keys),
             (_, Job::Rollback(start), _) => Self::rollback_request(start, &part.keys),
-            (_, Job::Prewrite, _) => self.prewrite_request(&part.keys),
+            (_, Job::Prewrite, _) => self.make_async(self.prewrite_request(&part.keys), &part.keys),
             _ => self.read_request(&part.keys),
         }
     }
@@ -208,7 +208,7 @@ impl Client {
                 Some(why) => self.fail_read(why),
                 None => self.have_read(work, &response),
             },
-            (Step::Job, Response::Prewrite(response)) => self.prewritten(work, &response),
+            (Step::Job, Response::Prewrite(response)) => self.prewrite_answered(work, &response),
             (Step::Job, Response::Commit(response)) => {
                 // Ignore responses for secondaries. The transaction is already committed, and a
                 // missing lock was resolved by another client.
@@ -227,8 +227,9 @@ impl Client {
 
     /// Records that a request without an answer may have committed the transaction.
     fn note_unsure(&mut self, work: &Work) {
+        let prewrite_commits = self.in_one_phase(&work.keys) || self.txn.async_ts.is_some();
         let committing = matches!(work.job, Job::CommitPrimary(_))
-            || (work.job == Job::Prewrite && self.in_one_phase(&work.keys));
+            || (work.job == Job::Prewrite && prewrite_commits);
         if work.step == Step::Job
             && committing
             && let Phase::Committing { unsure } | Phase::Prewriting { unsure, .. } = &mut self.phase

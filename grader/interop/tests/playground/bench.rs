@@ -39,7 +39,7 @@ fn each_workload_matches_its_letter() {
 fn a_bank_keeps_its_money_and_a_wrong_sum_ends_it() {
     let playground = Playground::start();
     let flags = ["--count", "60", "--seconds", "60", "--clients", "4", "--keys", "20"];
-    for more in [&[][..], &["--one-pc"]] {
+    for more in [&[][..], &["--one-pc"], &["--two-pc"]] {
         let words: Vec<&str> =
             ["bank"].into_iter().chain(flags).chain(more.iter().copied()).collect();
         let outcome = playground.bench(&words);

@@ -39,6 +39,7 @@ use standalone::server::SecurityFlags;
 
 use super::client::Client;
 use super::show::say;
+use super::txn::Protocol;
 use crate::AnyError;
 
 pub use run::{Load, run};
@@ -87,6 +88,10 @@ pub struct Args {
     /// Let a store commit at once if it has all keys of a transaction (TiKV's 1PC)
     #[arg(long)]
     one_pc: bool,
+
+    /// Commit in two phases, as in the Percolator paper [default: async commit]
+    #[arg(long, conflicts_with = "one_pc")]
+    two_pc: bool,
 
     /// The seed for random choices; the same seed selects the same records
     #[arg(long, value_name = "N", default_value_t = 1)]
@@ -143,6 +148,14 @@ impl FromStr for Workload {
 }
 
 impl Args {
+    fn protocol(&self) -> Protocol {
+        match (self.one_pc, self.two_pc) {
+            (true, _) => Protocol::OnePhase,
+            (_, true) => Protocol::TwoPhases,
+            _ => Protocol::Async,
+        }
+    }
+
     /// Returns the initial number of records.
     fn records(&self) -> u64 {
         self.keys.unwrap_or(if self.workload == Workload::Bank { ACCOUNTS } else { 10_000 })
@@ -154,7 +167,7 @@ impl Args {
 /// # Errors
 /// The cluster cannot be reached, no operation succeeded, or the bank's total has changed.
 pub async fn command(args: Args) -> Result<(), AnyError> {
-    let client = Arc::new(Client::connect(&args.pd, &args.security.read()?).await?);
+    let client = Arc::new(Client::connect(&args.pd, &args.security.read()?).await?.with_streams());
     let load = Arc::new(Load::new(client.clone(), &args));
     if !args.skip_load {
         let rows = args.records();

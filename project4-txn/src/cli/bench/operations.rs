@@ -104,7 +104,7 @@ impl Load {
     }
 
     pub(super) async fn begin(&self) -> Result<Txn, Failed> {
-        Txn::begin(self.client.clone(), self.one_pc).await
+        Txn::begin(self.client.clone(), self.protocol).await
     }
 
     /// Executes one operation and returns its kind.

@@ -110,6 +110,7 @@ pub(super) fn json(args: &Args, outcome: &Outcome) -> Value {
         "records": args.records(),
         "value_size": args.value_size,
         "one_pc": args.one_pc,
+        "two_pc": args.two_pc,
         "seed": args.seed,
         "operations": operations,
         "all": one(&all(outcome)),

@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
 
 use super::super::client::Client;
+use super::super::txn::Protocol;
 use super::{ACCOUNTS, Args, Workload};
 use crate::AnyError;
 
@@ -68,7 +69,7 @@ pub struct Load {
     pub(super) seconds: Option<u64>,
     pub(super) count: Option<u64>,
     pub(super) value_size: u32,
-    pub(super) one_pc: bool,
+    pub(super) protocol: Protocol,
     pub(super) seed: u64,
     /// The initial number of records.
     pub(super) records: u64,
@@ -117,7 +118,7 @@ impl Load {
             seconds: Some(args.seconds),
             count: args.count,
             value_size: args.value_size,
-            one_pc: args.one_pc,
+            protocol: args.protocol(),
             seed: args.seed,
             records: args.records(),
             rows: AtomicU64::new(args.records()),
@@ -137,7 +138,7 @@ impl Load {
             seconds: None,
             count: None,
             value_size: 0,
-            one_pc: false,
+            protocol: Protocol::TwoPhases,
             seed: 1,
             records: ACCOUNTS,
             rows: AtomicU64::new(ACCOUNTS),

@@ -3,7 +3,7 @@
 use proto::kvrpcpb::{RawDeleteRequest, RawGetRequest, RawPutRequest, RawScanRequest};
 
 use super::super::show::{say, show};
-use super::super::txn::Txn;
+use super::super::txn::{Protocol, Txn};
 use super::{Range, Session, TxnCommand};
 use crate::AnyError;
 
@@ -60,7 +60,7 @@ impl Session {
                 Err("a transaction is open: use `txn commit` or `txn rollback` first".into())
             }
             TxnCommand::Begin => {
-                let txn = Txn::begin(self.client.clone(), false).await?;
+                let txn = Txn::begin(self.client.clone(), Protocol::TwoPhases).await?;
                 self.client.holds().hold_now(txn.start()).await;
                 say(format_args!("begun at {}", txn.start()))?;
                 self.txn = Some(txn);
@@ -69,7 +69,12 @@ impl Session {
             TxnCommand::Get { key } => {
                 let value = match &mut self.txn {
                     Some(txn) => txn.get(&key.0).await?,
-                    None => Txn::begin(self.client.clone(), false).await?.get(&key.0).await?,
+                    None => {
+                        Txn::begin(self.client.clone(), Protocol::TwoPhases)
+                            .await?
+                            .get(&key.0)
+                            .await?
+                    }
                 };
                 say_value(value.as_deref())
             }
@@ -78,7 +83,7 @@ impl Session {
                 let txn = if let Some(txn) = &mut self.txn {
                     txn
                 } else {
-                    now = Txn::begin(self.client.clone(), false).await?;
+                    now = Txn::begin(self.client.clone(), Protocol::TwoPhases).await?;
                     &mut now
                 };
                 let pairs = txn.scan(&start.0, &end.0, limit).await?;
@@ -107,7 +112,7 @@ impl Session {
             write(txn);
             return Ok(());
         }
-        let mut txn = Txn::begin(self.client.clone(), false).await?;
+        let mut txn = Txn::begin(self.client.clone(), Protocol::TwoPhases).await?;
         write(&mut txn);
         commit(txn).await
     }

@@ -11,7 +11,7 @@ use txn::server::{Config, Pages, Playground, PlaygroundConfig, Solo};
 
 use super::round::Report;
 use super::*;
-use crate::cli::txn::Txn;
+use crate::cli::txn::{Protocol, Txn};
 
 const ANY_PORT: &str = "127.0.0.1:0";
 const HOUR_MS: u64 = 3_600_000;
@@ -34,7 +34,7 @@ async fn collect_all(client: &Client) -> Report {
 }
 
 async fn put(client: &Arc<Client>, key: &str, value: &str) {
-    let mut txn = Txn::begin(client.clone(), false).await.unwrap();
+    let mut txn = Txn::begin(client.clone(), Protocol::TwoPhases).await.unwrap();
     txn.put(key, value);
     txn.commit().await.unwrap();
 }
@@ -138,7 +138,7 @@ async fn an_open_transaction_holds_the_safe_point_until_it_ends() {
     let (_server, client) = solo().await;
     put(&client, "a", "garbage").await;
     put(&client, "a", "old").await;
-    let mut open = Txn::begin(client.clone(), false).await.unwrap();
+    let mut open = Txn::begin(client.clone(), Protocol::TwoPhases).await.unwrap();
     client.holds().hold_now(open.start()).await;
     put(&client, "a", "new").await;
     assert!(collect_all(&client).await.held_by.unwrap().contains("tinykv-"));
