@@ -21,7 +21,7 @@ mod rivals;
 mod tinykv;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use proto::kvrpcpb::{Context, RawPutRequest};
@@ -54,21 +54,24 @@ fn key_in(region: usize, key: &[u8]) -> Vec<u8> {
     [&first_key(region)[..], key].concat()
 }
 
-/// A client that remembers the leader of each region, and asks PD again after an error.
+/// A client that remembers the leader of each region, and asks PD again after an error. Clones
+/// share this cache, as the tasks of an official client do.
 #[derive(Clone)]
 struct Client {
     cluster: Arc<Cluster>,
     regions: usize,
-    lines: BTreeMap<usize, (TikvClient<Channel>, Context)>,
+    leaders: Arc<Mutex<BTreeMap<usize, Leader>>>,
 }
+
+type Leader = (TikvClient<Channel>, Context);
 
 impl Client {
     /// Finds the leaders of all regions, so that the measured turns do not include this search.
     async fn start(cluster: &Arc<Cluster>, regions: usize) -> Client {
-        let mut client = Client { cluster: cluster.clone(), regions, lines: BTreeMap::new() };
+        let client = Client { cluster: cluster.clone(), regions, leaders: Arc::default() };
         for region in 0..regions {
             let mut looks = 0;
-            while !client.look(region).await {
+            while client.leader(region).await.is_none() {
                 looks += 1;
                 assert!(looks < 300, "region {region} has no leader after half a minute");
                 sleep(Duration::from_millis(100)).await;
@@ -77,12 +80,15 @@ impl Client {
         client
     }
 
-    async fn look(&mut self, region: usize) -> bool {
+    async fn leader(&self, region: usize) -> Option<Leader> {
+        if let Some(known) = self.leaders.lock().unwrap().get(&region) {
+            return Some(known.clone());
+        }
         // Do not ask for the first key. A region's boundary is an encoded key, which is greater
         // than the raw key.
-        let Some(line) = self.cluster.leader(&key_in(region, b"k")).await else { return false };
-        self.lines.insert(region, line);
-        true
+        let found = self.cluster.leader(&key_in(region, b"k")).await?;
+        self.leaders.lock().unwrap().insert(region, found.clone());
+        Some(found)
     }
 }
 
@@ -90,17 +96,13 @@ impl Calls for Client {
     async fn nth(&mut self, n: u64) -> bool {
         let (key, value) = pair(n);
         let region = usize::try_from(n).expect("the put count fits in usize") % self.regions;
-        if !self.lines.contains_key(&region) && !self.look(region).await {
-            return false;
-        }
-        let Some((client, context)) = self.lines.get_mut(&region) else { return false };
+        let Some((mut client, context)) = self.leader(region).await else { return false };
         let (key, value) = (key_in(region, &key).into(), value.into());
-        let put =
-            RawPutRequest { context: Some(context.clone()), key, value, ..Default::default() };
+        let put = RawPutRequest { context: Some(context), key, value, ..Default::default() };
         let answer = client.raw_put(put).await.map(tonic::Response::into_inner);
         let done = answer.is_ok_and(|said| said.region_error.is_none() && said.error.is_empty());
         if !done {
-            self.lines.remove(&region);
+            self.leaders.lock().unwrap().remove(&region);
         }
         done
     }

@@ -38,12 +38,15 @@ const REST: Duration = Duration::from_secs(25);
 /// The time after which an operation that keeps failing ends the bench.
 const PATIENCE: Duration = Duration::from_secs(120);
 
+/// The duration from which an operation is printed.
+const SLOW: Duration = Duration::from_millis(500);
+
 /// Returns a key at `part / parts` of the range that `tinykv bench` loads.
 fn key_at(part: u64, parts: u64) -> Vec<u8> {
     format!("user{:04x}", part * 0x1_0000 / parts).into_bytes()
 }
 
-#[derive(Clone, Copy)]
+#[derive(Debug, Clone, Copy)]
 enum Operation {
     Put,
     Get,
@@ -80,11 +83,17 @@ async fn attempt(cluster: &Cluster, operation: Operation, key: &[u8]) -> Option<
 /// Repeats an operation until it succeeds, and returns the time that this took.
 async fn complete(cluster: &Cluster, operation: Operation, key: &[u8]) -> Duration {
     let began = Instant::now();
+    let mut attempts = 1;
     while attempt(cluster, operation, key).await.is_none() {
+        attempts += 1;
         assert!(began.elapsed() < PATIENCE, "{} is unavailable", key.escape_ascii());
         sleep(Duration::from_millis(10)).await;
     }
-    began.elapsed()
+    let took = began.elapsed();
+    if took >= SLOW {
+        eprintln!("slow: {operation:?} took {took:.1?} and {attempts} attempts");
+    }
+    took
 }
 
 /// Writes and reads sixteen keys in turn, and records the longest wait in milliseconds.
