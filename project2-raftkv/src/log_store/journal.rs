@@ -48,6 +48,10 @@ const HEADER: usize = 16;
 /// The unit that a disk writes as a whole, in bytes.
 const SECTOR: usize = 512;
 
+/// The size of the writes that create the file, in bytes. Linux caches a large write in large
+/// pages, and every later sync would search such a page for the few changed bytes.
+const PIECE: usize = 16 << 10;
+
 /// `crc32 u32 | epoch u64 | synced u64`. The checksum covers everything after it.
 const MARK: usize = 20;
 
@@ -83,7 +87,10 @@ impl Journal {
         let journal = Journal { file: Box::new(file), len, epoch: 0, end: 0 };
         journal.file.set_len(journal.file_len())?;
         // Write real zeros, so that a later sync never waits for the file system to allocate space.
-        journal.file.write(0, &vec![0; len + 2 * SECTOR])?;
+        let whole = len + 2 * SECTOR;
+        for at in (0..whole).step_by(PIECE) {
+            journal.file.write(at as u64, &[0; PIECE][..PIECE.min(whole - at)])?;
+        }
         journal.file.sync_data()?;
         Ok(journal)
     }

@@ -47,6 +47,10 @@ use super::{LogBatch, LogStore, fitting};
 use crate::error::Error;
 use crate::{Result, keys};
 
+/// The size of the records at which even a longer journal is folded, in bytes. It limits the memory
+/// for [`Recent`], and the time for which a fold delays commits.
+const FOLD_BYTES: usize = 4 << 20;
+
 /// A [`LogStore`] that has a table behind a journal.
 pub struct WalLog {
     table: RedbLog,
@@ -117,7 +121,7 @@ impl LogStore for WalLog {
         }
         let mut journal = lock(&self.journal);
         let mut record = journal.record(batch);
-        if journal.end + record.len() > journal.len {
+        if journal.end >= FOLD_BYTES || journal.end + record.len() > journal.len {
             self.fold(&mut journal)?;
             if record.len() > journal.len {
                 return self.table.commit(batch);

@@ -166,6 +166,9 @@ impl<N: RaftNode> Peer<N> {
 
     /// Refuses the reads that relied on a leadership that has ended.
     pub(super) fn drop_reads_of_the_deposed(&mut self, round: &mut Round) {
+        if self.reads.len() == 0 {
+            return;
+        }
         let status = self.node.status();
         let deposed = |read: &mut Read| !status.is_leader() || read.header.term != status.term;
         let dropped = self.reads.extract(deposed);

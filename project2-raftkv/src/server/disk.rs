@@ -123,6 +123,9 @@ fn open_in<S>(
         .truncate(false)
         .open(dir.join(JOURNAL))
         .map_err(|e| failed(e.to_string()))?;
+    // Reading ahead would cache the file in large pages, which are slow to sync. This is only a hint.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::fs::fadvise(&journal, 0, None, rustix::fs::Advice::Random);
     let journal = redb::backends::FileBackend::new(journal).map_err(|e| failed(e.to_string()))?;
     let log = WalLog::open(RedbLog::new(table.clone()), journal, JOURNAL_BYTES).map_err(named)?;
     openings::check_regions(&kv, &table).map_err(named)?;

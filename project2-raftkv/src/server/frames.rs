@@ -49,7 +49,8 @@ impl Frames {
                 }
             },
         };
-        let mut msgs = vec![first];
+        let mut msgs = Vec::with_capacity(MESSAGES.min(1 + self.waiting.len()));
+        msgs.push(first);
         while msgs.len() < MESSAGES
             && let Ok(next) = self.waiting.try_recv()
         {

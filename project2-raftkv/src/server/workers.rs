@@ -40,6 +40,15 @@ pub enum Done<J> {
     Job(J),
 }
 
+/// The duration from which a commit is logged.
+const SLOW: Duration = Duration::from_millis(500);
+
+fn report_if_slow(file: &str, took: Duration) {
+    if took >= SLOW {
+        tracing::warn!(file, ?took, "a commit was slow: check whether the disk is overloaded");
+    }
+}
+
 fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<()> {
     let failed = |e: std::io::Error| Error::System { doing: "start a thread", what: e.to_string() };
     thread::Builder::new().name(name.into()).spawn(work).map(drop).map_err(failed)
@@ -73,7 +82,9 @@ fn write_logs<J>(
             last = write.id;
             batch.merge(write.batch);
         }
+        let began = Instant::now();
         let result = log.commit(&batch).map(|()| last);
+        report_if_slow("log", began.elapsed());
         let failed = result.is_err();
         // If the commit failed, the store must stop. If `send` fails, it has stopped already. In
         // both cases, no message that depends on this write was sent.
@@ -115,6 +126,7 @@ impl KvWriter {
                 measured.synced(began.elapsed());
             }
             took(began.elapsed(), write.durability);
+            report_if_slow("data", began.elapsed());
             Done::Kv(done)
         })?;
         Ok(KvWriter { kv, queue, pace })
