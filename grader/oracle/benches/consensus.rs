@@ -8,12 +8,23 @@
 //! For raft-rs, `batch_append` is on. That is not the default, but it makes raft-rs up to twice as
 //! fast with many proposals.
 //!
-//! Our core should need at most two thirds of raft-rs's time per proposal.
+//! Each core uses its own `MemStorage`. The one of raft-rs takes a lock and clones the entries that
+//! it stores, and these costs are part of its time.
+//!
+//! Within a run, the cores take short turns, so that other load on the machine slows both alike.
+//! The table shows the median of each core's runs.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-
+/// The numbers of proposals in a batch, one for each row of the table.
+const BATCHES: [usize; 3] = [1, 64, 1024];
+/// The number of runs for each row.
+const RUNS: usize = 5;
+/// The number of proposals that each core replicates in a run. Even with the largest batches, a run
+/// has a whole number of compactions.
+const PER_RUN: u32 = 1 << 16;
+/// The number of proposals in a turn: a multiple of each batch size.
+const PER_TURN: u32 = 1 << 13;
 /// The data of a proposal.
 const DATA: [u8; 128] = [7; 128];
 /// The number of batches between two compactions.
@@ -172,12 +183,11 @@ mod theirs {
 
         fn handle_ready(&mut self, i: usize) {
             let node = &mut self.nodes[i];
-            let storage = node.store().clone();
             let mut ready = node.ready();
             self.network.extend(ready.take_messages());
-            storage.wl().append(ready.entries()).expect("they follow");
+            node.store().wl().append(ready.entries()).expect("they follow");
             if let Some(hard_state) = ready.hs() {
-                storage.wl().set_hardstate(hard_state.clone());
+                node.store().wl().set_hardstate(hard_state.clone());
             }
             if let Some(last) = ready.committed_entries().last() {
                 self.applied[i] = last.index;
@@ -186,7 +196,7 @@ mod theirs {
             let mut light = node.advance(ready);
             self.network.extend(after);
             if let Some(commit) = light.commit_index() {
-                storage.wl().mut_hard_state().set_commit(commit);
+                node.store().wl().mut_hard_state().set_commit(commit);
             }
             self.network.extend(light.take_messages());
             if let Some(last) = light.committed_entries().last() {
@@ -197,22 +207,45 @@ mod theirs {
     }
 }
 
-fn replicate(c: &mut Criterion) {
-    let mut group = c.benchmark_group("consensus");
-    group.warm_up_time(Duration::from_secs(1)).measurement_time(Duration::from_secs(4));
-    for batch in [1, 64, 1024] {
-        group.throughput(Throughput::Elements(batch as u64));
-        let mut nodes = ours::Group::new();
-        group.bench_function(BenchmarkId::new("ours", batch), |b| {
-            b.iter(|| nodes.replicate(batch));
-        });
-        let mut nodes = theirs::Group::new();
-        group.bench_function(BenchmarkId::new("raft-rs", batch), |b| {
-            b.iter(|| nodes.replicate(batch));
-        });
+/// Returns the time that a core needs for one turn.
+fn turn(batch: usize, mut replicate: impl FnMut(usize)) -> Duration {
+    let start = Instant::now();
+    for _ in (0..PER_TURN).step_by(batch) {
+        replicate(batch);
     }
-    group.finish();
+    start.elapsed()
 }
 
-criterion_group!(benches, replicate);
-criterion_main!(benches);
+/// Returns the median time per proposal of our core, and that of raft-rs.
+fn compare(batch: usize) -> (Duration, Duration) {
+    let (mut our_group, mut their_group) = (ours::Group::new(), theirs::Group::new());
+    let mut run = || {
+        let (mut ours, mut theirs) = (Duration::ZERO, Duration::ZERO);
+        for _ in 0..PER_RUN / PER_TURN {
+            ours += turn(batch, |batch| our_group.replicate(batch));
+            theirs += turn(batch, |batch| their_group.replicate(batch));
+        }
+        (ours / PER_RUN, theirs / PER_RUN)
+    };
+    // The first run does not count, because the logs and the heap still grow.
+    run();
+    let (ours, theirs) = (0..RUNS).map(|_| run()).unzip();
+    (median(ours), median(theirs))
+}
+
+fn median(mut times: Vec<Duration>) -> Duration {
+    times.sort_unstable();
+    times[times.len() / 2]
+}
+
+fn main() {
+    println!("Three nodes in memory, time per entry, median of {RUNS} runs\n");
+    println!("| entries in a batch | raftcore |  raft-rs | times as fast |");
+    println!("|-------------------:|---------:|---------:|--------------:|");
+    for batch in BATCHES {
+        let (ours, theirs) = compare(batch);
+        let ratio = theirs.div_duration_f64(ours);
+        let (ours, theirs) = (ours.as_nanos(), theirs.as_nanos());
+        println!("| {batch:>18} | {ours:>5} ns | {theirs:>5} ns | {ratio:>13.2} |");
+    }
+}
