@@ -34,7 +34,7 @@ use proto::eraftpb::{Entry, Snapshot, SnapshotMetadata};
 use crate::error::{Error, Result, StorageError};
 use crate::storage::Storage;
 use crate::unstable::Unstable;
-use crate::wire::fitting;
+use crate::wire::{copy_of, fitting};
 use crate::writes::Writes;
 
 /// The replicated log.
@@ -152,7 +152,7 @@ impl<S: Storage> RaftLog<S> {
         let offset = self.unstable.offset;
         if low >= offset {
             let entries = self.unstable.from(low);
-            return Ok(Some(entries[..fitting(entries, max_size)].to_vec()));
+            return Ok(Some(copy_of(&entries[..fitting(entries, max_size)])));
         }
         if low < self.first_index()? {
             return Ok(None);

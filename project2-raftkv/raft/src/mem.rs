@@ -5,7 +5,7 @@ use proto::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 
 use crate::error::StorageError;
 use crate::storage::{RaftState, Storage};
-use crate::wire::fitting;
+use crate::wire::{copy_of, fitting};
 
 /// A log, a hard state and a snapshot in memory.
 ///
@@ -124,7 +124,7 @@ impl Storage for MemStorage {
     fn entries(&self, low: u64, high: u64, max_size: u64) -> Result<Vec<Entry>, StorageError> {
         let (low, high) = (self.position(low)?, self.position(high)?);
         let range = self.entries.get(low..high).ok_or(StorageError::Unavailable)?;
-        Ok(range[..fitting(range, max_size)].to_vec())
+        Ok(copy_of(&range[..fitting(range, max_size)]))
     }
 
     fn term(&self, index: u64) -> Result<u64, StorageError> {
