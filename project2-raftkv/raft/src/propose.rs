@@ -27,6 +27,7 @@ impl<S: Storage> Raft<S> {
     /// # Errors
     /// [`Error::NoLeader`], [`Error::NotAMember`] or [`Error::ProposalDropped`]. In each case,
     /// nothing was appended.
+    #[inline]
     pub fn propose_entry(&mut self, kind: EntryType, context: Bytes, data: Bytes) -> Result<()> {
         let entry = Entry { entry_type: kind.into(), context, data, ..Default::default() };
         if self.role == Role::Leader {

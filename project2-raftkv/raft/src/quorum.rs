@@ -88,7 +88,14 @@ impl Quorum for Majority {
     }
 
     fn committed(&self, reached: &dyn Fn(u64) -> u64) -> u64 {
-        let mut numbers: Vec<u64> = self.voters.iter().map(|&id| reached(id)).collect();
+        // This runs for every commit, so groups of the usual sizes avoid an allocation.
+        let numbers: &mut [u64] = match self.voters.len() {
+            count @ ..=7 => &mut [0; 7][..count],
+            count => &mut vec![0; count],
+        };
+        for (number, &id) in numbers.iter_mut().zip(&self.voters) {
+            *number = reached(id);
+        }
         // Sort from the largest down. The first `needed` numbers belong to a majority, and all of
         // its voters have reached the last of these numbers.
         numbers.sort_unstable_by(|a, b| b.cmp(a));
@@ -109,5 +116,18 @@ impl Quorum for Majority {
 
     fn active(&self, set: &BTreeSet<u64>) -> bool {
         self.voters.iter().filter(|id| set.contains(id)).count() >= self.needed()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn groups_of_any_size_commit_the_index_that_a_majority_has() {
+        // Each voter has reached the index that equals its id.
+        let committed: Vec<u64> =
+            (0..=9).map(|size| Majority::new(1..=size).committed(&|id| id)).collect();
+        assert_eq!(committed, [0, 1, 1, 2, 2, 3, 3, 4, 4, 5]);
     }
 }

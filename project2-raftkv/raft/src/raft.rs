@@ -264,10 +264,11 @@ impl<S: Storage> Raft<S> {
     /// then those that also wait for the log.
     pub fn take_messages(&mut self) -> (Vec<Message>, Vec<Message>) {
         self.reads.outbox_taken();
-        // Reserve as much room as this batch took: the next one is usually as large.
-        let take = |outbox: &mut Vec<Message>| {
-            let room = Vec::with_capacity(outbox.len());
-            mem::replace(outbox, room)
+        let take = |outbox: &mut Vec<Message>| match outbox.len() {
+            // An empty outbox keeps its room.
+            0 => Vec::new(),
+            // Reserve as much room as this batch took: the next one is usually as large.
+            count => mem::replace(outbox, Vec::with_capacity(count)),
         };
         (take(&mut self.messages), take(&mut self.persisted_messages))
     }

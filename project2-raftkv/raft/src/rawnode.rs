@@ -11,6 +11,9 @@
 //!            not written               writing
 //! ```
 //!
+//! A message and a Ready are hundreds of bytes each. The methods that pass them by value are
+//! `#[inline]`, which lets the compiler skip a copy.
+//!
 //! # Invariants
 //!
 //! - Only the Ready that was taken last can be advanced, and only once.
@@ -100,6 +103,7 @@ impl<S: Storage> RawNode<S> {
     /// # Errors
     /// [`Error::Storage`](crate::Error::Storage) if the storage failed. With any other error, the
     /// message was refused and nothing has changed.
+    #[inline]
     pub fn step(&mut self, m: Message) -> Result<()> {
         self.raft.step(m)?;
         self.raft.settle();
@@ -202,32 +206,25 @@ impl<S: Storage> RawNode<S> {
     ///
     /// # Errors
     /// The storage failed.
+    #[inline]
     pub fn ready(&mut self) -> Result<Ready> {
         // BEGIN SOLUTION 2AC.ready
         self.raft.send_appends()?;
         self.number += 1;
-        let mut ready = Ready { number: self.number, ..Ready::default() };
-        (ready.messages, ready.persisted_messages) = self.messages();
-        ready.read_states = self.raft.take_read_states();
-
+        let (messages, persisted_messages) = self.messages();
+        let read_states = self.raft.take_read_states();
         let (soft_state, hard_state) = (self.raft.soft_state(), self.raft.hard_state());
-        ready.soft_state = (soft_state != self.soft_state).then_some(soft_state);
-        ready.hard_state = (hard_state != self.hard_state).then_some(hard_state);
 
         let log = &self.raft.log;
-        ready.snapshot.clone_from(&log.unstable.snapshot);
-        ready.entries.clone_from(&log.unstable.entries);
-        let snapshot = ready.snapshot.as_ref().map(|snapshot| place_of(snapshot).0);
-        let mut handed_out = self.handed_out.max(snapshot.unwrap_or(0));
+        let last_entry = log.unstable.entries.last().map(|entry| (entry.index, entry.term));
+        let snapshot = log.unstable.snapshot.as_ref().map(|snapshot| place_of(snapshot).0);
+        let since = self.handed_out.max(snapshot.unwrap_or(0));
         let limit = self.raft.config.max_committed_size_per_ready;
-        ready.committed_entries = log.next_entries(handed_out, limit)?;
-        if let Some(last) = ready.committed_entries.last() {
-            handed_out = last.index;
-        }
+        let committed_entries = log.next_entries(since, limit)?;
 
         // Figure 2: a restart must find the term, the vote and the log.
         let promised = |state: &HardState| (state.term, state.vote);
-        ready.must_sync = !ready.entries.is_empty()
+        let must_sync = last_entry.is_some()
             || snapshot.is_some()
             || promised(&hard_state) != promised(&self.hard_state);
 
@@ -235,11 +232,23 @@ impl<S: Storage> RawNode<S> {
             number: self.number,
             soft_state,
             hard_state,
-            last_entry: ready.entries.last().map(|entry| (entry.index, entry.term)),
+            last_entry,
             snapshot,
-            handed_out,
-            released: self.raft.own_size(&ready.committed_entries),
+            handed_out: committed_entries.last().map_or(since, |entry| entry.index),
+            released: self.raft.own_size(&committed_entries),
         });
+        let ready = Ready {
+            number: self.number,
+            soft_state: (soft_state != self.soft_state).then_some(soft_state),
+            hard_state: (hard_state != self.hard_state).then_some(hard_state),
+            read_states,
+            entries: crate::wire::copy_of(&log.unstable.entries),
+            snapshot: log.unstable.snapshot.clone(),
+            must_sync,
+            messages,
+            persisted_messages,
+            committed_entries,
+        };
         Ok(ready)
         // END SOLUTION
     }
@@ -263,6 +272,7 @@ impl<S: Storage> RawNode<S> {
 
     /// Tells the node that the storage can read back everything that this Ready asked to store. It
     /// need not be durable yet.
+    #[inline]
     pub fn advance_append_async(&mut self, ready: Ready) {
         self.stored(ready.number);
     }
@@ -319,6 +329,7 @@ impl<S: Storage> RawNode<S> {
     ///
     /// # Errors
     /// The storage failed.
+    #[inline]
     pub fn advance_append(&mut self, ready: Ready) -> Result<()> {
         self.stored(ready.number);
         self.on_persist_ready(ready.number)
@@ -328,6 +339,7 @@ impl<S: Storage> RawNode<S> {
     ///
     /// # Errors
     /// The storage failed.
+    #[inline]
     pub fn advance(&mut self, ready: Ready) -> Result<()> {
         self.stored(ready.number);
         self.on_persist_ready(ready.number)?;

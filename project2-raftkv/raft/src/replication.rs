@@ -40,8 +40,8 @@ impl<S: Storage> Raft<S> {
     /// The storage failed.
     pub fn send_appends(&mut self) -> Result<()> {
         if self.role == Role::Leader {
-            for &to in self.peers.clone().iter() {
-                while self.maybe_send_append(to)? {}
+            for i in 0..self.peers.len() {
+                while self.maybe_send_append(self.peers[i])? {}
             }
         }
         Ok(())
