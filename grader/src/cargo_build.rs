@@ -288,10 +288,9 @@ fn follow(stderr: impl Read, progress: &Progress) -> String {
     for line in BufReader::new(stderr).split(b'\n').map_while(Result::ok) {
         let line = String::from_utf8_lossy(&line).into_owned();
         match line.trim_start().split_once(' ') {
-            Some(("Compiling" | "Checking" | "Downloaded" | "Downloading", what)) => {
+            Some(("Compiling" | "Checking" | "Downloaded" | "Downloading" | "Blocking", what)) => {
                 progress.step(what);
             }
-            Some(("Blocking", what)) => progress.step(&format!("waiting {what}")),
             _ => {
                 told.push(line);
                 if told.len() > KEPT {

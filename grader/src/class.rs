@@ -44,7 +44,7 @@ pub fn hand_over(app: &App, arguments: &[OsString]) -> Result<ExitCode> {
         );
     }
     let status = cargo_build::command(&app.here)
-        .args(["run", "--quiet", "--package", "class", "--bin", "grade-class", "--manifest-path"])
+        .args(["run", "--package", "class", "--bin", "grade-class", "--manifest-path"])
         .arg(root.join("Cargo.toml"))
         .arg("--")
         .args(arguments)

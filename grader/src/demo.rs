@@ -21,7 +21,7 @@ pub fn demo(workspace: &Workspace, seed: Option<u64>) -> Result<ExitCode> {
         bail!("this course has no demo: {DEMO} is missing");
     }
     let mut command = cargo_build::command(&workspace.root);
-    command.args(["run", "--quiet", "--package", "sim", "--example", "figure8", "--"]);
+    command.args(["run", "--package", "sim", "--example", "figure8", "--"]);
     if let Some(seed) = seed {
         command.args(["--seed", &seed.to_string()]);
     }

@@ -44,6 +44,9 @@ pub fn replay(
     // Allow a day of processor time, because the test may run in a debugger.
     let limits = Limits { memory_mib, cpu_seconds: 24 * 60 * 60 };
     let mut command = limits.command(&runner.helper, &job.program);
+    // A line that is redrawn would overwrite the test's own output, so use plain lines.
+    let progress = Progress::detect(true);
+    progress.phase(&format!("replaying {} without a time limit", test.name), 0);
     let started = Instant::now();
     let mut child = command
         .args(arguments(&job))
@@ -63,6 +66,7 @@ pub fn replay(
         }
     }
     let status = child.wait().context("cannot wait for the test")?;
+    drop(progress);
     let finished = Finished {
         status,
         timed_out: false,

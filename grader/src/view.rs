@@ -139,6 +139,7 @@ pub fn record(
     progress: &Progress,
 ) -> Result<Recorded> {
     let programs = programs(workspace, course, stage, options, progress)?;
+    progress.phase("recording", 0);
     progress.step(&test.name);
     let seed = options.seed.unwrap_or(1);
     let job = programs.job(&test.name, vec![seed]);

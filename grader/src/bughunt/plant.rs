@@ -138,6 +138,7 @@ fn red(
     let red: Vec<_> =
         tests.iter().zip(outcomes).filter(|(_, o)| o.status == Status::Fail).collect();
     let Some((test, outcome)) = red.first() else { return Ok(None) };
+    progress.phase("shortening the failing run", 0);
     let again = runner.one(&programs.job(&test.name, vec![outcome.seed.unwrap_or(1)]));
     let shown = if again.status == Status::Fail { again } else { outcome.clone() };
     Ok(Some((red.iter().map(|(test, _)| test.name.clone()).collect(), shown)))

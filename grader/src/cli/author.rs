@@ -30,7 +30,7 @@ pub struct Check {
 
 impl Check {
     pub(super) fn run(self, app: &App) -> Result<ExitCode> {
-        let mut complaints = check::check(&app.workspace)?;
+        let mut complaints = app.during("checking the course", || check::check(&app.workspace))?;
         let course = app.workspace.course()?;
         if !self.quick && complaints.is_empty() {
             complaints = check::check_programs(&app.workspace, &course, &app.progress())?;
@@ -91,7 +91,9 @@ impl Handout {
             checkpoint: self.checkpoint,
             assistant: self.assistant,
         };
-        let files = handout::handout(&app.workspace, &course, &dir, &scope)?;
+        let files = app.during("making the starter", || {
+            handout::handout(&app.workspace, &course, &dir, &scope)
+        })?;
         let solved: Vec<&str> = scope.solved(&course)?.iter().map(|s| s.id.as_str()).collect();
         let what = if scope.checkpoint.is_some() {
             let solved = if solved.is_empty() { "none".into() } else { solved.join(", ") };
@@ -223,7 +225,8 @@ fn mutants_in(list: &Path, app: &App, course: &Course) -> Result<Vec<zoo::Bug>> 
     let json =
         std::fs::read_to_string(list).with_context(|| format!("cannot read {}", list.display()))?;
     let files = tree::read_course(&app.workspace.root)?;
-    let (bugs, others) = zoo::mutants::read(&json, &files, course)?;
+    let (bugs, others) =
+        app.during("reading the mutants", || zoo::mutants::read(&json, &files, course))?;
     let others = count(others, "other");
     say(&format!("{} in the bodies of holes; {others} skipped.\n", count(bugs.len(), "mutant")));
     Ok(bugs)

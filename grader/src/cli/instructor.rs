@@ -31,7 +31,8 @@ impl Similar {
         let course = app.workspace.course()?;
         let against: Vec<PathBuf> = self.against.iter().map(|dir| app.here.join(dir)).collect();
         let class = app.here.join(&self.class);
-        let found = similar::similar(&app.workspace, &course, &class, &against)?;
+        let found = app
+            .during("comparing", || similar::similar(&app.workspace, &course, &class, &against))?;
         say(&similar::report::text(&found, app.paint()));
         if let Some(file) = self.out {
             let file = app.here.join(file);

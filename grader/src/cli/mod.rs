@@ -169,7 +169,16 @@ impl App {
 
     /// Starts the progress line. Drop it before you print anything else.
     pub fn progress(&self) -> Progress {
-        Progress::detect(self.plain)
+        let progress = Progress::detect(self.plain);
+        progress.phase("preparing", 0);
+        progress
+    }
+
+    /// Shows a progress line during work that prints nothing itself.
+    fn during<T>(&self, what: &str, work: impl FnOnce() -> T) -> T {
+        let progress = Progress::detect(self.plain);
+        progress.phase(what, 0);
+        work()
     }
 }
 

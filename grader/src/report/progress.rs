@@ -3,8 +3,8 @@
 //! The line names the test that has been running longest, so an endless loop is visible long before
 //! the time limit. A thread redraws the line twice a second and clears it at the end.
 //!
-//! Without a terminal, and with `--plain`, long work of unknown length is announced once. A first
-//! build takes minutes and would otherwise be silent.
+//! Without a terminal, and with `--plain`, the same text is printed as ordinary lines: after three
+//! seconds, then every five. After a minute the lines become rarer, to keep logs short.
 
 use std::io::{IsTerminal, Write, stderr};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,8 +12,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-/// Without a terminal, work is announced only after it has taken this long.
-const SILENCE: Duration = Duration::from_secs(5);
+/// Without a terminal, work that takes less time than this prints nothing.
+const SILENCE: Duration = Duration::from_secs(3);
+
+/// Returns the time until the next plain line.
+fn pause(elapsed: Duration) -> Duration {
+    Duration::from_secs(if elapsed.as_secs() < 60 { 5 } else { 30 })
+}
 
 /// The progress line. Dropping it clears the line.
 #[derive(Default)]
@@ -25,7 +30,6 @@ pub struct Progress {
 #[derive(Default)]
 struct Shared {
     stop: AtomicBool,
-    named: AtomicBool,
     state: Mutex<State>,
 }
 
@@ -35,8 +39,6 @@ struct State {
     done: usize,
     total: usize,
     running: Vec<(String, Instant)>,
-    /// The start of the work, if its length is unknown.
-    began: Option<Instant>,
 }
 
 impl Progress {
@@ -45,17 +47,20 @@ impl Progress {
         Self::default()
     }
 
-    /// Shows a line if standard error is a terminal. Otherwise announces long work in plain text.
+    /// Shows a line if standard error is a terminal. Otherwise prints plain lines during long work.
     pub fn detect(plain: bool) -> Self {
         let words = plain || !stderr().is_terminal();
         let shared = Arc::new(Shared::default());
         let drawn = Arc::clone(&shared);
         let drawer = thread::spawn(move || {
+            let (started, mut due) = (Instant::now(), SILENCE);
             while !drawn.stop.load(Ordering::Relaxed) {
-                if words {
-                    drawn.name_what_is_slow();
-                } else {
+                let elapsed = started.elapsed();
+                if !words {
                     draw(&drawn.line());
+                } else if elapsed >= due {
+                    print(&drawn.line(), elapsed);
+                    due = elapsed + pause(elapsed);
                 }
                 thread::park_timeout(Duration::from_millis(500));
             }
@@ -68,8 +73,7 @@ impl Progress {
 
     /// Starts a phase with `total` steps (0: unknown).
     pub fn phase(&self, what: &str, total: usize) {
-        let began = (total == 0).then(Instant::now);
-        self.change(|state| *state = State { what: what.into(), total, began, ..State::default() });
+        self.change(|state| *state = State { what: what.into(), total, ..State::default() });
     }
 
     /// Ends the current phase. The line stays empty until the next one starts.
@@ -123,15 +127,6 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn name_what_is_slow(&self) {
-        let state = self.lock();
-        let slow = state.began.is_some_and(|began| began.elapsed() >= SILENCE);
-        if slow && !self.named.swap(true, Ordering::Relaxed) {
-            // Ignore errors: standard error may be closed.
-            let _ = writeln!(stderr(), "{} ...", state.what);
-        }
-    }
-
     fn line(&self) -> String {
         let state = self.lock();
         let mut line = state.what.clone();
@@ -139,7 +134,8 @@ impl Shared {
             line += &format!(" {}/{}", state.done.min(state.total), state.total);
         }
         if let Some((oldest, since)) = state.running.first() {
-            line += &format!(": {oldest}");
+            line += if line.is_empty() { "" } else { ": " };
+            line += oldest;
             let seconds = since.elapsed().as_secs();
             if seconds >= 2 {
                 line += &format!(" ({seconds} s)");
@@ -147,6 +143,12 @@ impl Shared {
         }
         line
     }
+}
+
+fn print(line: &str, elapsed: Duration) {
+    let line = if line.is_empty() { "working" } else { line };
+    // Ignore errors: standard error may be closed.
+    let _ = writeln!(stderr(), "[{} s] {line}", elapsed.as_secs());
 }
 
 fn draw(line: &str) {
