@@ -88,6 +88,9 @@ impl Base {
                 .filter(|(of, _)| of == id)
                 .map(|(_, at)| at)
                 .collect();
+            if lines.is_empty() {
+                continue;
+            }
             let functions = cut::functions(text).unwrap_or_default();
             for line in lines {
                 let Some(f) = functions.iter().find(|f| f.open < line && line < f.close) else {

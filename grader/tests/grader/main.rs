@@ -21,6 +21,7 @@ mod handouts;
 mod manifests;
 mod paper;
 mod plans;
+mod resetting;
 mod running;
 mod similar;
 mod student;

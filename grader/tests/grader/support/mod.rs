@@ -91,7 +91,9 @@ impl Course {
 
 /// Removes the files that the grader saved when a test used this folder before.
 fn forget(root: &Path) {
-    for state in ["results.json", "given-up.json", "hints.json", "zoo.json", "sweep.json"] {
+    for state in
+        ["results.json", "given-up.json", "hints.json", "failures.json", "zoo.json", "sweep.json"]
+    {
         let _ = fs::remove_file(root.join("target/grade").join(state));
     }
     for folder in ["reset", "upgrade"] {
@@ -167,6 +169,12 @@ impl Ran {
         let flat = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
         let found = flat(&self.out).contains(&flat(part));
         assert!(found, "no {part:?} in:\n{}\n{}", self.out, self.err);
+        self
+    }
+
+    #[track_caller]
+    pub fn omits(&self, part: &str) -> &Self {
+        assert!(!self.out.contains(part), "{part:?} in:\n{}", self.out);
         self
     }
 

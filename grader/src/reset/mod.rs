@@ -3,8 +3,11 @@
 //! The original bodies are in `grader/base.json`. A function is found by its path, even if the
 //! student moved it to another file. Only bodies are restored. Helpers, fields and imports stay,
 //! because other code may use them by now. The student's text is kept in `target/grade/reset`, in a
-//! new file each time, until `cargo clean`.
+//! new file each time, until `cargo clean`. The file may have syntax errors: see [`body`].
 
+pub mod body;
+
+use std::collections::BTreeSet;
 use std::fs;
 
 use anyhow::{Context, Result, bail};
@@ -31,41 +34,53 @@ pub fn reset(workspace: &Workspace, course: &Course, id: &str) -> Result<String>
         );
     }
     let (mut changed, mut kept) = (Files::new(), String::new());
+    let mut places = BTreeSet::new();
     for cut_body in &bodies {
         let file = place(workspace, course, cut_body)?;
         let text = match changed.get(&file) {
             Some(content) => String::from_utf8_lossy(content).into_owned(),
             None => workspace.read(&file)?,
         };
-        let Some((from, to)) = range(&text, cut_body) else {
+        let Some(restored) = body::restore(&text, cut_body) else {
             bail!(
                 "{file} no longer has the function `{}`; write its signature again, then repeat the reset",
                 cut_body.path
             );
         };
-        if text[from..to] == cut_body.body {
-            continue;
+        if restored.text != text {
+            kept += &format!("// {file}: {}\n{}\n\n", cut_body.path, restored.removed);
+            changed.insert(file.clone(), restored.text.into());
         }
-        kept += &format!("// {file}: {}\n{{{}}}\n\n", cut_body.path, &text[from..to]);
-        let text = format!("{}{}{}", &text[..from], cut_body.body, &text[to..]);
-        changed.insert(file, text.into());
+        places.insert(file);
     }
+    let errors = || -> String {
+        let errors = places.iter().filter_map(|file| syntax_error(workspace, file));
+        errors
+            .map(|error| error + " The error is outside this hole; cargo grade shows it.\n")
+            .collect()
+    };
     if changed.is_empty() {
-        return Ok(format!("hole {} was not reset: it still has its original body.\n", hole.id));
+        return Ok(format!(
+            "hole {} was not reset: it still has its original body.\n{}",
+            hole.id,
+            errors()
+        ));
     }
     let backup = backup(workspace, &hole.id, &kept)?;
     tree::write(&workspace.root, &changed)?;
     let files: Vec<&str> = changed.keys().map(String::as_str).collect();
     Ok(format!(
-        "hole {} has its original body again, in {}.\nYour code is kept in {backup} until you run cargo clean. Your own helpers, fields and imports are unchanged.\n",
+        "hole {} has its original body again, in {}.\nYour code is kept in {backup} until you run cargo clean. Your own helpers, fields and imports are unchanged.\n{}",
         hole.id,
-        files.join(", ")
+        files.join(", "),
+        errors()
     ))
 }
 
 /// Finds the file that contains the function now.
 fn place(workspace: &Workspace, course: &Course, of: &CutBody) -> Result<String> {
-    let holds = |file: &str| workspace.read(file).is_ok_and(|text| range(&text, of).is_some());
+    let holds =
+        |file: &str| workspace.read(file).is_ok_and(|text| body::restore(&text, of).is_some());
     if holds(&of.file) {
         return Ok(of.file.clone());
     }
@@ -77,10 +92,18 @@ fn place(workspace: &Workspace, course: &Course, of: &CutBody) -> Result<String>
             found.retain(|file| holds(file));
         }
     }
+    if found.is_empty()
+        && let Some(error) = syntax_error(workspace, &of.file)
+    {
+        bail!(
+            "the body of `{}` was not found, so nothing was changed. {error}\nRepair the function's signature, and align its closing brace with the signature. Then repeat the reset.",
+            of.path
+        );
+    }
     match &found[..] {
         [only] => Ok(only.clone()),
         [] => bail!(
-            "the function `{}` was not found in its crate, so its body cannot be restored; it is missing, or its file does not parse\nIt was in {}. Write its signature there again, then repeat the reset.",
+            "the function `{}` was not found in its crate, so its body cannot be restored\nIt was in {}. Write its signature there again, then repeat the reset.",
             of.path,
             of.file
         ),
@@ -92,12 +115,10 @@ fn place(workspace: &Workspace, course: &Course, of: &CutBody) -> Result<String>
     }
 }
 
-/// The byte range of the function's body.
-fn range(text: &str, of: &CutBody) -> Option<(usize, usize)> {
-    let functions = cut::functions(text).ok()?;
-    let same: Vec<_> = functions.iter().filter(|f| f.path == of.path).collect();
-    let found = same.get(of.nth).or_else(|| same.last().filter(|_| same.len() == 1))?;
-    Some((found.body, found.end))
+/// Returns a sentence for the student if the file does not parse.
+fn syntax_error(workspace: &Workspace, file: &str) -> Option<String> {
+    let text = workspace.read(file).ok()?;
+    cut::functions(&text).is_err().then(|| format!("{file} has a syntax error."))
 }
 
 fn backup(workspace: &Workspace, id: &str, text: &str) -> Result<String> {
