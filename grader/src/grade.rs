@@ -20,6 +20,7 @@ use sim::harness::former_names;
 
 use crate::cargo_build::{self, Built, Wanted};
 use crate::course::{Course, Stage, Test};
+use crate::failures;
 use crate::limits;
 use crate::process;
 use crate::report::progress::Progress;
@@ -127,8 +128,18 @@ pub fn grade(
     options: &Options,
     progress: &Progress,
 ) -> Result<Graded> {
-    let stages = course.select(&options.stages)?;
-    let selected = select_tests(&stages, options)?;
+    with_programs(workspace, course, options, progress).map(|(graded, _)| graded)
+}
+
+/// Like [`grade`], but also returns the programs of each stage that ran, by its id.
+pub(crate) fn with_programs(
+    workspace: &Workspace,
+    course: &Course,
+    options: &Options,
+    progress: &Progress,
+) -> Result<(Graded, BTreeMap<String, Programs>)> {
+    let selected = select_tests(&course.select(&options.stages)?, options)?;
+    let stages: Vec<&Stage> = selected.iter().map(|(stage, _)| *stage).collect();
     let folders = workspace.student_folders(course)?;
     let wanted = wanted(&stages, options.judge);
     let built = cargo_build::build(workspace, &wanted, options.colours, progress)?;
@@ -144,19 +155,16 @@ pub fn grade(
         stages: Vec::new(),
     };
     let carried = Carried::read(workspace)?;
-    let mut speakers = BTreeMap::new();
+    let mut used = BTreeMap::new();
     let mut stopped = false;
     for (stage, tests) in &selected {
-        let mut found = StageReport::new(stage, tests);
-        for (report, test) in found.tests.iter_mut().zip(tests) {
-            report.carried_from = carried.older_than(test).map(str::to_owned);
-        }
+        let mut found = stage_report(stage, tests, &carried);
         if !stopped {
             let folder = workspace.root.join(&folders[&stage.package]);
             match Programs::of(stage, &folder, &built, options.judge) {
                 Ok(programs) => {
                     run_stage(&mut found, stage, tests, &programs, &runner, options, progress);
-                    speakers.insert(&stage.id, programs.speaker().to_owned());
+                    used.insert(stage.id.clone(), programs);
                 }
                 Err(text) => found.build_error = Some(text),
             }
@@ -168,17 +176,28 @@ pub fn grade(
     let told = |stage: &&&Stage| stage.tests.iter().all(|test| test.spot.is_some());
     let open = report.first_open().map(|open| open.id.as_str());
     let asked = stages.iter().find(|stage| Some(stage.id.as_str()) == open && !told(stage));
-    let speaker = asked.and_then(|stage| speakers.get(&stage.id));
+    let speaker = asked.and_then(|stage| used.get(&stage.id)).map(Programs::speaker);
     let docs = speaker.and_then(|program| long_forms(program).ok()).unwrap_or_default();
     // Do not save results from a scratch copy, because they are not the student's own.
     if workspace.shared_target.is_none() {
         Results::add(workspace, course, &report)?;
     }
+    failures::record(workspace, course, &report);
     let warnings = built.warnings.into_iter().map(|warning| warning.brief).collect();
-    Ok(Graded { report, docs, warnings })
+    Ok((Graded { report, docs, warnings }, used))
 }
 
-fn run_stage(
+/// Creates the report of a stage before it runs, and marks the tests that are newer than the code.
+pub(crate) fn stage_report(stage: &Stage, tests: &[&Test], carried: &Carried) -> StageReport {
+    let mut found = StageReport::new(stage, tests);
+    for (report, test) in found.tests.iter_mut().zip(tests) {
+        report.carried_from = carried.older_than(test).map(str::to_owned);
+    }
+    found
+}
+
+/// Runs these tests of a stage, and writes their outcomes into `found`.
+pub(crate) fn run_stage(
     found: &mut StageReport,
     stage: &Stage,
     tests: &[&Test],
@@ -196,7 +215,14 @@ fn run_stage(
     for (test, outcome) in found.tests.iter_mut().zip(outcomes) {
         test.outcome = outcome;
     }
-    in_full(found, programs, runner, progress);
+    // A storm that fails early looks small until its second run returns a schedule. Another test
+    // may then come first.
+    let mut repeated = BTreeSet::new();
+    while let Some(first) = found.first_failure().map(|test| test.name.clone())
+        && repeated.insert(first.clone())
+    {
+        in_full(found, &first, programs, runner, progress);
+    }
     found.seconds = started.elapsed().as_secs_f64();
 }
 
@@ -204,8 +230,13 @@ fn run_stage(
 /// fails, and shows whether the run is deterministic. The verdict stays the same. The explanation
 /// is replaced by the one that `cargo grade replay` would show: how the shortest schedule breaks
 /// the rule.
-fn in_full(found: &mut StageReport, programs: &Programs, runner: &Runner, progress: &Progress) {
-    let Some(told) = found.first_failure().map(|test| test.name.clone()) else { return };
+fn in_full(
+    found: &mut StageReport,
+    told: &str,
+    programs: &Programs,
+    runner: &Runner,
+    progress: &Progress,
+) {
     let failed = |t: &&mut TestReport| t.name == told && t.outcome.status == Status::Fail;
     let Some(test) = found.tests.iter_mut().find(failed) else { return };
     let simulated = test.outcome.virtual_ms > 0 || test.outcome.came_in_a_storm();
@@ -216,7 +247,9 @@ fn in_full(found: &mut StageReport, programs: &Programs, runner: &Runner, progre
     let coverage = std::mem::take(&mut test.outcome.world.coverage);
     if again.status == Status::Fail {
         let world = World { coverage, ..again.world };
-        test.outcome = Outcome { world, seconds: test.outcome.seconds, ..again };
+        // A search that finds no shorter schedule reports the inputs of all its attempts.
+        let inputs = again.inputs.min(test.outcome.inputs);
+        test.outcome = Outcome { world, inputs, seconds: test.outcome.seconds, ..again };
     } else {
         test.outcome.world = World { coverage, ..again.world };
     }

@@ -2,25 +2,30 @@
 //!
 //! The first hint is a question, which is often enough. The number of hints shown is kept in
 //! `target/grade/hints.json`. If that file is lost, the hints start over.
+//!
+//! Without a name, the hint is about the hole that the student is working on. A written hole stays
+//! current while one of its tests fails, or while its crate does not compile.
 
 use std::collections::BTreeMap;
 use std::fs;
 
 use anyhow::{Context, Result, bail};
 
-use crate::course::Course;
-use crate::holes::Holes;
+use crate::course::{Course, Hole, Stage};
+use crate::failures;
+use crate::holes::{Holes, State};
 use crate::report::explain::wrap;
 use crate::report::paint::Paint;
+use crate::results::{Progress, Results};
 use crate::workspace::Workspace;
 
 /// The names of the three levels of hints.
 const TIERS: [&str; 3] = ["a question", "where to look", "an outline"];
 
-/// The text of the next hint for a hole. Without an id, takes the next unwritten hole.
+/// The text of the next hint for a hole. Without an id, takes the current hole.
 ///
 /// # Errors
-/// There is no such hole, it has no hints, or every hole is written and no id was given.
+/// There is no such hole, it has no hints, or no id was given and no work is left.
 pub fn next(
     workspace: &Workspace,
     course: &Course,
@@ -28,11 +33,9 @@ pub fn next(
     id: Option<&str>,
     paint: Paint,
 ) -> Result<String> {
-    let (stage, hole) = match id {
-        Some(id) => course.hole(id)?,
-        None => holes.next(course).context(
-            "every hole is written, so there is no next one; name a hole: cargo grade hint HOLE",
-        )?,
+    let ((stage, hole), reason) = match id {
+        Some(id) => (course.hole(id)?, String::new()),
+        None => current(workspace, course, holes)?,
     };
     if hole.hints.is_empty() {
         bail!("there is no hint for {} yet; read docs/src/{}", hole.id, stage.chapter);
@@ -46,7 +49,7 @@ pub fn next(
     *count = (*count + 1).min(hole.hints.len());
     let now = *count;
 
-    let mut text = paint.strong(holes.describe(hole)) + "\n";
+    let mut text = reason + &paint.strong(holes.describe(hole)) + "\n";
     for (at, hint) in hole.hints.iter().take(now).enumerate() {
         let tier = TIERS.get(at).copied().unwrap_or("more");
         text += &format!("\n  hint {} of {}, {tier}:\n", at + 1, hole.hints.len());
@@ -65,4 +68,36 @@ pub fn next(
         let _ = fs::create_dir_all(folder).and_then(|()| fs::write(&file, json));
     }
     Ok(text)
+}
+
+/// Returns the hole that the student is working on. For a written hole, also returns the reason.
+fn current<'a>(
+    workspace: &Workspace,
+    course: &'a Course,
+    holes: &Holes,
+) -> Result<((&'a Stage, &'a Hole), String)> {
+    for name in failures::open(workspace) {
+        // An upgrade may have removed the test, and a reset may have emptied the hole.
+        if let Ok((_, test)) = course.test(&name)
+            && holes.state(&test.after) != State::Unwritten
+        {
+            let reason = format!(
+                "{} did not pass.\nThe hint is for the last hole that this test needs. The mistake may also be in an earlier hole.\n\n",
+                test.name
+            );
+            return Ok((course.hole(&test.after)?, reason));
+        }
+    }
+    let results = Results::load(workspace, course)?;
+    let broken = course.holes().filter(|(stage, hole)| {
+        holes.state(&hole.id) == State::Written && results.of(stage, hole) == Progress::Broken
+    });
+    if let Some(last) = broken.last() {
+        let reason = "Your code does not compile. The hint is for the last written hole.\n\n";
+        return Ok((last, reason.into()));
+    }
+    let next = holes.next(course).context(
+        "every hole is written, and no test is known to fail; name a hole: cargo grade hint HOLE",
+    )?;
+    Ok((next, String::new()))
 }

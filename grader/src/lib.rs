@@ -12,7 +12,8 @@
 //!   once, [`grade`] combines them into stages, and [`report`] prints the table, the explanation
 //!   and the JSON file. [`hint`], [`replay`], [`list`] and [`watch`] are the other everyday
 //!   commands. [`results`] stores the results, [`view`] and [`viewer`] show a run as a page, and
-//!   [`debugger`] prepares a run for a debugger.
+//!   [`debugger`] prepares a run for a debugger. [`focus`] chooses the failure to explain, and
+//!   [`failures`] remembers it for the hints.
 //! - **Help between two runs.** [`solution`], [`reset`] and [`tidy`] work on one hole or crate.
 //!   [`bughunt`] plants a bug in working code, and [`upgrade`] installs a newer release. [`base`]
 //!   stores the original files for these commands.
@@ -47,6 +48,8 @@ pub mod course;
 pub mod cut;
 pub mod debugger;
 pub mod demo;
+mod failures;
+mod focus;
 pub mod grade;
 pub mod handout;
 pub mod hint;

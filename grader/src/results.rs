@@ -125,7 +125,7 @@ impl Results {
 }
 
 /// Computes a checksum of all files that students write.
-fn checksum(workspace: &Workspace, course: &Course) -> Result<u32> {
+pub(crate) fn checksum(workspace: &Workspace, course: &Course) -> Result<u32> {
     let mut hasher = crc32fast::Hasher::new();
     for folder in workspace.student_folders(course)?.values() {
         for file in tree::rust_files(&workspace.root, &format!("{folder}/src"))? {

@@ -18,11 +18,10 @@ use anyhow::{Context, Result};
 use notify::{RecursiveMode, Watcher};
 
 use crate::course::Course;
-use crate::grade::{self, Graded, Options};
+use crate::focus::{self, Focused};
+use crate::grade::Options;
 use crate::hint;
 use crate::holes::{Holes, State};
-use crate::lint;
-use crate::report::explain;
 use crate::report::paint::Paint;
 use crate::report::progress::Progress;
 use crate::report::table;
@@ -169,24 +168,24 @@ fn round(
     options: &Options,
     asked: &[String],
     plain: bool,
-) -> Option<Graded> {
+) -> Option<Focused> {
     let paint = Paint::detect(plain);
     let options = Options { stages: asked.to_vec(), ..options.clone() };
     let progress = Progress::detect(plain);
-    let graded = grade::grade(workspace, course, &options, &progress);
+    let result = focus::grade(workspace, course, &options, &progress);
     drop(progress);
     let clear = if paint.colours() { "\x1b[2J\x1b[3J\x1b[H" } else { "\n" };
-    let graded = match graded {
-        Ok(graded) => graded,
+    let focused = match result {
+        Ok(focused) => focused,
         Err(e) => {
             say(&format!("{clear}{e:#}\n\nWaiting for a change. q quit\n"));
             return None;
         }
     };
-    say(&format!("{clear}{}\n", table::render(&graded.report, paint)));
-    say(&failure(workspace, course, Some(&graded), 0, paint));
+    say(&format!("{clear}{}\n", table::render(&focused.graded.report, paint)));
+    say(&failure(workspace, course, Some(&focused), 0, paint));
     say(&paint.dim("\nWaiting for a change. Keys, then Enter: h hint, n next failure, q quit\n"));
-    Some(graded)
+    Some(focused)
 }
 
 /// Returns the explanation of the failure with this number. After the last failure, it starts again
@@ -194,48 +193,32 @@ fn round(
 fn failure(
     workspace: &Workspace,
     course: &Course,
-    graded: Option<&Graded>,
+    graded: Option<&Focused>,
     number: usize,
     paint: Paint,
 ) -> String {
-    let (Some(graded), Ok(holes)) = (graded, Holes::find(workspace, course)) else {
+    let (Some(focused), Ok(holes)) = (graded, Holes::find(workspace, course)) else {
         return String::new();
     };
-    let suspects = lint::of_report(workspace, course, &graded.report);
-    let context = explain::Context {
-        course,
-        holes: &holes,
-        docs: &graded.docs,
-        paint,
-        suspects: &suspects,
-        in_full: false,
-    };
-    let Some(stage) = graded.report.first_open() else {
+    if focused.graded.report.passed() {
         return paint.good("All tests pass.\n");
-    };
-    let open: Vec<_> = stage
-        .tests
-        .iter()
-        .filter(|t| matches!(t.outcome.status, Status::Fail | Status::Undecided))
-        .collect();
-    if number == 0 || open.is_empty() {
-        return context.first(&graded.report);
     }
-    context.test(&graded.report, stage, open[number % open.len()])
+    focused.explain(workspace, course, &holes, number, paint)
 }
 
-/// Returns a hint for the hole needed by the first test that does not pass.
+/// Returns a hint for the failure or the task on the screen.
 fn hint_for(
     workspace: &Workspace,
     course: &Course,
-    graded: Option<&Graded>,
+    graded: Option<&Focused>,
     paint: Paint,
 ) -> String {
     let holes = Holes::find(workspace, course).unwrap_or_default();
-    let about = graded.and_then(|g| g.report.first_open()).and_then(|open| {
+    let about = graded.and_then(|f| f.graded.report.first_open()).and_then(|open| {
         let test = open.first_failure()?;
         if test.outcome.status != Status::NotWritten {
-            return Some(course.test(&test.name).ok()?.1.after.clone());
+            // The default is the hole of the failure that was explained last.
+            return None;
         }
         let stage = course.stages.iter().find(|s| s.id == open.id)?;
         let next = stage.holes.iter().find(|h| holes.state(&h.id) == State::Unwritten);

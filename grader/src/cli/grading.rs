@@ -9,11 +9,12 @@ use clap::Args;
 
 use super::{App, code, say};
 use crate::course::Course;
-use crate::grade::{self, Graded, Options};
+use crate::focus::{self, Focused};
+use crate::grade::Options;
 use crate::holes::Holes;
 use crate::report::{Standing, explain, json, table};
 use crate::workspace::Workspace;
-use crate::{cargo_build, class, debugger, demo, lint, list, replay, submission, watch};
+use crate::{cargo_build, class, debugger, demo, failures, lint, list, replay, submission, watch};
 
 /// The options of `cargo grade` without a command: grade the workspace.
 #[derive(Debug, Args)]
@@ -83,8 +84,9 @@ impl Grade {
         let course = app.workspace.course()?;
         let workspace = match &self.submission {
             Some(folder) => {
-                let (copy, notes) =
-                    submission::prepare(&app.workspace, &course, folder, "submission")?;
+                let (copy, notes) = app.during("copying the submission", || {
+                    submission::prepare(&app.workspace, &course, folder, "submission")
+                })?;
                 for note in notes {
                     say(&format!("note: {note}\n"));
                 }
@@ -93,9 +95,10 @@ impl Grade {
             None => app.workspace.clone(),
         };
         let progress = app.progress();
-        let mut graded = grade::grade(&workspace, &course, &options, &progress)?;
+        let focused = focus::grade(&workspace, &course, &options, &progress)?;
         drop(progress);
-        say(&tell(app, &workspace, &course, &graded)?);
+        say(&tell(app, &workspace, &course, &focused)?);
+        let mut graded = focused.graded;
         if self.why_points {
             say(&format!("\n{}", table::why_points(&graded.report)));
         }
@@ -130,7 +133,8 @@ impl Grade {
 }
 
 /// The table of results, followed by notes and the first explanation.
-fn tell(app: &App, workspace: &Workspace, course: &Course, graded: &Graded) -> Result<String> {
+fn tell(app: &App, workspace: &Workspace, course: &Course, focused: &Focused) -> Result<String> {
+    let graded = &focused.graded;
     let (paint, report) = (app.paint(), &graded.report);
     let mut text = table::render(report, paint);
     let left_out: Vec<&str> = report
@@ -182,16 +186,7 @@ fn tell(app: &App, workspace: &Workspace, course: &Course, graded: &Graded) -> R
             stage.id.to_lowercase()
         ));
     }
-    let suspects = lint::of_report(workspace, course, report);
-    let context = explain::Context {
-        course,
-        holes: &holes,
-        docs: &graded.docs,
-        paint,
-        suspects: &suspects,
-        in_full: false,
-    };
-    let explanation = context.first(report);
+    let explanation = focused.explain(workspace, course, &holes, 0, paint);
     if !explanation.is_empty() {
         text += &format!("\n{explanation}");
     }
@@ -291,7 +286,9 @@ impl Replay {
             suspects: &suspects,
             in_full: true,
         };
-        say(&format!("\n{}{}", replay::sentence(&report), context.first(&report)));
+        failures::record(&app.workspace, &course, &report);
+        let explanation = focus::explain(&app.workspace, &context, &report, 0);
+        say(&format!("\n{}{explanation}", replay::sentence(&report)));
         Ok(code(&report))
     }
 }

@@ -35,7 +35,7 @@ impl List {
 /// Show the next hint for a hole
 #[derive(Debug, Args)]
 pub struct Hint {
-    /// The hole (default: the next one that is not written)
+    /// The hole (default: the hole of the failing test, or else the next unwritten one)
     hole: Option<String>,
 }
 
@@ -83,7 +83,7 @@ pub struct Reset {
 impl Reset {
     pub(super) fn run(self, app: &App) -> Result<ExitCode> {
         let course = app.workspace.course()?;
-        say(&reset::reset(&app.workspace, &course, &self.hole)?);
+        say(&app.during("resetting", || reset::reset(&app.workspace, &course, &self.hole))?);
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -177,7 +177,8 @@ pub struct Upgrade {
 
 impl Upgrade {
     pub(super) fn run(self, app: &App) -> Result<ExitCode> {
-        let mut plan = upgrade::plan(&app.workspace, &app.here.join(&self.dir))?;
+        let mut plan =
+            app.during("merging", || upgrade::plan(&app.workspace, &app.here.join(&self.dir)))?;
         say(&upgrade::render(&plan));
         if self.dry_run {
             say("Nothing was changed: this was a dry run.\n");
@@ -190,7 +191,7 @@ impl Upgrade {
             return Ok(ExitCode::FAILURE);
         }
         plan.mark_conflicts();
-        let old = upgrade::apply(&app.workspace, &plan)?;
+        let old = app.during("writing the files", || upgrade::apply(&app.workspace, &plan))?;
         say(&format!(
             "The upgrade is complete. Copies of the old files are in {} until you run cargo clean.\n",
             old.display()

@@ -56,7 +56,7 @@ impl Context<'_> {
         if test.outcome.status == Status::NotWritten {
             self.next_task(report, stage, test)
         } else {
-            self.failure(report, stage, test)
+            self.failure(report, stage, test, true)
         }
     }
 
@@ -69,7 +69,14 @@ impl Context<'_> {
         text
     }
 
-    fn failure(&self, report: &Report, stage: &StageReport, test: &TestReport) -> String {
+    /// The explanation of a failed or undecided test. Without `hint`, it says how to get the hint.
+    pub(crate) fn failure(
+        &self,
+        report: &Report,
+        stage: &StageReport,
+        test: &TestReport,
+        hint: bool,
+    ) -> String {
         let outcome = &test.outcome;
         let undecided = outcome.status == Status::Undecided;
         let title = if undecided {
@@ -103,10 +110,15 @@ impl Context<'_> {
         text += &self.row("read", &test.reading);
         // After a panic, the panic message names the mistake. The hint would be about a different
         // mistake.
-        text += &match outcome.broke.starts_with("your code panicked") {
-            true => self.task(&test.name),
-            false => self.long_form(&test.name),
-        };
+        let panicked = outcome.broke.starts_with("your code panicked");
+        let (task, with_hint) = (self.task(&test.name), self.long_form(&test.name));
+        text += if hint && !panicked { &with_hint } else { &task };
+        if !hint && !panicked && task != with_hint {
+            text += &self.paint.dim(format!(
+                "\n  A hint appears if this test fails again. To read it now:\n    cargo grade explain {}\n",
+                test.name
+            ));
+        }
         text += &self.world(&outcome.world);
         if !outcome.said.is_empty() {
             text += &self.paint.dim("\n  The last lines of its output:\n");
@@ -120,10 +132,8 @@ impl Context<'_> {
 
     /// Lists the other failures of the stage by name. One of them may be easier to understand.
     fn others(&self, stage: &StageReport, told: &TestReport) -> String {
-        let failed = |t: &&TestReport| {
-            matches!(t.outcome.status, Status::Fail | Status::Undecided) && t.name != told.name
-        };
-        let others: Vec<&TestReport> = stage.tests.iter().filter(failed).collect();
+        let mut others = stage.failures();
+        others.retain(|test| test.name != told.name);
         if others.is_empty() {
             return String::new();
         }
@@ -223,6 +233,7 @@ impl Context<'_> {
     fn task(&self, test: &str) -> String {
         let long = self.long_form(test);
         match long.split_once("\n  Hint:") {
+            Some(("", _)) => String::new(),
             Some((task, _)) => format!("{}\n", task.trim_end()),
             None => long,
         }

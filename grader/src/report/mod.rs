@@ -19,7 +19,7 @@ use crate::course::{Stage, Test};
 use crate::verdict::{Outcome, Status};
 
 /// The results of a run.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 pub struct Report {
     /// The version of the course.
     pub course: String,
@@ -38,7 +38,7 @@ pub struct Report {
 }
 
 /// The results of one stage.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 pub struct StageReport {
     /// The stage's id.
     pub id: String,
@@ -59,7 +59,7 @@ pub struct StageReport {
 }
 
 /// The result of one test.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 pub struct TestReport {
     /// The test's name.
     pub name: String,
@@ -216,23 +216,43 @@ impl StageReport {
         f64::from(self.worth) * f64::from(self.earned_weight()) / f64::from(self.weight)
     }
 
-    /// The test to explain. Failures come first, then undecided tests, then unwritten holes. Among
-    /// failures, small tests come before storms (tests with many random faults): a storm shows
-    /// which rule is broken, a small test shows where.
+    /// The test to explain: the first of [`StageReport::failures`], or else the first test that
+    /// reached an unwritten hole.
     pub fn first_failure(&self) -> Option<&TestReport> {
-        let ended = |status| {
-            let counts = move |t: &&TestReport| t.outcome.status == status;
-            self.tests.iter().filter(counts).filter(|t| !t.needs_another_look())
+        let unwritten = || self.tests.iter().find(|t| t.outcome.status == Status::NotWritten);
+        self.failures().first().copied().or_else(unwritten)
+    }
+
+    /// The failed and undecided tests, in the order in which a student should read them.
+    ///
+    /// Directed tests come before storms (tests with many random faults): a storm shows which rule
+    /// is broken, a directed test shows where. Undecided tests come last. In each group, tests of
+    /// earlier holes come first, because they use less code, and then tests with fewer inputs.
+    pub fn failures(&self) -> Vec<&TestReport> {
+        let open = |t: &&TestReport| {
+            matches!(t.outcome.status, Status::Fail | Status::Undecided) && !t.needs_another_look()
         };
-        ended(Status::Fail)
-            .find(|t| !t.outcome.came_in_a_storm())
-            .or_else(|| ended(Status::Fail).next())
-            .or_else(|| ended(Status::Undecided).next())
-            .or_else(|| ended(Status::NotWritten).next())
+        let mut failures: Vec<&TestReport> = self.tests.iter().filter(open).collect();
+        failures.sort_by_cached_key(|test| {
+            let outcome = &test.outcome;
+            let hole = self.tests.iter().position(|other| other.after == test.after);
+            // A process that died has reported neither its inputs nor any facts.
+            let inputs = if outcome.seed.is_some() { outcome.inputs } else { u64::MAX };
+            (outcome.status == Status::Undecided, test.is_storm(), hole, inputs)
+        });
+        failures
     }
 }
 
 impl TestReport {
+    /// Returns true if the test failed late in a long run, or under a random schedule. Raft's
+    /// storms report no schedule and may fail early, so their module's name counts too.
+    pub(crate) fn is_storm(&self) -> bool {
+        self.outcome.came_in_a_storm()
+            || self.outcome.world.schedule.is_some()
+            || self.name.contains("::storm::")
+    }
+
     /// Returns true if the test fails and is newer than the student's code.
     pub fn needs_another_look(&self) -> bool {
         self.outcome.status == Status::Fail && self.carried_from.is_some()

@@ -15,6 +15,8 @@ mod build_folders;
 mod commands;
 mod course;
 mod cutting;
+mod daily_loop;
+mod first_failure;
 mod fixtures;
 mod former_names;
 mod handouts;

@@ -44,6 +44,10 @@ fn a_change_triggers_grading_and_keys_work() {
     wait_for(&lines, "does not compile");
     course.replace("kv/src/lib.rs", "let wrong: u8 = \"\";", "panic!(\"I am here\");");
     wait_for(&lines, "your code panicked: I am here");
+    writeln!(keys, "n").unwrap();
+    wait_for(&lines, "failed: stage1::get::the_last_put_wins");
+    writeln!(keys, "h").unwrap();
+    wait_for(&lines, "hole 1.put in");
     writeln!(keys, "q").unwrap();
     assert!(child.wait().unwrap().success());
 }

@@ -1,0 +1,149 @@
+//! Chooses the one failure that a student reads, and explains it.
+//!
+//! The stages of a package share their code, so a mistake in 2AA also fails tests of 2AB. Those
+//! failures would send the student to correct code. So the grader looks for a failing *directed*
+//! test, one that is not a storm, in each stage of the package in course order. It explains the
+//! earliest stage that has one. Within a stage, [`StageReport::first_failure`] chooses the test.
+//!
+//! A stage that the run left out is *probed*: only its tests with a single seed run. These are
+//! quick, and their program is already built. A probe changes neither the table, the points nor the
+//! exit code. Other packages are not probed, because that would need another build.
+
+use std::collections::BTreeMap;
+
+use anyhow::Result;
+
+use crate::course::{Course, Stage, Test};
+use crate::grade::{self, Graded, Options, Programs};
+use crate::holes::{Holes, State};
+use crate::report::explain::Context;
+use crate::report::paint::Paint;
+use crate::report::progress::Progress;
+use crate::report::{Report, StageReport, Standing};
+use crate::run::Runner;
+use crate::upgrade::carried::Carried;
+use crate::verdict::Status;
+use crate::workspace::Workspace;
+use crate::{failures, lint};
+
+/// A run, with the choice of the stage to explain.
+pub struct Focused {
+    /// The result of the selected stages.
+    pub graded: Graded,
+    /// The report of the stage to explain, if it is not the first stage that did not pass.
+    other: Option<Report>,
+}
+
+/// Runs the selected tests, and chooses the stage to explain.
+///
+/// # Errors
+/// See [`grade::grade`].
+pub fn grade(
+    workspace: &Workspace,
+    course: &Course,
+    options: &Options,
+    progress: &Progress,
+) -> Result<Focused> {
+    let (graded, programs) = grade::with_programs(workspace, course, options, progress)?;
+    let other = other_stage(workspace, course, &graded.report, &programs, options, progress)?;
+    Ok(Focused { graded, other })
+}
+
+fn other_stage(
+    workspace: &Workspace,
+    course: &Course,
+    report: &Report,
+    programs: &BTreeMap<String, Programs>,
+    options: &Options,
+    progress: &Progress,
+) -> Result<Option<Report>> {
+    // A student who names a test wants to read about that test.
+    let open = report.first_open().filter(|s| s.standing() == Standing::Failed && !report.partial);
+    let Some(open) = course.stages.iter().find(|s| open.is_some_and(|open| open.id == s.id)) else {
+        return Ok(None);
+    };
+    let holes = Holes::find(workspace, course)?;
+    let carried = Carried::read(workspace)?;
+    let runner = Runner { give_up: true, ..grade::runner(course, options)? };
+    let probe = |stage: &Stage| {
+        let tests: Vec<&Test> = stage.tests.iter().filter(|test| test.seeds <= 1).collect();
+        let mut found = grade::stage_report(stage, &tests, &carried);
+        let programs = &programs[&open.id];
+        grade::run_stage(&mut found, stage, &tests, programs, &runner, options, progress);
+        found
+    };
+    let mut later = false;
+    for stage in course.stages.iter().filter(|stage| stage.package == open.package) {
+        let is_open = stage.id == open.id;
+        // No stage builds on extra credit. A later stage that is half written has its own mistakes.
+        let unfinished = stage.holes.iter().any(|h| holes.state(&h.id) == State::Unwritten);
+        if !is_open && (stage.extra || (later && unfinished)) {
+            continue;
+        }
+        later |= is_open;
+        let ran =
+            report.stages.iter().find(|s| s.id == stage.id && s.standing() != Standing::NotRun);
+        let found = ran.cloned().unwrap_or_else(|| probe(stage));
+        let directed = fails_a_directed_test(&found);
+        let other = Report { stages: vec![found], partial: true, ..report.clone() };
+        failures::record(workspace, course, &other);
+        if directed {
+            return Ok((!is_open).then_some(other));
+        }
+    }
+    Ok(None)
+}
+
+fn fails_a_directed_test(stage: &StageReport) -> bool {
+    stage.first_failure().is_some_and(|t| t.outcome.status == Status::Fail && !t.is_storm())
+}
+
+impl Focused {
+    /// Explains the failure with this number, counted from 0. Empty if all tests passed.
+    pub fn explain(
+        &self,
+        workspace: &Workspace,
+        course: &Course,
+        holes: &Holes,
+        number: usize,
+        paint: Paint,
+    ) -> String {
+        let report = self.other.as_ref().unwrap_or(&self.graded.report);
+        let suspects = lint::of_report(workspace, course, report);
+        let docs = &self.graded.docs;
+        let context = Context { course, holes, docs, paint, suspects: &suspects, in_full: false };
+        let note = self.note().filter(|_| number == 0).unwrap_or_default();
+        note + &explain(workspace, &context, report, number)
+    }
+
+    /// Says why the explanation is about another stage.
+    fn note(&self) -> Option<String> {
+        let other = self.other.as_ref()?.stages.first()?;
+        let open = self.graded.report.first_open()?;
+        Some(format!(
+            "A small test of stage {0} fails too. Both stages test the same crate, so fix that test first.\n\
+             To see the failure of stage {1}: cargo grade --test {2}{3}\n\n",
+            other.id,
+            open.id,
+            open.first_failure()?.name,
+            self.graded.report.seed.map(|seed| format!(" --seed {seed}")).unwrap_or_default(),
+        ))
+    }
+}
+
+/// Explains a failure of the first stage that did not pass, with its hint if it was explained
+/// before. The numbers begin at 0 and wrap around. Without a failure, explains the next task.
+pub fn explain(
+    workspace: &Workspace,
+    context: &Context<'_>,
+    report: &Report,
+    number: usize,
+) -> String {
+    let Some(stage) = report.first_open() else { return String::new() };
+    match stage.failures().iter().cycle().nth(number) {
+        Some(test) => {
+            context.failure(report, stage, test, failures::note_explanation(workspace, test))
+        }
+        None => context.first(report),
+    }
+}

@@ -1,0 +1,97 @@
+//! Tests the choice of the failure that is explained, within a stage and across stages.
+
+use grader::report::StageReport;
+use grader::verdict::{Outcome, Status};
+
+use crate::support::Course;
+
+const LIB: &str = "kv/src/lib.rs";
+
+#[test]
+fn the_smallest_directed_test_of_the_earliest_hole_comes_first() {
+    let course = grader::course::Course::parse(include_str!("../toy/grader/course.toml")).unwrap();
+    let stage = &course.stages[0];
+    let tests = [
+        ("undecided", "b", 1),
+        ("long storm", "b", 5000),
+        ("short storm", "b", 2),
+        ("raft::storm::early", "b", 4),
+        ("died", "b", 0),
+        ("large", "b", 90),
+        ("small", "b", 9),
+        ("carried", "b", 1),
+        ("later hole", "a", 3),
+    ];
+    let mut report = StageReport::new(stage, &tests.map(|_| &stage.tests[0]));
+    for (test, (name, hole, inputs)) in report.tests.iter_mut().zip(tests) {
+        (test.name, test.after) = (name.into(), hole.into());
+        test.outcome = Outcome { inputs, seed: Some(1), ..Outcome::without_line(Status::Fail, "") };
+        match name {
+            "undecided" => test.outcome.status = Status::Undecided,
+            "short storm" => test.outcome.world.schedule = Some("crash n1".into()),
+            "died" => test.outcome.seed = None,
+            "carried" => test.carried_from = Some("0.1.0".into()),
+            _ => {}
+        }
+    }
+    let names: Vec<&str> = report.failures().iter().map(|test| test.name.as_str()).collect();
+    assert_eq!(
+        names,
+        [
+            "small",
+            "large",
+            "died",
+            "later hole",
+            "short storm",
+            "raft::storm::early",
+            "long storm",
+            "undecided"
+        ]
+    );
+    assert_eq!(report.first_failure().unwrap().name, "small");
+}
+
+#[test]
+fn an_earlier_stage_of_the_package_explains_a_failure() {
+    let course = Course::toy("earlier-stage");
+    course.inject(LIB, "Store::put", "if self.pairs.is_empty() { return; }");
+    course
+        .grade(&["2", "--json", "report.json"])
+        .ends(1)
+        .says("total 0/1 0.0/4")
+        .says("A small test of stage 1 fails too")
+        .says("cargo grade --test stage2::scan::keys_come_in_order")
+        .says("failed: stage1::put::a_put_is_counted");
+    assert!(!course.read("report.json").contains("stage1"));
+    course.grade(&["hint"]).says("hole 1.put in");
+    course.grade(&["--test", "keys_come"]).says("failed: stage2::").omits("stage1");
+    course.grade(&["hint"]).says("hole 2.scan in");
+    course.grade(&[]).says("failed: stage1::put").omits("fails too");
+    course.replace("grader/course.toml", "points = 6", "points = 6\nextra = true");
+    course.grade(&["2"]).says("failed: stage2::").omits("stage1");
+    // The repair makes stage 2 pass, so stage 1 does not run again. `hint` must still move on.
+    course.replace(LIB, "if self.pairs.is_empty() { return; }", "");
+    course.grade(&["2"]).ends(0);
+    course.grade(&["hint"]).ends(2).complains("every hole is written");
+}
+
+#[test]
+fn a_directed_test_of_a_later_stage_comes_before_a_storm() {
+    let course = Course::toy("later-stage");
+    // The only failing test of stage 1 becomes a storm.
+    course.replace("kv/tests/main.rs", r#"inputs\":{run}"#, r#"inputs\":{inputs}"#);
+    let inputs = "let inputs = if test.name.contains(\"last_put\") { 5000 } else { 1 };";
+    course.inject("kv/tests/main.rs", "grade", inputs);
+    course.inject(LIB, "Store::put", "if !self.pairs.is_empty() { return; }");
+    for arguments in [&["1"][..], &[], &["--no-fail-fast"]] {
+        course
+            .grade(arguments)
+            .ends(1)
+            .says("failed: stage2::")
+            .says("--test stage1::get::the_last");
+    }
+    course.grade(&["2"]).says("failed: stage2::").omits("fails too");
+    // A later stage with an unwritten hole is left out.
+    course.write("kv/src/unused.rs", "crate::hole(\"2.scan\", ())");
+    course.grade(&["1"]).says("failed: stage1::get::the_last_put_wins").omits("fails too");
+}
