@@ -5,8 +5,9 @@
 //! temporary file first. So the loop waits until no event has arrived for 300 ms. Only the stages
 //! that depend on the changed files run again.
 //!
-//! A key is a line: `h`, `n` or `q`, followed by Enter. This works in every terminal and in a pipe.
-//! The terminal never enters raw mode, so an interrupt cannot leave it in that state.
+//! Input is read line by line: type `h`, `n` or `q`, then press Enter. This works in every terminal
+//! and in a pipe. The terminal never enters raw mode, so an interrupt cannot leave it in that
+//! state.
 
 use std::io::{BufRead, Write, stdin};
 use std::path::{Path, PathBuf};
@@ -28,7 +29,7 @@ use crate::report::table;
 use crate::verdict::Status;
 use crate::workspace::Workspace;
 
-/// The time without events after which a change is complete.
+/// The debounce interval: a change counts as complete after this long without events.
 const QUIET: Duration = Duration::from_millis(300);
 
 enum Event {

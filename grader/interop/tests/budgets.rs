@@ -109,7 +109,7 @@ fn header(region: u8) -> RaftRequestHeader {
 
 #[test]
 fn all_regions_share_the_budgets_even_if_a_store_is_down() {
-    // The logs are checked once per second, and only entries with synced data can go.
+    // The logs are checked once per second, and an entry is removed only after its data is synced.
     let two_seconds = 40 * u64::from(REGIONS) * VALUE as u64;
     for deaf in [0, 3] {
         let mut stores = Stores { deaf, ..Stores::start(0) };

@@ -3,8 +3,8 @@
 //!
 //! There are two clusters under test, because a cluster trusts its own members:
 //!
-//! - The first gets every call that clients make, and store calls from senders that do not belong
-//!   to the cluster. It must keep its data and go on serving.
+//! - The first gets every call that clients make, plus store-to-store calls from senders outside
+//!   the cluster. It must keep its data and go on serving.
 //! - The second also gets the calls of stores and administrators, with valid credentials. Any
 //!   scheduler believes a message such as "store 77 now leads region 1". So this test only requires
 //!   that nothing panics or hangs.
@@ -271,7 +271,7 @@ impl Liar<'_> {
 
     /// Returns a hostile call: the index of the server (0 is PD), the path, the metadata, and a
     /// body with one or more messages. If `introduced` is true, the cluster id in the metadata is
-    /// the right one, as from a member.
+    /// correct, as if a member had sent the call.
     fn case(&mut self, introduced: bool) -> (usize, String, Vec<(&'static str, u64)>, Bytes) {
         let method = self.known.methods[self.noise.draw(self.known.methods.len())].clone();
         let to_pd = !method.full_name().starts_with("tikvpb.");

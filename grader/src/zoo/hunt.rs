@@ -151,7 +151,7 @@ pub fn hunt(
         if let HuntResult::Caught { .. } = finding.result {
             let remembered = Remembered { fingerprint, finding: finding.clone() };
             memory.caught.insert(bug.id.clone(), remembered);
-            // Ignore errors: a result that cannot be saved is found again in the next run.
+            // Ignore errors: a result that cannot be saved is recomputed in the next run.
             let _ = fs::write(&state, serde_json::to_vec_pretty(&memory).unwrap_or_default());
         }
         findings.push(finding);
@@ -237,7 +237,7 @@ impl Hunter<'_> {
         })
     }
 
-    /// Returns a test of these stages that does not pass without a bug.
+    /// Returns a test in these stages that does not pass even when no bug is planted.
     fn red_without(&mut self, stages: &[&Stage]) -> Result<Option<String>> {
         let new: Vec<&Stage> =
             stages.iter().copied().filter(|s| !self.reference.contains_key(&s.id)).collect();

@@ -3,7 +3,7 @@
 //! A durable commit writes all changed pages and then syncs the file. After a second of full load
 //! that is twenty megabytes at once. Other users of the disk, such as the Raft log of the same
 //! store, would wait for the whole sync. With portions they wait for one portion only. The commit
-//! itself takes a little longer. Additional syncs do not change its meaning.
+//! itself takes a little longer. The extra syncs do not affect its atomicity or durability.
 
 use std::io;
 use std::ops::Bound;

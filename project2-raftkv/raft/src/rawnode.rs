@@ -1,4 +1,5 @@
-//! The driver's interface to a node: its inputs, and the Readys with its outputs.
+//! The driver's interface to a node: methods that pass in inputs, and Readys that carry the
+//! outputs.
 //!
 //! [`Raft`] makes the decisions. This module records which outputs the driver has received, and
 //! which of them are stored and durable. [`ready`](crate::ready) describes the contract. There is a
@@ -17,7 +18,7 @@
 //! # Invariants
 //!
 //! - Only the Ready that was taken last can be advanced, and only once.
-//! - `handed_out` never falls. It is the last index that the driver has received to apply.
+//! - `handed_out` never decreases. It is the last index given to the driver to apply.
 
 use std::collections::VecDeque;
 
@@ -368,7 +369,7 @@ impl<S: Storage> RawNode<S> {
         &self.raft.log.store
     }
 
-    /// Returns the storage, to write the contents of a Ready to.
+    /// Returns the storage so that the driver can write a Ready's contents to it.
     pub fn mut_store(&mut self) -> &mut S {
         &mut self.raft.log.store
     }

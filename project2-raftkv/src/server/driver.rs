@@ -50,7 +50,7 @@ pub trait Driven: Send + 'static {
     /// The store is broken, or a worker has ended.
     fn round(&mut self, now: Micros, idle: bool) -> Result<()>;
 
-    /// Returns true if the disk has enough work. The loop then delays inputs that bring more.
+    /// Returns true if the disk is saturated. The loop then delays inputs that add disk work.
     fn is_behind(&self) -> bool {
         false
     }
@@ -81,7 +81,7 @@ pub fn runtime() -> Result<Runtime> {
 ///
 /// The loop runs in a separate thread, unless the runtime has only one worker thread. Then the loop
 /// is a task of the runtime, like those of the sockets. With two threads, each message from one to
-/// the other would wake that thread, about six times per write. We measured the cost with three
+/// the other would wake the receiver, about six times per write. We measured the cost with three
 /// stores and their clients on two cores: a single client lost a tenth of its speed, and 64 clients
 /// lost a sixth of their throughput.
 ///
@@ -97,7 +97,7 @@ pub fn spawn<D: Driven>(
     let (end, ended) = oneshot::channel();
     let runtime = Handle::current();
     let shares = runtime.metrics().num_workers() == 1;
-    // The caller may no longer wait for the result.
+    // The caller may have stopped waiting for the result.
     let all = async move { drop(end.send(run(driven, inputs, dones, shares).await)) };
     if shares {
         runtime.spawn(all);

@@ -20,8 +20,8 @@ const PER_KEY: usize = 512;
 const _: () = assert!(PART_BYTES <= MAX_BATCH_LEN, "every store takes a part");
 
 impl Client {
-    /// Splits the keys of a job in one region into requests. Reads are not split, because only the
-    /// store knows the size of the response.
+    /// Splits a job's keys, all from one region, into requests. Reads are not split, because only
+    /// the store knows the size of the response.
     pub(super) fn cut(&self, job: Job, keys: Vec<Key>) -> Vec<Vec<Key>> {
         if job == Job::Read {
             return vec![keys];

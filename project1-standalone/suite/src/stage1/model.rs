@@ -1,4 +1,4 @@
-//! Compares the whole store with a map, with random calls and crashes.
+//! Compares the whole store with a map under random calls and crashes.
 
 use std::collections::BTreeMap;
 

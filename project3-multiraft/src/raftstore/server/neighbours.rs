@@ -1,10 +1,10 @@
 //! The other stores of the cluster. The scheduler knows their addresses, and each store that
 //! connects must name its cluster.
 //!
-//! This store remembers the latest addresses of all stores. Suppose that two members have only
-//! followed the third, and have never exchanged a message. When the third fails, the two must find
-//! each other, even if the scheduler is down. They cannot vote without an address. The addresses
-//! are part of the store's [`Record`].
+//! This store remembers the latest addresses of all stores. Suppose that two followers have only
+//! ever talked to their leader, never to each other. When the leader fails, the two must find each
+//! other, even if the scheduler is down. They cannot vote without an address. The addresses are
+//! part of the store's [`Record`].
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -41,7 +41,7 @@ const STAMP: &str = "multiraft-stamp";
 pub(super) struct Stores {
     pub(super) me: u64,
     pub(super) pd: Pd,
-    // A lock because each connection has a task; never held across a wait.
+    // Needs a lock because each connection has its own task. Never held across an await.
     record: Arc<Mutex<Record>>,
 }
 
@@ -106,8 +106,8 @@ impl Neighbours for Stores {
         let address = match self.ask(store).await {
             // A scheduler on an empty or older directory does not know all stores.
             Ok(address) => address.or_else(known),
-            // The store may have moved since. Then the old address has no server, or another store,
-            // which refuses this store's messages.
+            // The store may have moved since. In that case, either nothing listens at the old
+            // address, or a different store does and refuses the messages.
             Err(away) => Some(known().ok_or(away)?),
         };
         let address = address.filter(|known| !known.is_empty());

@@ -1,9 +1,9 @@
 //! Instructions for replacing a store that has lost data.
 //!
 //! A store without its log has forgotten its votes and the entries that it acknowledged. With its
-//! old id, it could help to elect a leader that lacks committed entries. So it must never return,
-//! neither empty nor from an older copy. The other stores have its data, and the scheduler copies
-//! it to a new store.
+//! old id, it could help to elect a leader that lacks committed entries. So it must never rejoin
+//! the cluster, whether with an empty directory or an older copy. The other stores have its data,
+//! and the scheduler copies it to a new store.
 
 use std::path::Path;
 

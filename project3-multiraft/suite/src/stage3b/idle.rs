@@ -54,7 +54,7 @@ fn expect_silence(cluster: &mut TestCluster<'_, '_>, why: &str) -> Outcome {
 /// Idle regions send no messages.
 ///
 /// Here, two regions with three peers and a heartbeat every 50 ms send 160 messages a second while
-/// they are awake. While they sleep, only the stores tell each other that they are alive.
+/// they are awake. While they sleep, the only traffic is liveness messages between the stores.
 fn idle_regions_are_silent(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = asleep(run)?;
     expect_silence(

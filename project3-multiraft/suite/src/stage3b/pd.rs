@@ -2,8 +2,8 @@
 //! changes that tests ask for.
 //!
 //! A goal is a state that a test wants: a peer on a store, a leader on a store, or a split at a
-//! key. Like a real scheduler's operator, it is ordered again after every heartbeat of its region,
-//! until a heartbeat shows that it is fulfilled.
+//! key. As with a real scheduler's operator, the order is resent after every heartbeat of the
+//! region, until a heartbeat shows that the goal is fulfilled.
 
 use std::collections::BTreeMap;
 
@@ -143,8 +143,8 @@ impl Pd {
         self.known(position).map(|known| known.pending.clone()).unwrap_or_default()
     }
 
-    /// Returns the stores of the peers that are down, with the seconds of their silence, according
-    /// to the same heartbeat.
+    /// Returns the stores of the peers that are down, and how many seconds each peer has been
+    /// silent, according to the region's last heartbeat.
     pub fn down(&self, position: &[u8]) -> Vec<(NodeId, u64)> {
         self.known(position).map(|known| known.down.clone()).unwrap_or_default()
     }

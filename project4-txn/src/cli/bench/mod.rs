@@ -53,11 +53,11 @@ pub struct Args {
     /// The workload: raw-a to raw-f, txn-a to txn-f, or bank
     workload: Workload,
 
-    /// The address of PD, of any cluster that supports TiKV's protocol
+    /// The PD address of any cluster that supports TiKV's protocol
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2379")]
     pd: String,
 
-    /// The certificates of encrypted connections.
+    /// The certificates for encrypted connections.
     #[command(flatten)]
     security: SecurityFlags,
 

@@ -1,5 +1,5 @@
 //! Derives transaction events for the viewer from the messages between entry nodes and stores:
-//! requests in words, locks with their duration, and commit records.
+//! descriptions of requests, locks with their duration, and commit records.
 //!
 //! The stores of these worlds do not report their locks. But their answers show their actions: a
 //! confirmed prewrite has locked its keys, and a confirmed commit has replaced the lock with a
@@ -44,8 +44,8 @@ impl Spans {
         words
     }
 
-    /// Returns the events that a store's answer to an entry node implies. `inside` returns true if
-    /// a region contains a key.
+    /// Derives events from a store's answer to an entry node. `inside` returns true if a region
+    /// contains a key.
     pub fn answers(
         &mut self,
         store: NodeId,

@@ -159,8 +159,8 @@ fn a_granted_vote_resets_the_election_timer(run: &mut World) -> Outcome {
         let why = "it grants a vote more than once per election timeout";
         expect::none(&sent, MessageType::MsgRequestVote, why)?;
     }
-    // The same in a term that the node already knows. The request of n3 only raises the term,
-    // because the log of n3 is behind.
+    // Repeat the check in a term that the node has already entered. The request of n3 only raises
+    // the term, because the log of n3 is behind.
     let mut node = lab.node(Setup::new(1, 3).log(&[1]).term(1))?;
     for term in 2..12 {
         node.tell(request_vote(3, 1, term, (0, 0)))?;

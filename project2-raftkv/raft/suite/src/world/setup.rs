@@ -88,8 +88,8 @@ impl Setup {
         self
     }
 
-    /// Makes the configuration joint. These are the voters of its outgoing half. It does not end
-    /// automatically.
+    /// Makes the configuration joint, with the given voters as its outgoing half. The group does
+    /// not leave the joint configuration automatically.
     #[must_use]
     pub fn outgoing(mut self, ids: &[u64]) -> Self {
         self.image.conf.voters_outgoing = ids.to_vec();
