@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, TrySendError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use standalone::engine::{Durability, Engine};
 use tokio::sync::mpsc::UnboundedSender;
@@ -18,10 +18,6 @@ use crate::log_store::LogStore;
 use crate::pipeline::{Action, LogWrite, answer};
 use crate::store::limits::BEHIND_BYTES;
 use crate::{Error, Result};
-
-/// The longest time for which new entries gather while the log is written. On a slower disk, it is
-/// better to let the followers start their writes.
-const GATHER: Duration = Duration::from_millis(5);
 
 /// A worker's queue, and the work that did not fit into it.
 struct Queue<W> {
@@ -65,8 +61,6 @@ pub struct Executor<J, N: Neighbours> {
     log: Queue<LogWrite>,
     /// The id and the size in bytes of each unfinished log write.
     log_writes: VecDeque<(u64, u64)>,
-    /// The time at which the log writer last got work while it was idle.
-    log_began: Instant,
     data: KvWriter,
     region: Queue<Box<J>>,
     /// The number of unfinished jobs.
@@ -94,7 +88,6 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
             _shrinker: Shrinker::start(kv.clone(), log.clone(), done.clone())?,
             log: Queue::new(log_writer(log, done.clone())?),
             log_writes: VecDeque::new(),
-            log_began: Instant::now(),
             data: KvWriter::start(kv.clone(), done.clone(), took)?,
             region: Queue::new(worker("region worker", REGION_QUEUE, done, run)?),
             jobs: 0,
@@ -112,9 +105,6 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
         match action {
             Action::Send(message) => self.transport.send(*message),
             Action::WriteLog(write) => {
-                if self.log_writes.is_empty() {
-                    self.log_began = Instant::now();
-                }
                 self.log_writes.push_back((write.id, write.batch.bytes()));
                 self.log.push(write)?;
             }
@@ -151,13 +141,9 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
     }
 
     /// Returns true if the log writer has enough work. A vote would wait behind all of it.
-    ///
-    /// A single recent write is enough. New entries could not be written before it ends. If they
-    /// enter the store together then, they also share one frame to each other store.
     pub fn is_behind(&self) -> bool {
         let bytes: u64 = self.log_writes.iter().map(|(_, bytes)| bytes).sum();
-        let gathers = !self.log_writes.is_empty() && self.log_began.elapsed() < GATHER;
-        gathers || bytes >= BEHIND_BYTES || !self.log.overflow.is_empty()
+        bytes >= BEHIND_BYTES || !self.log.overflow.is_empty()
     }
 }
 
