@@ -169,7 +169,10 @@ async fn puts(regions: &[usize], rounds: usize) {
             our_cost += counted(&clients, &mut ours, || our_syncs(&cluster)).await;
             if let Some(etcd) = &etcd {
                 disks.micros.extend(fdatasync(&disk));
+                // The heartbeats of many regions would take processor time from etcd.
+                cluster.signal("STOP");
                 etcds_cost += counted(&theirs, &mut etcds, || etcds_syncs(etcd)).await;
+                cluster.signal("CONT");
             }
         }
         let (s50, s99) = (disks.quantile(50), disks.quantile(99));

@@ -10,6 +10,9 @@
 //! All the time, a probe writes and reads keys among the loaded ones. Its longest operation,
 //! with all retries, is the *longest wait*. Memory and files are those of the largest store.
 //!
+//! No durable write is faster than the disk. So a separate thread syncs 512 bytes of its own file
+//! again and again, and the table also shows its *slowest sync*.
+//!
 //! `SCALE_MB` has the amounts of data ("100,1000"), and `SCALE_REGIONS` the number of regions per
 //! megabyte (1). This bench needs Linux.
 
@@ -18,7 +21,7 @@ mod rivals;
 #[allow(dead_code)] // as above
 mod tinykv;
 
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -107,7 +110,21 @@ async fn probe(cluster: Arc<Cluster>, longest: Arc<AtomicU64>) {
     }
 }
 
-/// Prints one row, and resets the longest wait.
+/// The slowest sync of [`probe_disk`] since the last row, in milliseconds.
+static SLOWEST_SYNC: AtomicU64 = AtomicU64::new(0);
+
+fn probe_disk() {
+    let file = tempfile::tempfile().expect("there is room");
+    loop {
+        let began = Instant::now();
+        file.write_all_at(&[7; 512], 0).and_then(|()| file.sync_data()).expect("the disk works");
+        let took = began.elapsed().as_millis().try_into().unwrap_or(u64::MAX);
+        SLOWEST_SYNC.fetch_max(took, Ordering::Relaxed);
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// Prints one row, and resets the longest wait and the slowest sync.
 fn report(cluster: &Cluster, step: &str, took: Duration, longest: &AtomicU64) {
     let largest = |of: &dyn Fn(usize) -> u64| (0..STORES).map(of).max().unwrap_or(0) / 1_000_000;
     let memory = largest(&|store| usage(cluster.process(store)).map_or(0, |(bytes, _)| bytes));
@@ -118,7 +135,9 @@ fn report(cluster: &Cluster, step: &str, took: Duration, longest: &AtomicU64) {
     let peers = |state| format!("tikv_raftstore_hibernated_peer_state{{state=\"{state}\"}}");
     let regions = (cluster.metric(&peers("awaken")) + cluster.metric(&peers("hibernated"))) / 3.;
     let (seconds, wait) = (took.as_secs_f64(), longest.swap(0, Ordering::Relaxed));
-    println!("{step:<8} {seconds:>8.1} {wait:>13} {regions:>8.0} {memory:>7} {data:>8} {log:>10}");
+    let sync = SLOWEST_SYNC.swap(0, Ordering::Relaxed);
+    print!("{step:<8} {seconds:>8.1} {wait:>13} {sync:>13} ");
+    println!("{regions:>8.0} {memory:>7} {data:>8} {log:>10}");
 }
 
 async fn measure(megabytes: u64) {
@@ -126,7 +145,7 @@ async fn measure(megabytes: u64) {
     let longest = Arc::new(AtomicU64::new(0));
     let probe = tokio::spawn(probe(cluster.clone(), longest.clone()));
     println!("\n{megabytes} MB; waits in ms, sizes in MB");
-    println!("step      seconds  longest wait  regions  memory  kv.redb  raft.redb");
+    println!("step      seconds  longest wait  slowest sync  regions  memory  kv.redb  raft.redb");
 
     let began = Instant::now();
     let mut load = Command::new(interop::binary::build_of("txn", "tinykv"));
@@ -167,6 +186,7 @@ async fn main() {
     if !std::env::args().any(|arg| arg == "--bench") {
         return;
     }
+    std::thread::spawn(probe_disk);
     for megabytes in rivals::wanted("SCALE_MB", "100,1000") {
         measure(megabytes.parse().expect("a number")).await;
     }

@@ -24,8 +24,9 @@ use tonic::transport::Channel;
 /// is overdue.
 const LOOKS: usize = 600;
 
-/// The number of connections to a store. All clients share them.
-const CONNECTIONS: usize = 8;
+/// The number of connections to a store. All clients share them. Three stores then get about as
+/// many connections as the leader of etcd.
+const CONNECTIONS: usize = 3;
 
 /// A running server. It is killed when this is dropped.
 struct Process {
@@ -187,6 +188,13 @@ impl Cluster {
     /// Returns the sum of a metric over all stores.
     pub fn metric(&self, name: &str) -> f64 {
         (0..self.stores).map(|store| metric(&self.store(store).pages, name)).sum()
+    }
+
+    /// Stops or continues the stores with the signal `STOP` or `CONT`.
+    pub fn signal(&self, name: &str) {
+        let ids = (0..self.stores).map(|store| self.process(store).to_string());
+        let status = Command::new("kill").args(["-s", name]).args(ids).status();
+        assert!(status.is_ok_and(|status| status.success()), "`kill -s {name}` has failed");
     }
 
     /// Returns the process id of a store.
