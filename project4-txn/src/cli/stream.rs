@@ -12,7 +12,7 @@ use proto::tikvpb::batch_commands_request::{Request as Command, request::Cmd};
 use proto::tikvpb::batch_commands_response::response::Cmd as Answered;
 use proto::tikvpb::tikv_client::TikvClient;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::Status;
 use tonic::transport::Channel;
@@ -39,6 +39,7 @@ impl CommandStream {
                 // After a failure, the callers see their channel closed.
                 if let Err(status) = converse(&mut store, &mut calls, first).await {
                     tracing::debug!(error = status.message(), "a stream of commands has failed");
+                    while calls.try_recv().is_ok() {}
                 }
             }
         });
@@ -61,7 +62,7 @@ impl CommandStream {
     }
 }
 
-/// Uses one stream until it breaks or there are no more callers.
+/// Uses one stream until it breaks, an answer is overdue, or there are no more callers.
 async fn converse(
     store: &mut TikvClient<Channel>,
     calls: &mut mpsc::Receiver<Call>,
@@ -69,28 +70,41 @@ async fn converse(
 ) -> Result<(), Status> {
     // `open` bounds this queue. tonic sends all frames that are ready with one write.
     let (frames, outgoing) = mpsc::unbounded_channel();
+    let mut last_id = 0;
+    let mut send = |(request, caller): Call, open: &mut BTreeMap<_, _>| {
+        // If the caller has given up, its prewrite would only leave locks behind.
+        if caller.is_closed() {
+            return;
+        }
+        last_id += 1;
+        open.insert(last_id, (caller, Instant::now()));
+        let mut frame = BatchCommandsRequest::default();
+        frame.requests.push(Command { cmd: Some(command(*request)) });
+        frame.request_ids.push(last_id);
+        // If the stream has ended, `answers` reports that.
+        let _ = frames.send(frame);
+    };
+    let mut open = BTreeMap::new();
+    // Send first: a server may delay its headers until it has an answer.
+    send(first, &mut open);
     let answers = store.batch_commands(UnboundedReceiverStream::new(outgoing)).await?;
     let mut answers = answers.into_inner();
-    let ended = || Status::unavailable("the stream has ended");
-    let (mut open, mut id, mut next) = (BTreeMap::new(), 0, Some(first));
+    let mut checks = tokio::time::interval(TIMEOUT / 5);
     loop {
-        if let Some((request, answer)) = next.take() {
-            id += 1;
-            open.insert(id, answer);
-            let mut frame = BatchCommandsRequest::default();
-            frame.requests.push(Command { cmd: Some(command(*request)) });
-            frame.request_ids.push(id);
-            frames.send(frame).map_err(|_| ended())?;
-        }
         tokio::select! {
             call = calls.recv(), if open.len() < WAITING => match call {
-                Some(call) => next = Some(call),
+                Some(call) => send(call, &mut open),
                 None => return Ok(()),
             },
+            _ = checks.tick() => {
+                if open.values().next().is_some_and(|(_, sent)| sent.elapsed() > TIMEOUT) {
+                    return Err(Status::deadline_exceeded("an answer is overdue"));
+                }
+            }
             frame = answers.message() => {
-                let frame = frame?.ok_or_else(ended)?;
+                let frame = frame?.ok_or_else(|| Status::unavailable("the stream has ended"))?;
                 for (id, response) in frame.request_ids.iter().zip(frame.responses) {
-                    if let Some((caller, answer)) = open.remove(id).zip(response.cmd) {
+                    if let Some(((caller, _), answer)) = open.remove(id).zip(response.cmd) {
                         // The caller may have given up.
                         let _ = caller.send(Box::new(answer));
                     }

@@ -9,8 +9,8 @@
 //! commit timestamp. The primary's lock lists the other keys. If the client dies, the primary's
 //! store checks these keys and reaches the same decision (`api/finish.rs`).
 //!
-//! So a prewrite without an answer may have committed the transaction, and the client must not
-//! report an abort after it. If a store chooses no timestamp, the client continues with two phases.
+//! So a prewrite without an answer may have committed the transaction, and only a conflict proves
+//! that it has not. If a store chooses no timestamp, the client continues with two phases.
 //!
 //! As with one-phase commit, the oracle is not asked again. Two overlapping transactions without a
 //! common key may therefore get commit timestamps in the opposite order of their commits. Snapshot
@@ -60,7 +60,10 @@ impl Client {
         else {
             return self.prewritten(work, response);
         };
-        if *unsure && let Some(error) = response.errors.iter().find(|e| e.locked.is_none()) {
+        // A store reports a conflict only for a key that this transaction has neither locked nor
+        // committed. Other errors say nothing about an earlier attempt.
+        let unclear = response.errors.iter().find(|e| e.locked.is_none() && e.conflict.is_none());
+        if *unsure && let Some(error) = unclear {
             return self.end(Outcome::Unknown(reason(error)));
         }
         if response.errors.is_empty() && response.one_pc_commit_ts == 0 {
@@ -77,3 +80,6 @@ impl Client {
         self.prewritten(work, response);
     }
 }
+
+#[cfg(test)]
+mod tests;
