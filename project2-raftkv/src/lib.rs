@@ -27,7 +27,7 @@
 //! - R3: a change of a region or of its peer's state is durable before anything depends on it.
 //! - R4: log entries are removed only after a durable commit of the truncated state that covers
 //!   them.
-//! - R5: the data is synced every second, every 4 MiB, or when the log waits to be truncated.
+//! - R5: the data is synced every few seconds, every 4 MiB, or when the log waits to be truncated.
 //!
 //! Left out: several regions, membership changes, and a scheduler (project 3); transactions
 //! (project 4).

@@ -30,8 +30,9 @@ use super::{LogBatch, LogOp, LogStore, fitting};
 use crate::error::Error;
 use crate::{Result, keys};
 
-/// The maximum size of a value with more than one entry, in bytes.
-const VALUE_BYTES: u64 = 64 << 10;
+/// The maximum size of a value with more than one entry, in bytes. redb rounds a page up to a power
+/// of two, so this leaves room for the key and the lengths within 64 KiB.
+const VALUE_BYTES: u64 = 60 << 10;
 
 /// A [`LogStore`] with a separate engine.
 #[derive(Clone)]

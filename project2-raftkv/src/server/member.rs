@@ -85,6 +85,7 @@ impl Member {
         setup.raft.seed = setup.new_disk;
         setup.gc.entries = config.log_entries;
         setup.tick = TICK;
+        setup.flush_every = super::FLUSH_EVERY;
         setup.raft.pre_vote = config.pre_vote;
         setup.raft.check_quorum = config.check_quorum;
         setup.raft.lease_read = config.lease_read;

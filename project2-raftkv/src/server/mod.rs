@@ -80,8 +80,10 @@ pub use executor::Executor;
 pub use inputs::{Input, Inputs, TICK};
 pub use member::{Config, Member};
 pub use service::{StoreService, between_stores, number};
+pub use shrinker::Shrinker;
 // Later projects use the type under this name.
 pub use standalone::server::Fork;
+pub use sync_pace::FLUSH_EVERY;
 pub use transport::{Neighbours, Transport};
 pub use workers::{Done, KvWriter, REGION_QUEUE, log_writer, worker};
 

@@ -21,7 +21,7 @@ const PAUSE: Duration = Duration::from_millis(5);
 const RESERVE_BYTES: u64 = 64 << 20;
 
 /// The running thread. Dropping this waits for its end, so that the files can be opened again.
-pub(super) struct Shrinker(Option<(Sender<()>, JoinHandle<()>)>);
+pub struct Shrinker(Option<(Sender<()>, JoinHandle<()>)>);
 
 impl Shrinker {
     /// Starts the thread. It reports a failure of the log to `done`.
@@ -30,13 +30,30 @@ impl Shrinker {
         log: Arc<dyn LogStore>,
         done: UnboundedSender<Done<J>>,
     ) -> Result<Self> {
-        let (alive, stop) = channel();
-        let thread = thread::Builder::new().name("shrinker".into()).spawn(move || {
-            if let Err(error) = run(&kv, &*log, &stop) {
+        Self::spawn(move |stop| {
+            if let Err(error) = run(&kv, &*log, stop) {
                 // The loop may have ended already.
                 let _ = done.send(Done::Log(Err(error)));
             }
-        });
+        })
+    }
+
+    /// Starts the thread for a server without a log.
+    ///
+    /// # Errors
+    /// The thread cannot be started.
+    pub fn of_data(kv: Engine) -> Result<Self> {
+        Self::spawn(move |stop| {
+            let mut check = WasteCheck::default();
+            while sleep(stop, CHECK) {
+                shrink(&kv, &mut check, stop);
+            }
+        })
+    }
+
+    fn spawn(work: impl FnOnce(&Receiver<()>) + Send + 'static) -> Result<Self> {
+        let (alive, stop) = channel();
+        let thread = thread::Builder::new().name("shrinker".into()).spawn(move || work(&stop));
         let thread =
             thread.map_err(|e| Error::System { doing: "start a thread", what: e.to_string() })?;
         Ok(Shrinker(Some((alive, thread))))

@@ -154,7 +154,7 @@ impl Store {
         }
     }
 
-    /// Returns true if a sync is due (R5): after a second, after 4 MiB, or when the log waits to
+    /// Returns true if a sync is due (R5): after enough time or data, or when the log waits to
     /// be truncated. Never syncs while a snapshot replaces the data, because the installation has
     /// its own commits.
     fn flush_is_due(&self) -> bool {

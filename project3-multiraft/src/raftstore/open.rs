@@ -229,7 +229,7 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     pub(super) fn hint_ticks(&self) -> u64 {
-        3 * self.config.raft.heartbeat_tick
+        self.config.raft.heartbeat_tick + 2
     }
 
     pub(super) fn admin(&self) -> RegionAdmin {

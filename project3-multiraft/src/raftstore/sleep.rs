@@ -148,7 +148,7 @@ impl<N: MembershipNode> MultiStore<N> {
             return;
         }
         replica.sleep.idle += 1;
-        // This tick has sent a heartbeat, which wakes the members that had agreed.
+        // This tick may have sent a heartbeat, which wakes the members that had agreed.
         replica.sleep.agreed = None;
         let members = replica.peer.node().members();
         let all_match = members.iter().all(|member| member.match_index == status.last_index);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proto::kvrpcpb::Context;
+use raftkv::server::Shrinker;
 use standalone::latches::Latches;
 use standalone::pd::{Cluster, Entry, Ledger, PdService, SoloRegions, with_etcd};
 use standalone::raw::RawApi;
@@ -74,6 +75,7 @@ pub struct Solo {
     stop: Stop,
     serving: JoinSet<()>,
     storage: Arc<GroupCommit<StandaloneStorage>>,
+    _shrinker: Shrinker,
     _data: Option<DataDir>,
 }
 
@@ -89,6 +91,8 @@ impl Solo {
         let pd = Listener::bind("--pd-addr", &config.pd_addr).await?;
         let (addr, pd_addr) = (store.addr(), pd.addr());
 
+        let shrinker = Shrinker::of_data(engine.clone())
+            .map_err(|e| standalone::Error::Io { doing: "start a thread", what: e.to_string() })?;
         let storage = Arc::new(GroupCommit::new(StandaloneStorage::new(engine))?);
         let ledger = Ledger::new(storage.clone());
         let id = ledger.cluster_id(SystemClock.unix_millis()).await?;
@@ -122,7 +126,7 @@ impl Solo {
         serving.spawn(pd.serve(with_etcd(scheduler), stop.clone()));
         let place = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
         tracing::info!(%addr, %pd_addr, data = place, "serving");
-        Ok(Solo { addr, pd_addr, stop, serving, storage, _data: data })
+        Ok(Solo { addr, pd_addr, stop, serving, storage, _shrinker: shrinker, _data: data })
     }
 
     /// Returns the store's actual address.

@@ -125,10 +125,13 @@ impl StoreServer {
         config.heartbeat_ticks = HEARTBEAT_TICKS;
         config.sleep_ticks = SLEEP_TICKS;
         config.raft.seed = draw(id);
+        // With many busy regions, a heartbeat in every tick would be a fifth of all messages.
+        config.raft.heartbeat_tick = 2;
         config.raft.pre_vote = true;
         config.raft.check_quorum = true;
         config.raft.lease_read = settings.leases;
         config.tick = TICK;
+        config.flush_every = server::FLUSH_EVERY;
         let opened = server::open(data.path(), settings.cache_bytes, |kv, log| {
             Store::open(kv, log.clone(), config.clone(), Node::new, 0)
         });

@@ -3,8 +3,8 @@
 use axum::Router;
 use multiraft::raftstore::server::Links;
 use proto::kvrpcpb::{
-    CommitRequest, Mutation, MvccGetByKeyRequest, Op, PrewriteRequest, RawGetRequest,
-    RawPutRequest, SplitRegionRequest,
+    CommitRequest, Mutation, MvccGetByKeyRequest, Op, PrewriteRequest, RawDeleteRequest,
+    RawGetRequest, RawPutRequest, SplitRegionRequest,
 };
 use txn::mvcc::key::{encode, version_key};
 use txn::server::{Config, Pages, Playground, PlaygroundConfig, Solo};
@@ -180,4 +180,31 @@ fn flags_override_the_file_and_wrong_times_are_refused() {
         file.gc_life_time = Some(wrong.into());
         assert!(Collector::new(&flags, &file).err().unwrap().starts_with("`gc-life-time` is"));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_file_of_a_single_server_shrinks_after_deletions() {
+    let dir = tempfile::tempdir().unwrap();
+    let (addr, pd_addr, data) = (ANY_PORT.into(), ANY_PORT.into(), Some(dir.path().into()));
+    let server = Solo::start(&Config { addr, pd_addr, data, cache_bytes: 1 << 20 }).await.unwrap();
+    let client = connect(server.pd_addr()).await;
+    // The last value stays. It is near the end of the file, so redb cannot truncate the file.
+    for n in 0..=40_u8 {
+        let (key, value) = (vec![n].into(), vec![n; 1_000_000].into());
+        client.ask(&[n], RawPutRequest { key, value, ..Default::default() }).await.unwrap();
+    }
+    for n in 0..40_u8 {
+        let delete = RawDeleteRequest { key: vec![n].into(), ..Default::default() };
+        client.ask(&[n], delete).await.unwrap();
+    }
+    let shrunk = async {
+        while dir.path().join("kv.redb").metadata().unwrap().len() > 20 << 20 {
+            // The server checks its file every few seconds and reports nothing, so poll.
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(120), shrunk).await.expect("the file shrinks");
+    let get = RawGetRequest { key: vec![40].into(), ..Default::default() };
+    assert_eq!(client.ask(&[40], get).await.unwrap().value.len(), 1_000_000);
+    server.shutdown().await;
 }
