@@ -73,7 +73,7 @@ pub struct Stage {
     pub extra: bool,
     /// The chapter, relative to `docs/src`.
     pub chapter: String,
-    /// Files that the course provides. The grader ignores a submission's versions of them.
+    /// Files that the course provides. See [`crate::given`] for changes to them.
     #[serde(default)]
     pub given: Vec<String>,
     /// The holes, in the order in which students fill them.

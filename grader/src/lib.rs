@@ -20,7 +20,8 @@
 //!   [`cut`] remove them, and [`handout`] makes the starter. [`ladder`] checks that the holes can
 //!   be filled in order, [`zoo`] that the suites catch mistakes, and [`sweep`] that they accept
 //!   correct code. [`submission`] puts a student's files into a clean copy. [`tree`] copies files,
-//!   [`manifest`] edits manifests, and [`anchors`] reads the book's headings.
+//!   [`manifest`] edits manifests, and [`anchors`] reads the book's headings. [`given`] decides
+//!   which of a student's files count.
 //!
 //! Rules for the whole crate:
 //!
@@ -47,6 +48,7 @@ pub mod course;
 pub mod cut;
 pub mod debugger;
 pub mod demo;
+pub mod given;
 pub mod grade;
 pub mod handout;
 pub mod hint;

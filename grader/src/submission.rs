@@ -1,11 +1,11 @@
 //! Puts a submission's files into a clean copy of the course.
 //!
-//! A submission consists of the files `src/**/*.rs` of the student packages, except for those that
-//! `course.toml` lists as given. All other files come from this workspace: tests, suites,
+//! A submission consists of the files `src/**/*.rs` of the student packages, except for the
+//! [fixed files](crate::given). All other files come from this workspace: tests, suites,
 //! manifests, the lock file, build scripts, cargo's configuration and the grader. So changes that a
 //! student made to a test have no effect.
 //!
-//! The source folders are replaced, not merged. Otherwise a submission could leave out a file and
+//! Missing files come from the starter. Otherwise a submission could leave out a file and
 //! compile the reference's solution instead. Links are not followed.
 //!
 //! This module uses no sandbox. `cargo grade class` does.
@@ -15,9 +15,12 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
+use crate::base::Base;
 use crate::course::Course;
-use crate::handout::leave_out_authors_parts;
-use crate::tree;
+use crate::cut::Cut;
+use crate::given::{self, Given};
+use crate::handout::{cut_package, leave_out_authors_parts};
+use crate::tree::{self, Files};
 use crate::workspace::Workspace;
 
 /// The maximum size of a source file, in bytes.
@@ -35,8 +38,8 @@ pub fn prepare(
 ) -> Result<(Workspace, Vec<String>)> {
     let mut files = tree::read_course(&workspace.root)?;
     leave_out_authors_parts(&mut files)?;
-    let given: Vec<&str> =
-        course.stages.iter().flat_map(|s| s.given.iter().map(String::as_str)).collect();
+    let given = Given::of(workspace, course);
+    let base = Base::read(workspace).ok();
     let (mut notes, mut found) = (Vec::new(), 0);
     for (package, folder) in workspace.student_folders(course)? {
         let source = format!("{folder}/src");
@@ -48,13 +51,16 @@ pub fn prepare(
             continue;
         }
         found += 1;
-        files.retain(|path, _| {
-            !path.starts_with(&format!("{source}/")) || given.contains(&path.as_str())
-        });
+        let prefix = format!("{source}/");
+        let mut starter: Files;
+        (starter, files) = files.into_iter().partition(|(path, _)| tree::is_source(path, &prefix));
+        if let Some(base) = &base {
+            let original = base.sources.iter().filter(|(path, _)| path.starts_with(&prefix));
+            starter = original.map(|(path, text)| (path.clone(), text.clone().into())).collect();
+        } else if starter.keys().any(|path| !theirs.contains(path)) {
+            cut_package(&mut starter, &folder, Cut::Starter, &|_| true)?;
+        }
         for path in theirs {
-            if given.contains(&path.as_str()) {
-                continue;
-            }
             let from = submission.join(&path);
             let size = fs::metadata(&from).with_context(|| format!("cannot read {path}"))?.len();
             if size > LARGEST {
@@ -63,6 +69,11 @@ pub fn prepare(
             let content = fs::read(&from).with_context(|| format!("cannot read {path}"))?;
             files.insert(path, content);
         }
+        notes.extend(given.changes(|path| {
+            let versions = files.get(path).zip(starter.get(path));
+            versions.is_some_and(|(theirs, ours)| given::differ(theirs, ours))
+        }));
+        given.complete(&mut files, &starter);
     }
     if found == 0 {
         bail!(

@@ -183,7 +183,8 @@ fn round(
             return None;
         }
     };
-    say(&format!("{clear}{}\n", table::render(&graded.report, paint)));
+    let notes = crate::given::notes(workspace, course);
+    say(&format!("{clear}{notes}{}\n", table::render(&graded.report, paint)));
     say(&failure(workspace, course, Some(&graded), 0, paint));
     say(&paint.dim("\nWaiting for a change. Keys, then Enter: h hint, n next failure, q quit\n"));
     Some(graded)

@@ -90,7 +90,10 @@ impl Grade {
                 }
                 copy
             }
-            None => app.workspace.clone(),
+            None => {
+                say(&crate::given::notes(&app.workspace, &course));
+                app.workspace.clone()
+            }
         };
         let progress = app.progress();
         let mut graded = grade::grade(&workspace, &course, &options, &progress)?;

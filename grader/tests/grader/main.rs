@@ -17,6 +17,7 @@ mod course;
 mod cutting;
 mod fixtures;
 mod former_names;
+mod given;
 mod handouts;
 mod manifests;
 mod paper;
