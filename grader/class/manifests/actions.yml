@@ -36,8 +36,8 @@ jobs:
       - uses: actions/download-artifact@v4
         with:
           path: report
-      - run: cargo grade class merge whole report/*
-        continue-on-error: true
+      # Exit code 1 only asks for a review.
+      - run: cargo grade class merge whole report/* || [ $? -eq 1 ]
       - uses: actions/upload-artifact@v4
         with:
           name: class

@@ -8,6 +8,9 @@
 #
 # The root folder of the claim `submissions` must belong to root and have mode 700. Otherwise a
 # submission could read the others, and the sandbox's self-test refuses to start.
+#
+# Pods on several nodes share both claims. So create `reports` with the access mode ReadWriteMany,
+# and `submissions` with ReadOnlyMany or ReadWriteMany.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -19,6 +19,7 @@ cargo fetch --locked
 work=$(mktemp -d)
 mkdir -m 700 "$work/in"
 cargo grade handout "$work/in/starter"
+# A starter earns no points, so exit code 1 asks for a review.
 # shellcheck disable=SC2086 # the options are split into words
-cargo grade class "$work/in" --out "$work/out" ${CLASS_OPTIONS:---sandbox uid --open-network --work /opt/work}
+cargo grade class "$work/in" --out "$work/out" ${CLASS_OPTIONS:---sandbox uid --open-network --work /opt/work} || [ $? -eq 1 ]
 rm -rf "$work"

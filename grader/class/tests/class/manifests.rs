@@ -67,12 +67,12 @@ fn a_shard_takes_its_number_from_any_job_runner() {
 }
 
 #[test]
-fn a_slurm_array_has_as_many_tasks_as_shards() {
+fn repeating_some_slurm_tasks_keeps_the_number_of_shards() {
     let text = fs::read_to_string(folder().join("slurm.sh")).unwrap();
     assert!(text.contains("#SBATCH --array=1-8"));
     let env = [
         ("SLURM_ARRAY_TASK_ID", "2"),
-        ("SLURM_ARRAY_TASK_COUNT", "8"),
+        ("SLURM_ARRAY_TASK_COUNT", "3"),
         ("SLURM_JOB_ID", "77"),
         ("SUBMISSIONS", "/in"),
         ("REPORT", "/out"),
@@ -148,51 +148,15 @@ fn the_actions_matrix_covers_its_shards() {
     assert!(!fs::read_to_string(folder().join("actions.yml")).unwrap().contains("secrets."));
 }
 
-/// `classroom-resources/autograding-grading-reporter` needs a variable `<ID>_RESULTS` for each
-/// runner. The ids may only contain letters and digits.
 #[test]
-fn the_classroom_workflow_tells_the_reporter_of_every_step() {
+fn the_students_workflow_needs_no_retired_service() {
     let job = &yaml("classroom.yml")[0]["jobs"]["run-autograding-tests"];
-    let steps = job["steps"].as_vec().unwrap();
-    let graders: Vec<&str> = steps
-        .iter()
-        .filter(|s| s["uses"].as_str() == Some("classroom-resources/autograding-command-grader@v1"))
-        .map(|s| {
-            for input in ["test-name", "command", "timeout", "max-score"] {
-                assert!(!s["with"][input].is_badvalue(), "{input}");
-            }
-            s["id"].as_str().unwrap()
-        })
-        .collect();
-    let reporter = steps.last().unwrap();
-    assert_eq!(
-        reporter["uses"].as_str(),
-        Some("classroom-resources/autograding-grading-reporter@v1")
-    );
-    assert_eq!(
-        reporter["with"]["runners"].as_str().unwrap().split(',').collect::<Vec<_>>(),
-        graders
-    );
-    for id in graders {
-        assert!(id.chars().all(|c| c.is_ascii_alphanumeric()));
-        let variable = format!("{}_RESULTS", id.to_uppercase());
-        assert_eq!(
-            reporter["env"][variable.as_str()].as_str().unwrap(),
-            format!("${{{{ steps.{id}.outputs.result }}}}")
-        );
-    }
-    // The scores must match the course.
-    let course =
-        fs::read_to_string(folder().ancestors().nth(3).unwrap().join("grader/course.toml"))
-            .unwrap();
-    let course = grader::course::Course::parse(&course).unwrap();
-    for step in steps.iter().filter(|s| !s["with"]["max-score"].is_badvalue()) {
-        let command = step["with"]["command"].as_str().unwrap();
-        let stages: Vec<String> =
-            command.split(' ').skip(2).filter(|w| !w.starts_with('-')).map(str::to_owned).collect();
-        let worth: u32 = course.select(&stages).unwrap().iter().map(|stage| stage.points).sum();
-        assert_eq!(step["with"]["max-score"].as_i64(), Some(i64::from(worth)), "{command}");
-    }
+    let [checkout, grade] = &job["steps"].as_vec().unwrap()[..] else { panic!("{job:?}") };
+    assert!(checkout["uses"].as_str().unwrap().starts_with("actions/checkout@"));
+    let words = grade["run"].as_str().unwrap().strip_prefix("cargo grade ").unwrap().split(' ');
+    let stages: Vec<String> = words.filter(|w| !w.starts_with('-')).map(str::to_owned).collect();
+    let course = fs::read_to_string(folder().join("../../course.toml")).unwrap();
+    grader::course::Course::parse(&course).unwrap().select(&stages).unwrap();
 }
 
 /// Gradescope copies the `results.json` that `run_autograder` writes. If the autograder gives no
