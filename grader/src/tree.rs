@@ -38,6 +38,7 @@ const AUTHORS_ONLY: &[&str] = &[
     "docs/src/extending.md",
     "docs/src/instructors.md",
     "docs/src/performance.md",
+    "docs/src/rosters.md",
     "docs/src/similarity.md",
     "docs/src/zoo.md",
     "grader/class",

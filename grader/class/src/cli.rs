@@ -10,14 +10,17 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use clap::{Args, Parser, Subcommand};
 use grader::limits::Limits;
 use grader::report::progress::Progress;
 use grader::workspace::Workspace;
+use grader::{given, handout, tree};
 
+use crate::gradebook::{self, Gradebook};
+use crate::intake::Intake;
 use crate::record::Score;
-use crate::report::{self, table};
+use crate::report::table;
 use crate::run::{self, Plan};
 use crate::sandbox::inner::Inside;
 use crate::sandbox::selftest::SandboxProbe;
@@ -54,6 +57,8 @@ struct Class {
     /// Grade every N-th submission, starting with the I-th
     #[arg(long, value_name = "I/N", value_parser = shard, default_value = "1/1", conflicts_with = "only")]
     shard: (usize, usize),
+    #[command(flatten)]
+    book: gradebook::Options,
     #[command(flatten)]
     how: How,
 }
@@ -125,6 +130,19 @@ enum Command {
         #[command(flatten)]
         how: How,
     },
+    /// Write the sources that would be graded, one folder for each student; runs no student code
+    Unpack {
+        /// The folder with the submissions
+        folder: PathBuf,
+        /// A new folder for the sources
+        out: PathBuf,
+        /// The students: an export of Canvas, Moodle or Blackboard, or a plain list
+        #[arg(long, value_name = "FILE")]
+        roster: Option<PathBuf>,
+        /// Report missing files only for these stages, separated by commas
+        #[arg(long, value_name = "STAGES", value_delimiter = ',')]
+        stages: Vec<String>,
+    },
     /// Show how a student's points were calculated
     Why {
         /// The report folder
@@ -174,19 +192,20 @@ fn dispatch(cli: Cli) -> Result<ExitCode> {
         Some(Command::Limited { memory_mib, cpu_seconds, parent, command }) => {
             Ok(Limits { memory_mib, cpu_seconds }.exec(parent, &command))
         }
-        Some(Command::Merge { out, shards }) => {
-            let scores = run::merge(&out, &shards)?;
-            report::write(&out, &scores)?;
-            say(&format!("{} records are in {}\n", scores.len(), out.display()));
-            Ok(verdict(&scores))
+        Some(Command::Merge { out, shards }) => merge(&out, &shards),
+        Some(Command::Unpack { folder, out, roster, stages }) => {
+            unpack(&folder, &out, roster, &stages)
         }
         Some(Command::One { submission, why_points, how }) => one(submission, why_points, how),
         Some(Command::Why { report, id }) => {
-            let scores = run::load(&report, |name| name == id)?;
+            let book = Gradebook::load(&report)?;
+            let id = book.find(&id).map_or(id, |entry| entry.id.clone());
+            let (scores, adjustments) = book.adjust(&run::load(&report, |name| name == id)?)?;
             let score = scores
                 .first()
                 .with_context(|| format!("{} has no record of {id}", report.display()))?;
             say(&sum::why(score));
+            adjustments.iter().flatten().for_each(|note| say(&format!("note: {note}\n")));
             Ok(ExitCode::SUCCESS)
         }
         None => grade(cli.class),
@@ -199,11 +218,14 @@ fn grade(class: Class) -> Result<ExitCode> {
     let (workspace, mut plan) =
         class.how.plan(&here, class.folder.unwrap_or_default(), out.clone())?;
     (plan.only, plan.shard) = (class.only, class.shard);
+    let mut book = Gradebook::load(&out)?;
+    let ignored = book.update(&plan.folder, &class.book)?;
+    book.check()?;
     let progress = Progress::detect(false);
-    let done = run::run(workspace, &plan, &progress, &say)?;
+    let done = run::run_entries(workspace, &plan, &book, &progress, &say)?;
     drop(progress);
-    report::write(&out, &done.scores)?;
-    for ignored in &done.ignored {
+    let scores = book.publish(&out, &done.scores, &say)?;
+    for ignored in &ignored {
         say(&format!("ignored: {ignored}\n"));
     }
     if let Some(same) = done.same {
@@ -219,7 +241,59 @@ fn grade(class: Class) -> Result<ExitCode> {
         done.scores.len(),
         out.display()
     ));
-    Ok(if done.same == Some(false) { ExitCode::FAILURE } else { verdict(&done.scores) })
+    Ok(if done.same == Some(false) { ExitCode::FAILURE } else { verdict(&scores) })
+}
+
+/// Combines shards, with their roster and overrides.
+fn merge(out: &Path, shards: &[PathBuf]) -> Result<ExitCode> {
+    let mut book = Gradebook::load(&shards[0])?;
+    for shard in &shards[1..] {
+        if !book.absorb(Gradebook::load(shard)?) {
+            bail!(
+                "{} has another roster or other overrides than {}; run all shards with the same options",
+                shard.display(),
+                shards[0].display()
+            );
+        }
+    }
+    let scores = book.publish(out, &run::merge(out, shards)?, &say)?;
+    say(&format!("{} records are in {}\n", scores.len(), out.display()));
+    let ids = book.entries.iter().map(|entry| &entry.id);
+    let absent: Vec<_> = ids.filter(|id| scores.iter().all(|score| score.id != **id)).collect();
+    if !absent.is_empty() {
+        say(&format!("No shard has graded {}. Add the missing shards.\n", given::some(&absent)));
+        return Ok(ExitCode::FAILURE);
+    }
+    Ok(verdict(&scores))
+}
+
+/// Writes the sources of each entry. A refused entry gets an empty folder.
+fn unpack(
+    folder: &Path,
+    out: &Path,
+    roster: Option<PathBuf>,
+    stages: &[String],
+) -> Result<ExitCode> {
+    handout::refuse_occupied(out)?;
+    let mut book = Gradebook::default();
+    book.update(folder, &gradebook::Options { roster, ..Default::default() })?;
+    let workspace = Workspace::find(&here()?)?;
+    let course = workspace.course()?;
+    let starter = handout::starter(&workspace, &course, &handout::Scope::default())?;
+    let intake = Intake::new(&workspace, &course, &course.select(stages)?, &starter)?;
+    let mut code = ExitCode::SUCCESS;
+    for entry in &book.entries {
+        let (sources, flags) = match intake.read(entry) {
+            Ok(accepted) => (accepted.sources, accepted.flags),
+            Err(why) => (tree::Files::new(), vec![why]),
+        };
+        tree::sync(&out.join(&entry.id), &sources)?;
+        for flag in flags.iter().chain(&entry.flags) {
+            say(&format!("review: {}: {flag}\n", entry.id));
+            code = ExitCode::FAILURE;
+        }
+    }
+    Ok(code)
 }
 
 /// Grades one submission. Its record is deleted afterwards.

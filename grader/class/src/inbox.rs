@@ -1,57 +1,84 @@
-//! Finds the submissions in a folder: one folder or archive for each student. The name identifies
-//! the student.
+//! Lists the entries of the folder of submissions. Each gets a row in the reports, whatever it
+//! contains. Without a [roster](crate::roster), the name of an entry identifies the student.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
+use serde::{Deserialize, Serialize};
+
+use crate::intake::printable;
+use crate::unpack::{Part, archive_stem, is_clutter};
+
+/// The maximum length of an id before a number is added, in bytes. An id is also a folder name.
+const ID: usize = 245;
 
 /// The submission of one student.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Submission {
-    /// The name of the folder, or of the archive without its extension. Reports identify a student
-    /// only by this name.
+    /// The name of the folder or file, without the extension of an archive. It is unique in a class.
     pub id: String,
-    /// The path of the folder or archive.
+    /// The path of the folder or file.
     pub path: PathBuf,
 }
 
-/// The file name extensions of archives.
-const ARCHIVES: &[&str] = &[".zip", ".tar.gz", ".tgz", ".tar"];
+/// A row of the reports: a student, or a submission without a known student.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Entry {
+    /// The name in all reports.
+    pub id: String,
+    /// The files to grade. Empty if the student has handed in nothing.
+    #[serde(skip)]
+    pub parts: Vec<Part>,
+    /// The name of the main part in the folder of submissions.
+    pub upload: String,
+    /// The student's row in the roster.
+    pub row: Option<usize>,
+    /// Notes about the choice of the files.
+    pub notes: Vec<String>,
+    /// Reasons to review the choice of the files.
+    pub flags: Vec<String>,
+}
 
-/// Returns the submissions, sorted by name, and a list of all ignored entries.
+impl Submission {
+    /// Returns the complete name of the file or folder.
+    pub(crate) fn name(&self) -> String {
+        printable(&self.path.file_name().unwrap_or_default().to_string_lossy())
+    }
+
+    /// Creates the row of this submission.
+    pub(crate) fn entry(&self) -> Entry {
+        let parts = vec![(self.path.clone(), self.name())];
+        Entry { id: self.id.clone(), parts, upload: self.name(), ..Entry::default() }
+    }
+}
+
+/// Returns the submissions, sorted by id, and a list of the ignored hidden and system files.
 ///
 /// # Errors
-/// The folder cannot be listed, contains no submission, or contains two with the same name.
+/// The folder cannot be listed, or is empty.
 pub fn list(folder: &Path) -> Result<(Vec<Submission>, Vec<String>)> {
-    let (mut found, mut ignored) = (BTreeMap::<String, PathBuf>::new(), Vec::new());
-    let entries = fs::read_dir(folder)
-        .with_context(|| format!("the folder {} cannot be listed", folder.display()))?;
-    for entry in entries {
-        let path = entry.with_context(|| format!("cannot list {}", folder.display()))?.path();
-        let Some(name) = path.file_name().and_then(|name| name.to_str()).map(str::to_owned) else {
-            ignored.push(format!("{}: its name is not valid UTF-8", path.display()));
-            continue;
-        };
-        if name.starts_with('.') {
-            continue;
-        }
-        let Some(id) = id_of(&name, &path) else {
-            ignored.push(format!("{name}: neither a folder nor a zip or tar file"));
-            continue;
-        };
-        if id.is_empty() || id.chars().any(char::is_control) {
-            ignored.push(format!("{name:?}: this name cannot identify a student"));
+    if folder.is_file() {
+        bail!("{} is a file; unpack the download and name its folder", folder.display());
+    }
+    let failed = || format!("the folder {} cannot be listed", folder.display());
+    let mut paths = Vec::new();
+    for entry in fs::read_dir(folder).with_context(failed)? {
+        paths.push(entry.with_context(failed)?.path());
+    }
+    paths.sort();
+    let (mut found, mut ignored, mut taken) = (Vec::new(), Vec::new(), BTreeSet::new());
+    for path in paths {
+        let mut submission = Submission { id: stem(&path), path };
+        let name = submission.name();
+        if is_clutter(&name) {
+            ignored.push(format!("{name}: a hidden or system file"));
             continue;
         }
-        if let Some(other) = found.insert(id.clone(), path.clone()) {
-            bail!(
-                "two submissions have the name {id}: {} and {}; rename one",
-                other.display(),
-                path.display()
-            );
-        }
+        let wanted = if taken.contains(&submission.id) { &name } else { &submission.id };
+        submission.id = unique_id(wanted, &mut taken);
+        found.push(submission);
     }
     if found.is_empty() {
         bail!(
@@ -59,31 +86,48 @@ pub fn list(folder: &Path) -> Result<(Vec<Submission>, Vec<String>)> {
             folder.display()
         );
     }
-    ignored.sort();
-    Ok((found.into_iter().map(|(id, path)| Submission { id, path }).collect(), ignored))
+    found.sort_by(|a, b| a.id.cmp(&b.id));
+    Ok((found, ignored))
 }
 
 /// Returns the submission at this path.
 ///
 /// # Errors
-/// The path is neither a folder nor an archive.
+/// The path does not exist.
 pub fn single(path: &Path) -> Result<Submission> {
-    let named =
+    let path =
         path.canonicalize().with_context(|| format!("{} cannot be opened", path.display()))?;
-    let name = named.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let id = id_of(&name, &named).filter(|id| !id.is_empty());
-    let id = id
-        .with_context(|| format!("{} is neither a folder nor a zip or tar file", path.display()))?;
-    Ok(Submission { id, path: named })
+    Ok(Submission { id: unique_id(&stem(&path), &mut BTreeSet::new()), path })
 }
 
-fn id_of(name: &str, path: &Path) -> Option<String> {
-    // Examine a link itself and do not follow it, because it may lead anywhere.
-    let kind = fs::symlink_metadata(path).ok()?.file_type();
-    if kind.is_dir() {
-        return Some(name.to_owned());
+/// Creates a row for each submission, and flags pairs such as `alice` and `alice.zip`.
+pub(crate) fn entries(submissions: &[Submission]) -> Vec<Entry> {
+    let stems: Vec<String> = submissions.iter().map(|s| stem(&s.path)).collect();
+    let entry = |(submission, stem): (&Submission, &String)| {
+        let mut entry = submission.entry();
+        if stems.iter().filter(|other| *other == stem).count() > 1 {
+            entry.flags.push(format!("several entries have the name {stem}; keep only one"));
+        }
+        entry
+    };
+    submissions.iter().zip(&stems).map(entry).collect()
+}
+
+/// Turns any text into a folder name that is not `taken` yet, and takes it.
+pub(crate) fn unique_id(text: &str, taken: &mut BTreeSet<String>) -> String {
+    let mut name = printable(text.trim_start_matches('.')).replace('/', "-");
+    while name.len() > ID {
+        name.pop();
     }
-    let lower = name.to_lowercase();
-    let ending = ARCHIVES.iter().find(|ending| lower.ends_with(*ending))?;
-    kind.is_file().then(|| name[..name.len() - ending.len()].to_owned())
+    let (mut id, mut number) = (name.clone(), 1);
+    while id.is_empty() || !taken.insert(id.clone()) {
+        number += 1;
+        id = format!("{name}#{number}");
+    }
+    id
+}
+
+fn stem(path: &Path) -> String {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    printable(archive_stem(&name).filter(|_| !path.is_dir()).unwrap_or(&name))
 }

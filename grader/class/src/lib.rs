@@ -4,13 +4,14 @@
 //! two hundred submissions, some of them careless and perhaps one hostile:
 //!
 //! - [`inbox`] finds the submissions, and [`unpack`] reads their sources without trusting the
-//!   archives.
+//!   archives. [`intake`] completes the sources with the starter's.
 //! - [`sandbox`] isolates the submissions' code. It is tested before each use.
 //! - [`workshop`] builds the programs in the sandbox, and [`place`] manages the files on disk.
 //! - [`submission`] lets the judge test one student's programs. [`sum`] computes the points, and
 //!   [`record`] stores the result.
 //! - [`run`] grades the whole class. A run can be interrupted, continued, split and merged, always
 //!   with the same result.
+//! - [`gradebook`] applies the [`roster`] and overrides, and [`regrade`] lists changed scores.
 //! - [`seeds`] derives the hidden seeds, and [`report`] writes the results for people and programs.
 //!
 //! Invariants:
@@ -21,16 +22,23 @@
 //!   compile and a process that does not end are results, and the next submission is graded.
 //! - A record depends only on the submission and on the grading conditions that the record lists.
 //!   It contains no times and no paths.
-//! - If a time limit affected a result, the submission is marked for review by a person.
+//! - Every entry has a row. A person is asked to review each row without points, and each result
+//!   that a time limit, a compile error or a changed given file has affected.
 
 #![cfg(unix)]
 #![deny(missing_docs)]
 
 pub mod cli;
+mod gradebook;
 pub mod inbox;
+mod intake;
 pub mod place;
+#[cfg(test)]
+mod properties;
 pub mod record;
+mod regrade;
 pub mod report;
+mod roster;
 pub mod run;
 pub mod sandbox;
 pub mod seeds;

@@ -65,8 +65,8 @@ pub struct Score {
     pub extra: f64,
     /// The points that the graded stages are worth.
     pub worth: u32,
-    /// Reasons for a person to review the submission, such as undecided tests and builds that did
-    /// not end.
+    /// Reasons for a person to review the submission, such as undecided tests, compile errors and
+    /// changed given files.
     pub flags: Vec<String>,
     /// Notes for the student, such as missing files.
     pub notes: Vec<String>,
@@ -83,7 +83,16 @@ pub struct Score {
 impl Score {
     /// Returns true if a person must review the submission before its score counts.
     pub fn needs_a_person(&self) -> bool {
-        !self.flags.is_empty() || matches!(self.result, GradingResult::Void { .. })
+        !self.flags.is_empty() || self.result != GradingResult::Graded
+    }
+
+    /// Returns the reasons for a review.
+    pub fn reasons(&self) -> Vec<String> {
+        let why = match &self.result {
+            GradingResult::Graded => None,
+            GradingResult::Refused { why } | GradingResult::Void { why } => Some(why),
+        };
+        why.into_iter().chain(&self.flags).cloned().collect()
     }
 }
 

@@ -6,9 +6,11 @@
 //! interrupted run gives the same bytes as a complete one. A shard is a run over every n-th
 //! submission, and `merge` combines the folders.
 //!
-//! Before the first submission, the sandbox is tested ([`selftest`]), and the reference is graded
+//! Before the first submission, the sandbox is tested ([`checks`]), and the reference is graded
 //! like a submission. If the reference does not get all points, this machine cannot grade the
 //! class, and the run stops.
+
+mod checks;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -17,15 +19,16 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 use grader::report::progress::Progress;
-use grader::tree::Files;
 use grader::workspace::Workspace;
 
-use crate::inbox::{self, Submission};
+use crate::gradebook::{Gradebook, Options};
+use crate::inbox::{self, Entry};
+use crate::intake::Accepted;
 use crate::record::{self, Conditions, GradingResult, Score, Times};
-use crate::sandbox::{Kind, Sandbox, selftest};
+use crate::regrade;
+use crate::sandbox::{Kind, Sandbox};
 use crate::submission::Grading;
 use crate::workshop::Workshop;
-use crate::{place, seeds, unpack};
 
 /// The options of a run.
 #[derive(Debug, Clone)]
@@ -78,9 +81,6 @@ pub struct Done {
     pub same: Option<bool>,
 }
 
-/// The time limit of a test, as a multiple of the time that the reference takes here.
-const TIMEOUT_FACTOR: f64 = 20.0;
-
 /// Grades the class.
 ///
 /// # Errors
@@ -92,14 +92,26 @@ pub fn run(
     progress: &Progress,
     say: &dyn Fn(&str),
 ) -> Result<Done> {
-    let (all, ignored) = match plan.single {
-        true => (vec![inbox::single(&plan.folder)?], Vec::new()),
-        false => inbox::list(&plan.folder)?,
-    };
-    let mine = choose(&all, plan)?;
-    fs::create_dir_all(&plan.place)
-        .with_context(|| format!("{} cannot be made", plan.place.display()))?;
-    open(&plan.place)?;
+    let (mut book, mut ignored) = (Gradebook::load(&plan.out)?, Vec::new());
+    if plan.single {
+        book.entries = vec![inbox::single(&plan.folder)?.entry()];
+    } else {
+        ignored = book.update(&plan.folder, &Options::default())?;
+    }
+    Ok(Done { ignored, ..run_entries(workspace, plan, &book, progress, say)? })
+}
+
+/// Grades the entries of a gradebook. See [`run`].
+pub(crate) fn run_entries(
+    workspace: Workspace,
+    plan: &Plan,
+    book: &Gradebook,
+    progress: &Progress,
+    say: &dyn Fn(&str),
+) -> Result<Done> {
+    let mine = choose(book, plan)?;
+    // Other users may pass through the scratch folder, but not list it.
+    set_mode(&plan.place, 0o711)?;
     let _lock = File::create(plan.place.join("lock"))
         .and_then(|file| file.lock().map(|()| file))
         .context("the workshop cannot be locked")?;
@@ -107,7 +119,14 @@ pub fn run(
     let sandbox = Sandbox::find(plan.sandbox, plan.uid, helper)?;
     let mut workshop = Workshop::new(workspace, sandbox, plan.place.clone(), plan.shown.clone())?;
     workshop.clean()?;
-    try_walls(&workshop, plan, say)?;
+    checks::try_walls(&workshop, plan, say)?;
+    let confidential = !plan.hidden.is_empty() || book.entries.iter().any(|e| e.row.is_some());
+    if workshop.sandbox.kind == Kind::Uid && confidential {
+        // Otherwise a submission could read the hidden seeds and the roster in the reports.
+        set_mode(&plan.out, 0o700)?;
+    }
+    book.save(&plan.out)?;
+    regrade::adopt(&plan.out)?;
 
     let course = workshop.course.clone();
     let stages = course.select(&plan.stages)?;
@@ -141,31 +160,43 @@ pub fn run(
     let packages = grading.packages();
     say("building the dependencies of the submissions\n");
     workshop.warm(&packages, progress)?;
-    control(&mut grading, plan, say)?;
+    checks::control(&mut grading, plan, say)?;
 
-    let (mut graded, mut same) = (0, None);
-    for (at, submission) in mine.iter().enumerate() {
-        let kept = score_file(&plan.out, &submission.id);
-        let (files, refused) = match unpack::read(&submission.path, &workshop.source_folders()) {
-            Ok(files) => (files, None),
-            Err(why) => (Files::new(), Some(why)),
-        };
-        let before = fs::read(&kept).ok();
-        if plan.only.is_none()
-            && !plan.fresh
-            && is_done(before.as_deref(), &grading, &files, refused.is_some())
-        {
-            continue;
-        }
+    let intake = workshop.intake(&grading.stages)?;
+    let (mut graded, mut reweighed, mut same) = (0, 0, None);
+    let mut by_code = BTreeMap::new();
+    for (at, entry) in mine.iter().enumerate() {
         let started = Instant::now();
-        let (score, times) = match refused {
-            Some(why) => {
-                let times = Times { id: submission.id.clone(), ..Times::default() };
-                (grading.blank(&submission.id, GradingResult::Refused { why }), times)
+        let kept = score_file(&plan.out, &entry.id);
+        let before = fs::read(&kept).ok();
+        let old = before.as_deref().filter(|_| plan.only.is_none() && !plan.fresh);
+        let old: Option<Score> = old.and_then(|text| serde_json::from_slice(text).ok());
+        let (score, mut times) = match intake.read(entry) {
+            Err(why) => {
+                let score = grading.blank(&entry.id, GradingResult::Refused { why });
+                if old.as_ref() == Some(&score) {
+                    continue;
+                }
+                (score, Times::default())
             }
-            None => grading.grade(&submission.id, &files)?,
+            Ok(accepted) => {
+                let (code, sources) = accepted.hashes();
+                let blank = grading.blank(&entry.id, GradingResult::Graded);
+                if let Some(old) = old.filter(|old| old.sources == sources)
+                    && let Some(score) = regrade::reweigh(&old, blank)
+                {
+                    if old.conditions != score.conditions {
+                        record::write(&kept, record::json(&score))?;
+                        reweighed += 1;
+                    }
+                    continue;
+                }
+                let (score, times) =
+                    grade_once(&grading, accepted, by_code.entry(code).or_default())?;
+                (Score { id: entry.id.clone(), sources, ..score }, times)
+            }
         };
-        workshop.clean()?;
+        (times.id, times.total) = (entry.id.clone(), started.elapsed().as_secs_f64());
         let text = record::json(&score);
         if plan.only.is_some() {
             same = before.map(|before| before == text.as_bytes());
@@ -173,10 +204,31 @@ pub fn run(
         record::write(&kept, &text)?;
         record::write(&kept.with_file_name("times.json"), record::json(&times))?;
         graded += 1;
-        say(&line(&score, at + 1, mine.len(), started.elapsed().as_secs_f64()));
+        say(&line(&score, at + 1, mine.len(), times.total));
     }
-    let scores = load(&plan.out, |id| all.iter().any(|s| s.id == id))?;
-    Ok(Done { scores, graded, ignored, same })
+    if reweighed > 0 {
+        say(&format!("{reweighed} sums were recomputed from the recorded verdicts\n"));
+    }
+    let scores = load(&plan.out, |id| book.entries.iter().any(|entry| entry.id == id))?;
+    Ok(Done { scores, graded, ignored: Vec::new(), same })
+}
+
+/// Grades a submission, unless the score of identical sources is `known` from this run.
+fn grade_once(
+    grading: &Grading<'_>,
+    accepted: Accepted,
+    known: &mut Option<Score>,
+) -> Result<(Score, Times)> {
+    let (mut score, times) = match known {
+        Some(score) => (score.clone(), Times::default()),
+        None => grading.grade("", &accepted.sources)?,
+    };
+    grading.workshop.clean()?;
+    // A result that needs review may depend on the machine's load, so it is not passed on.
+    *known = Some(score.clone()).filter(|score| !score.needs_a_person());
+    score.notes.extend(accepted.notes);
+    score.flags.extend(accepted.flags);
+    Ok((score, times))
 }
 
 /// Returns the path of a submission's record.
@@ -219,14 +271,18 @@ pub fn load_times(out: &Path, scores: &[Score]) -> Vec<Times> {
 /// Combines the report folders of shards.
 ///
 /// # Errors
-/// A folder contains no records, two folders have different records of one student, or the
+/// A folder is not a report, two folders have different records of one student, or the
 /// conditions differ.
 pub fn merge(out: &Path, shards: &[PathBuf]) -> Result<Vec<Score>> {
     let mut conditions: Option<Conditions> = None;
     for shard in shards {
         let scores = load(shard, |_| true)?;
-        if scores.is_empty() {
-            bail!("{} contains no records", shard.display());
+        // A finished shard has no records if there are more shards than students.
+        if scores.is_empty() && !shard.join("class.json").is_file() {
+            bail!(
+                "{} contains no records; name the report folder of a finished shard",
+                shard.display()
+            );
         }
         for score in scores {
             let first = conditions.get_or_insert_with(|| score.conditions.clone());
@@ -253,142 +309,15 @@ pub fn merge(out: &Path, shards: &[PathBuf]) -> Result<Vec<Score>> {
     load(out, |_| true)
 }
 
-fn choose(all: &[Submission], plan: &Plan) -> Result<Vec<Submission>> {
+fn choose<'a>(book: &'a Gradebook, plan: &Plan) -> Result<Vec<&'a Entry>> {
     if let Some(id) = &plan.only {
-        let Some(one) = all.iter().find(|submission| submission.id == *id) else {
-            bail!("there is no submission {id} in {}", plan.folder.display());
-        };
-        return Ok(vec![one.clone()]);
+        return Ok(vec![book.find(id)?]);
     }
     let (part, parts) = plan.shard;
     if part == 0 || part > parts {
         bail!("there is no shard {part} of {parts}");
     }
-    Ok(all.iter().skip(part - 1).step_by(parts).cloned().collect())
-}
-
-fn is_done(before: Option<&[u8]>, grading: &Grading<'_>, files: &Files, refused: bool) -> bool {
-    let Some(score) = before.and_then(|text| serde_json::from_slice::<Score>(text).ok()) else {
-        return false;
-    };
-    let hash =
-        seeds::hash(files.iter().flat_map(|(path, content)| [path.as_bytes(), content.as_slice()]));
-    let same = if refused { score.sources.is_empty() } else { score.sources == hash };
-    same && score.conditions == grading.conditions
-}
-
-/// Grades the reference like a submission, and checks that it gets all points.
-fn control(grading: &mut Grading<'_>, plan: &Plan, say: &dyn Fn(&str)) -> Result<()> {
-    #[derive(serde::Serialize, serde::Deserialize)]
-    struct Kept {
-        conditions: Conditions,
-        backstop: u64,
-        tripwires: BTreeMap<String, String>,
-    }
-    let file = plan.place.join("control.json");
-    let kept = fs::read(&file).ok().and_then(|text| serde_json::from_slice::<Kept>(&text).ok());
-    if let Some(kept) = kept.filter(|kept| kept.conditions == grading.conditions && !plan.fresh) {
-        grading.tripwires = kept.tripwires;
-        grading.runner.limits.backstop_seconds = plan.backstop.unwrap_or(kept.backstop);
-        return Ok(());
-    }
-    say("grading the reference, as a control\n");
-    let started = Instant::now();
-    let files: Files = grading
-        .workshop
-        .reference()
-        .values()
-        .flatten()
-        .map(|(p, c)| (p.clone(), c.clone()))
-        .collect();
-    let (score, times) = grading.grade("the reference", &files)?;
-    for stage in &score.stages {
-        for test in &stage.tests {
-            for verdict in
-                [Some(&test.ours), test.hidden.as_ref(), test.own.as_ref()].into_iter().flatten()
-            {
-                if !verdict.passed() {
-                    bail!(
-                        "the reference does not pass {} on this machine ({:?}: {}), so the class cannot be graded here",
-                        test.name,
-                        verdict.verdict,
-                        verdict.broke
-                    );
-                }
-            }
-        }
-    }
-    grading.lay_tripwires(&score)?;
-    let slowest = times.stages.iter().map(|(_, seconds)| *seconds).fold(0.0, f64::max);
-    let tests = grading.stages.iter().map(|stage| stage.tests.len()).max().unwrap_or(1);
-    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, clippy::cast_precision_loss)]
-    // a stage takes minutes, and has hundreds of tests
-    let patient = (TIMEOUT_FACTOR * slowest / tests as f64).ceil() as u64;
-    let backstop = plan.backstop.unwrap_or(patient.max(grading.runner.limits.backstop_seconds));
-    grading.runner.limits.backstop_seconds = backstop;
-    let kept = Kept {
-        conditions: grading.conditions.clone(),
-        backstop,
-        tripwires: grading.tripwires.clone(),
-    };
-    record::write(&file, record::json(&kept))?;
-    grading.workshop.clean()?;
-    say(&format!(
-        "the reference gets {:.2} of {} points, in {:.0} s (tripwires in {} of {} stages)\n",
-        score.points,
-        score.worth,
-        started.elapsed().as_secs_f64(),
-        kept.tripwires.len(),
-        grading.stages.len()
-    ));
-    Ok(())
-}
-
-fn try_walls(workshop: &Workshop, plan: &Plan, say: &dyn Fn(&str)) -> Result<()> {
-    let sandbox = &workshop.sandbox;
-    if sandbox.kind == Kind::None {
-        say("NO SANDBOX: submissions run with all your rights\n");
-        return Ok(());
-    }
-    let root = workshop.workspace.root.clone();
-    let mut secret = vec![root.join("Cargo.toml"), root.join("grader/course.toml")];
-    secret.extend(
-        workshop
-            .reference()
-            .values()
-            .filter_map(|files| files.keys().next())
-            .map(|path| root.join(path)),
-    );
-    secret.extend(plan.secret.clone());
-    secret.push(plan.folder.clone());
-    let mut ours =
-        vec![root, plan.place.clone(), plan.out.clone(), "/".into(), "/usr".into(), "/etc".into()];
-    ours.extend(std::env::var_os("HOME").map(PathBuf::from));
-    let room = workshop.room(&sandbox.helper);
-    let attempts = selftest::run(sandbox, &room, &secret, &ours)?;
-    if sandbox.kind == Kind::Uid {
-        place::sweep_user(sandbox.uid);
-    }
-    let through: Vec<String> = attempts
-        .iter()
-        .filter(|attempt| !(plan.open_network && attempt.what == selftest::NETWORK))
-        .filter_map(|attempt| {
-            attempt.escaped.as_ref().map(|how| format!("  {}: {how}", attempt.what))
-        })
-        .collect();
-    if !through.is_empty() {
-        bail!(
-            "the sandbox `{}` does not hold, so no submission was run. A program inside it could\n{}\nTo fix this, read `docs/src/instructors.md`.",
-            sandbox.kind.word(),
-            through.join("\n")
-        );
-    }
-    say(&format!(
-        "sandbox {}: none of {} attempts to break out succeeded\n",
-        sandbox.kind.word(),
-        attempts.len()
-    ));
-    Ok(())
+    Ok(book.entries.iter().skip(part - 1).step_by(parts).collect())
 }
 
 /// Copies this program to a path that is visible in the sandbox and does not change while a class
@@ -404,11 +333,12 @@ fn own_copy(place: &Path) -> Result<PathBuf> {
     Ok(helper)
 }
 
-/// Lets other users pass through the scratch folder, but not list it.
-fn open(place: &Path) -> Result<()> {
+/// Creates a folder if necessary, and sets its permissions.
+fn set_mode(folder: &Path, mode: u32) -> Result<()> {
     use std::os::unix::fs::PermissionsExt;
-    fs::set_permissions(place, fs::Permissions::from_mode(0o711))
-        .with_context(|| format!("{} cannot be opened", place.display()))
+    fs::create_dir_all(folder)
+        .and_then(|()| fs::set_permissions(folder, fs::Permissions::from_mode(mode)))
+        .with_context(|| format!("{} cannot be made", folder.display()))
 }
 
 fn line(score: &Score, at: usize, of: usize, seconds: f64) -> String {

@@ -5,14 +5,16 @@
 //! 1. Build it on the reference's earlier packages. If it does not compile there, build it on the
 //!    student's own packages, which may offer more functions. If it compiles there, grade it there
 //!    and say so in the record.
-//! 2. If it compiles on neither, replace the student's files with the starter's, latest stage
-//!    first, until it compiles. The replaced files earn no points. The others are graded.
+//! 2. If it compiles on neither, replace the broken files with the starter's ([`mend`]). The
+//!    replaced files earn no points. The others are graded.
 //! 3. Run each stage's tests with the public seeds. Run those that pass with the hidden seeds too.
 //!    Also run one test per stage in a world that discards all answers, so that no correct result
 //!    is possible (`Grading::tripwire`).
 //!
 //! At the end, build the student's packages on each other, and run the tests of those that depend
 //! on other packages again.
+
+mod mend;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -53,6 +55,16 @@ struct Ready {
     subject: PathBuf,
     /// The sources that it was built from, with replaced files if there were any.
     sources: Files,
+}
+
+/// A build that did not produce a program.
+struct Failure {
+    /// The compiler's text.
+    text: String,
+    /// Each error in one line, which begins with its file.
+    briefs: Vec<String>,
+    /// True if the build did not end by itself.
+    cut_short: bool,
 }
 
 impl Grading<'_> {
@@ -130,61 +142,6 @@ impl Grading<'_> {
         (0..self.stages.len()).filter(|at| self.stages[*at].package == package).collect()
     }
 
-    /// Builds a package: on the reference's packages if possible, and with replaced files if
-    /// necessary.
-    fn make(&self, package: &str, handed_in: &Sources, score: &mut Score) -> Result<Ready> {
-        let error = match self.attempt(Base::Ours, package, handed_in, score)? {
-            Ok(ready) => return Ok(ready),
-            Err(error) => error,
-        };
-        let mut note = BuildNote { package: package.to_owned(), error, mended: Vec::new() };
-        let stands_on_own = self
-            .workshop
-            .below(package)
-            .iter()
-            .any(|p| handed_in[p] != self.workshop.reference()[p]);
-        if stands_on_own && let Ok(ready) = self.attempt(Base::Own, package, handed_in, score)? {
-            note.mended
-                .push("graded on the student's own earlier packages, where it compiles".into());
-            score.builds.push(note);
-            return Ok(ready);
-        }
-        let mut mended = handed_in.clone();
-        let starter = self.workshop.starter(package);
-        let course = &self.workshop.course;
-        // Include stages that are not graded, because their code may be the cause.
-        for stage in course.stages.iter().rev().filter(|stage| stage.package == package) {
-            let mut files: Vec<&String> = stage.holes.iter().map(|hole| &hole.file).collect();
-            files.dedup();
-            let Some(theirs) = mended.get_mut(package) else { continue };
-            let mut changed = false;
-            for file in files {
-                let Some(ours) = starter.get(file) else { continue };
-                if theirs.get(file) != Some(ours) {
-                    theirs.insert(file.clone(), ours.clone());
-                    note.mended.push(format!(
-                        "{file} was replaced by the starter's version (stage {})",
-                        stage.id
-                    ));
-                    changed = true;
-                }
-            }
-            if changed && let Ok(ready) = self.attempt(Base::Ours, package, &mended, score)? {
-                score.builds.push(note);
-                return Ok(ready);
-            }
-        }
-        note.mended.push(format!("all files of {package} were replaced by the starter's versions"));
-        score.builds.push(note);
-        mended.insert(package.to_owned(), starter.clone());
-        match self.attempt(Base::Ours, package, &mended, score)? {
-            Ok(ready) => Ok(ready),
-            Err(error) => {
-                anyhow::bail!("the starter's version of {package} does not build:\n{error}")
-            }
-        }
-    }
-
     /// Builds a package. Returns its program, or the compiler's text.
     fn attempt(
         &self,
@@ -192,7 +149,7 @@ impl Grading<'_> {
         package: &str,
         sources: &Sources,
         score: &mut Score,
-    ) -> Result<std::result::Result<Ready, String>> {
+    ) -> Result<std::result::Result<Ready, Failure>> {
         let built = self.workshop.build(base, sources, &[package], self.progress)?;
         if built.cut_short {
             let flag = format!("the build of {package} did not end by itself");
@@ -202,7 +159,9 @@ impl Grading<'_> {
         }
         let folder = self.workshop.folder(package);
         let Some(program) = built.test_program(&folder) else {
-            return Ok(Err(built.errors_for(&folder)));
+            let briefs = built.errors.iter().map(|error| error.brief.clone()).collect();
+            let text = built.errors_for(&folder);
+            return Ok(Err(Failure { text, briefs, cut_short: built.cut_short }));
         };
         let subject = self.workshop.subject(base, package, program)?;
         Ok(Ok(Ready { subject, sources: sources[package].clone() }))
@@ -287,8 +246,8 @@ impl Grading<'_> {
             let ready =
                 match self.attempt(Base::Ours, package, self.workshop.reference(), &mut nothing)? {
                     Ok(ready) => ready,
-                    Err(error) => {
-                        anyhow::bail!("the reference does not build in the sandbox:\n{error}")
+                    Err(Failure { text, .. }) => {
+                        anyhow::bail!("the reference does not build in the sandbox:\n{text}")
                     }
                 };
             for at in self.stages_of(package) {
@@ -321,6 +280,9 @@ impl Grading<'_> {
                 .test_program(&folder)
                 .map(|program| self.workshop.subject(Base::Own, package, program));
             let Some(subject) = subject.transpose()? else {
+                score.flags.push(format!(
+                    "{package} does not compile on the student's own earlier packages"
+                ));
                 score.builds.push(BuildNote {
                     package: package.to_owned(),
                     error: built.errors_for(&folder),

@@ -62,8 +62,10 @@ pub fn settle(score: &mut Score) {
     score.worth = score.stages.iter().filter(|s| !s.extra).map(|s| s.worth).sum();
 }
 
-fn round(points: f64) -> f64 {
-    (points * 100.0).round() / 100.0
+/// Rounds to a hundredth.
+pub(crate) fn round(points: f64) -> f64 {
+    // An empty sum is -0.0, and adding zero removes that sign.
+    (points * 100.0).round() / 100.0 + 0.0
 }
 
 /// Counts the tests of a stage with this verdict on the reference's earlier projects.
@@ -100,6 +102,10 @@ pub fn why(score: &Score) -> String {
             let earned = credit(test) * f64::from(test.weight);
             text += &format!("  {earned:>4.1} of {:>3}  {}{hidden}{own}\n", test.weight, test.name);
         }
+    }
+    let tested = round(score.stages.iter().filter(|s| !s.extra).map(|s| s.points).sum());
+    if (tested - score.points).abs() > 0.001 {
+        text += &format!("before late days or an override: {tested:.2}\n");
     }
     text += &format!("total: {:.2} of {}", score.points, score.worth);
     if score.extra > 0.0 {

@@ -19,12 +19,14 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use grader::cargo_build::{self, Built, Wanted};
 use grader::course::{Course, Stage};
+use grader::given::Given;
 use grader::handout;
 use grader::manifest;
 use grader::report::progress::Progress;
 use grader::tree::{self, Files};
-use grader::workspace::Workspace;
+use grader::workspace::{COURSE, Workspace};
 
+use crate::intake::Intake;
 use crate::place;
 use crate::sandbox::{Room, Sandbox, Use};
 use crate::seeds;
@@ -64,6 +66,7 @@ pub struct Workshop {
     folders: BTreeMap<String, String>,
     /// For each student package, the student packages that it depends on.
     below: BTreeMap<String, Vec<String>>,
+    given: Given,
     frame: Files,
     starter: Sources,
     reference: Sources,
@@ -116,6 +119,7 @@ impl Workshop {
             }
         };
         Ok(Workshop {
+            given: Given::of(&workspace, &course),
             workspace,
             course,
             sandbox,
@@ -157,41 +161,51 @@ impl Workshop {
             .collect()
     }
 
-    /// Sorts the files of a submission by package. Given files are taken from the course. A package
-    /// without any source is taken from the starter, with a note.
+    /// Returns the reader of submissions for these stages.
+    pub(crate) fn intake(&self, stages: &[&Stage]) -> Result<Intake> {
+        Intake::new(&self.workspace, &self.course, stages, &self.frame)
+    }
+
+    /// Sorts the files of a submission by package. Missing and fixed files are taken from the
+    /// starter. A package without any source gets a note.
     pub fn sort(&self, files: &Files) -> (Sources, Vec<String>) {
-        let given: Vec<&str> =
-            self.course.stages.iter().flat_map(|s| s.given.iter().map(String::as_str)).collect();
         let (mut sources, mut notes) = (Sources::new(), Vec::new());
         for (package, folder) in &self.folders {
             let source = format!("{folder}/src/");
             let ours = &self.starter[package];
             let mut own: Files = files
                 .iter()
-                .filter(|(path, _)| path.starts_with(&source) && !given.contains(&path.as_str()))
+                .filter(|(path, _)| path.starts_with(&source))
                 .map(|(path, content)| (path.clone(), content.clone()))
                 .collect();
             if own.is_empty() {
                 notes.push(format!(
                     "the submission has no files in {source}, so {package} is the starter's version"
                 ));
-                own.clone_from(ours);
             }
-            let kept = ours.iter().filter(|(path, _)| given.contains(&path.as_str()));
-            own.extend(kept.map(|(path, content)| (path.clone(), content.clone())));
-            // Add the starter's `hole.rs`, because a file restored from the starter may call it.
-            let hole = format!("{source}hole.rs");
-            if let Some(content) = ours.get(&hole) {
-                own.entry(hole).or_insert_with(|| content.clone());
-            }
+            self.given.complete(&mut own, ours);
             sources.insert(package.clone(), own);
         }
         (sources, notes)
     }
 
-    /// Returns a hash of all files that affect scores.
+    /// Returns two hashes, joined by a hyphen. The first covers everything that affects verdicts.
+    /// The second covers the course file, with its weights.
     pub fn rules(&self) -> String {
+        let mut tests = format!("{:?} {:?}", self.course.limits, self.given);
+        for Stage { id, package, suite, judge, holes, tests: all, .. } in &self.course.stages {
+            let holes: Vec<_> = holes.iter().map(|hole| &hole.file).collect();
+            let all: Vec<_> = all.iter().map(|test| (&test.name, test.seeds)).collect();
+            tests += &format!("{:?}", (id, package, suite, judge, holes, all));
+        }
+        let verdicts = seeds::hash([self.hash_without(&[COURSE]).as_bytes(), tests.as_bytes()]);
+        format!("{verdicts}-{:.12}", seeds::hash([self.frame[COURSE].as_slice()]))
+    }
+
+    /// Returns a hash of the course's code, except for the paths with these prefixes.
+    fn hash_without(&self, prefixes: &[&str]) -> String {
         let parts = self.frame.iter().chain(self.reference.values().flatten());
+        let parts = parts.filter(|(path, _)| !prefixes.iter().any(|p| path.starts_with(p)));
         let decides = parts.filter(|(path, _)| {
             Path::new(path)
                 .extension()
@@ -342,14 +356,19 @@ impl Workshop {
                 ("CARGO_TARGET_DIR".into(), self.target().into()),
                 ("CARGO_BUILD_BUILD_DIR".into(), self.target().into()),
                 ("CARGO_NET_OFFLINE".into(), "true".into()),
-                // Everything is compiled only once, so incremental data would be useless.
-                ("CARGO_INCREMENTAL".into(), "0".into()),
+                // Subjects print no backtraces. Debug data would slow down each copy and link.
+                ("CARGO_PROFILE_DEV_DEBUG".into(), "false".into()),
                 ("LC_ALL".into(), "C.UTF-8".into()),
             ],
             limits: BUILDING,
         };
         let mut command = self.sandbox.command(&room, &self.sysroot.join("bin/cargo"));
-        command.args(["--locked", "--offline"]);
+        command.args(["--locked", "--offline", "--config", "profile.dev.incremental=false"]);
+        // The first packages have short tests, so their builds reuse the starter's compiled
+        // functions. Each build copies such data, so it is not kept for the large later packages.
+        for (package, _) in self.below.iter().filter(|(_, below)| below.is_empty()) {
+            command.args(["--config", &format!("profile.dev.package.{package}.incremental=true")]);
+        }
         let wanted = Wanted {
             tests: packages.iter().map(|package| (*package).to_owned()).collect(),
             ..Wanted::default()

@@ -173,7 +173,7 @@ pub fn read(
 
 /// Returns the workspaces in a folder, which may be a workspace itself. Also returns the names of
 /// all other entries.
-fn members(folder: &Path, student: &[String]) -> Result<(Vec<Member>, Vec<String>)> {
+pub(crate) fn members(folder: &Path, student: &[String]) -> Result<(Vec<Member>, Vec<String>)> {
     let is_workspace = |root: &Path| student.iter().any(|s| root.join(s).join("src").is_dir());
     if is_workspace(folder) {
         return Ok((vec![(file_name(folder), folder.to_owned())], Vec::new()));

@@ -82,7 +82,7 @@ fn left_out(found: &Similar, most: usize) -> Option<String> {
     let named: Vec<&str> = left_out.iter().take(most).map(String::as_str).collect();
     (!left_out.is_empty()).then(|| {
         format!(
-            "not compared, because these are not folders with the course (unpack archives first): {} of {}: {}{}",
+            "not compared, because no sources were found (if needed, unpack archives first): {} of {}: {}{}",
             left_out.len(),
             left_out.len() + compared,
             named.join(", "),

@@ -7,7 +7,7 @@
 use grader::verdict::Status;
 use serde::Serialize;
 
-use crate::record::{GradingResult, Score, StageScore};
+use crate::record::{Conditions, GradingResult, Score, StageScore};
 use crate::sum;
 
 /// The content of `results.json`.
@@ -76,13 +76,15 @@ pub fn results(score: &Score) -> Results {
         output: told(stage),
         visibility: "visible",
     };
+    // Gradescope puts `extra_data` into the container of the student's next submission.
+    let conditions = Conditions { hidden_seeds: Vec::new(), ..score.conditions.clone() };
     Results {
         score: score.points + score.extra,
         output,
         output_format: "text",
         stdout_visibility: "hidden",
         tests: score.stages.iter().enumerate().map(row).collect(),
-        extra_data: serde_json::json!({ "conditions": score.conditions, "sources": score.sources }),
+        extra_data: serde_json::json!({ "conditions": conditions, "sources": score.sources }),
     }
 }
 

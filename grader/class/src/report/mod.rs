@@ -7,6 +7,7 @@
 //! Names of students and output of their code are untrusted text. Each format is written by code
 //! that escapes it correctly ([`page::text`], `csv`, `quick-xml`, `serde_json`).
 
+pub(crate) mod feedback;
 pub mod gradescope;
 pub mod junit;
 pub mod overview;
@@ -33,10 +34,13 @@ pub fn write(out: &Path, scores: &[Score]) -> Result<()> {
             record::json(&gradescope::results(score)),
         )?;
     }
-    record::write(&out.join("class.csv"), table::class(scores)?)?;
-    record::write(&out.join("rules.csv"), table::rules(scores)?)?;
+    let marked = |table: Vec<u8>| [table::BOM.as_bytes(), &table].concat();
+    let mut review_first = scores.to_vec();
+    review_first.sort_by_key(|score| !score.needs_a_person());
+    record::write(&out.join("class.csv"), marked(table::class(&review_first)?))?;
+    record::write(&out.join("rules.csv"), marked(table::rules(scores)?))?;
     record::write(&out.join("class.json"), record::json(&overview::Overview::of(scores)))?;
     record::write(&out.join("junit.xml"), junit::render(scores)?)?;
     record::write(&out.join("index.html"), page::class(scores))?;
-    record::write(&out.join("times.csv"), table::times(&load_times(out, scores))?)
+    record::write(&out.join("times.csv"), marked(table::times(&load_times(out, scores))?))
 }

@@ -31,6 +31,7 @@ const STYLE: &str = "body{font:15px/1.5 system-ui,sans-serif;max-width:70em;marg
 table{border-collapse:collapse;margin:1em 0}th,td{padding:.25em .7em;text-align:left;border-bottom:1px solid #d5dae0;vertical-align:top}\
 td.n,th.n{text-align:right;font-variant-numeric:tabular-nums}pre{background:#f4f6f8;padding:.7em;overflow:auto;white-space:pre-wrap}\
 .pass{color:#18713a}.fail{color:#a3231b}.open{color:#8a5a00}.dim{color:#5f6872}\
+h1,li,p,td a{overflow-wrap:anywhere}td a{display:block;min-width:9em;max-width:22em}\
 .bar{display:inline-block;height:.8em;background:#3b77b8}details{margin:.3em 0}summary{cursor:pointer}\
 @media(prefers-color-scheme:dark){body{color:#dfe4ea;background:#15181c}pre{background:#1f242a}th,td{border-color:#39414a}\
 .pass{color:#6fce8f}.fail{color:#ff8d83}.open{color:#e5b25d}.dim{color:#98a2ad}.bar{background:#6aa5e6}}\
@@ -194,7 +195,7 @@ pub fn class(scores: &[Score]) -> String {
     if !open.is_empty() {
         body += "<h2>These need review</h2>\n<ul>\n";
         for score in open {
-            let why = score.flags.first().cloned().unwrap_or_else(|| "void".into());
+            let why = score.reasons().join("; ");
             body += &format!("<li>{}: {}</li>\n", link(&score.id), text(&why));
         }
         body += "</ul>\n";

@@ -7,9 +7,12 @@ use anyhow::{Context, Result};
 use crate::record::{GradingResult, Score, Times};
 use crate::sum;
 
+/// The byte-order mark. Without it, Excel does not read a table as UTF-8.
+pub(crate) const BOM: &str = "\u{feff}";
+
 /// Puts an apostrophe before text that a spreadsheet would treat as a formula. Spreadsheets do the
 /// same.
-fn tame(text: &str) -> String {
+pub(crate) fn tame(text: &str) -> String {
     if text.starts_with(['=', '+', '-', '@', '\t', '\r']) {
         format!("'{text}")
     } else {
@@ -39,9 +42,9 @@ pub fn class(scores: &[Score]) -> Result<Vec<u8>> {
     let columns = stages.iter().flat_map(|id| {
         [id.to_string(), format!("{id} share on our base"), format!("{id} share on their own")]
     });
-    table.write_record(head.into_iter().chain(columns))?;
+    table.write_record(head.into_iter().chain(columns).chain(["notes".to_owned()]))?;
     for score in scores {
-        let (word, why) = result(&score.result);
+        let (word, _) = result(&score.result);
         let mut row = vec![
             tame(&score.id),
             format!("{:.2}", score.points),
@@ -49,13 +52,14 @@ pub fn class(scores: &[Score]) -> Result<Vec<u8>> {
             format!("{:.2}", score.extra),
             word.to_owned(),
             score.flags.len().to_string(),
-            tame(why),
+            tame(&score.reasons().join("; ")),
         ];
         for stage in &score.stages {
             row.push(format!("{:.2}", stage.points));
             row.push(format!("{:.4}", sum::on_ours(stage)));
             row.push(format!("{:.4}", sum::on_own(stage)));
         }
+        row.push(tame(&score.notes.join("; ")));
         table.write_record(row)?;
     }
     table.into_inner().context("the table of the class")
@@ -105,7 +109,7 @@ pub fn times(times: &[Times]) -> Result<Vec<u8>> {
     let mut table = csv::Writer::from_writer(Vec::new());
     table.write_record(["student", "total", "build", "tests"])?;
     for time in times {
-        let tests: f64 = time.stages.iter().map(|(_, seconds)| seconds).sum();
+        let tests = sum::round(time.stages.iter().map(|(_, seconds)| seconds).sum());
         let row = [time.total, time.build, tests].map(|seconds| format!("{seconds:.1}"));
         table.write_record(std::iter::once(tame(&time.id)).chain(row))?;
     }

@@ -135,7 +135,7 @@ impl Sandbox {
                     Ok(()) => Ok(bwrap),
                     Err(_) if root => Ok(with(Kind::Uid)),
                     Err(e) => bail!(
-                        "no sandbox works here, so no submission will be run. The error of bubblewrap: {e:#}\nInstall `bubblewrap` and allow user namespaces, or grade as root inside a container. Use --no-sandbox only if you trust all the code."
+                        "no sandbox works here, so no submission will be run. The error of bubblewrap: {e:#}\nInstall `bubblewrap` 0.7 or newer and allow user namespaces, or grade as root inside a container. Use --no-sandbox only if you trust all the code."
                     ),
                 }
             }
@@ -146,9 +146,11 @@ impl Sandbox {
         let room =
             Room { readable: vec![self.helper.clone()], folder: "/".into(), ..Room::default() };
         let output = self.command(&room, Path::new("/bin/true")).output();
-        let output = output.context("`bwrap` cannot be started; install the package bubblewrap")?;
+        let output =
+            output.context("`bwrap` cannot be started; install bubblewrap 0.7 or newer")?;
         if !output.status.success() {
-            bail!("{}", String::from_utf8_lossy(&output.stderr).trim_end());
+            let error = String::from_utf8_lossy(&output.stderr).trim_end().to_owned();
+            bail!("{}", outdated_bubblewrap().unwrap_or(error));
         }
         Ok(())
     }
@@ -301,6 +303,19 @@ impl Sandbox {
         }
         line + " \"$@\"\n"
     }
+}
+
+/// Returns an explanation if the installed bubblewrap is too old. Versions before 0.7 cannot limit
+/// the size of `/tmp`, so a submission could fill the machine's memory.
+pub(crate) fn outdated_bubblewrap() -> Option<String> {
+    let output = Command::new("bwrap").arg("--version").output().ok()?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    let version = text.trim().strip_prefix("bubblewrap ")?;
+    grader::upgrade::carried::compare(version, "0.7").is_lt().then(|| {
+        format!(
+            "bubblewrap {version} is too old, because it cannot limit the size of /tmp; put version 0.7 or newer on the PATH"
+        )
+    })
 }
 
 fn quoted(word: &std::ffi::OsStr) -> String {

@@ -37,8 +37,11 @@ impl Workshop {
     /// # Errors
     /// The course's own sources do not build in the sandbox.
     pub fn warm(&self, packages: &[&str], progress: &Progress) -> Result<()> {
+        let code = self.hash_without(&[grader::workspace::COURSE, "grader/src/"]);
+        let starter =
+            crate::seeds::hash(self.starter.values().flatten().map(|(_, text)| &text[..]));
         let stamp =
-            format!("{} {} {:?} {packages:?}", self.rules(), self.rustc, self.sandbox.owner());
+            format!("{code} {starter} {} {:?} {packages:?}", self.rustc, self.sandbox.owner());
         let kept = self.warm_folders().join("stamp");
         if fs::read_to_string(&kept).is_ok_and(|old| old == stamp) {
             return Ok(());

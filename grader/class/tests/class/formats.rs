@@ -75,6 +75,13 @@ fn gradescope_reads_its_results() {
 }
 
 #[test]
+fn gradescope_never_sees_the_hidden_seeds() {
+    let mut score = student("ada");
+    score.conditions.hidden_seeds = vec![987_654];
+    assert!(!class::record::json(&gradescope::results(&score)).contains("987654"));
+}
+
+#[test]
 fn junit_is_xml_with_a_case_for_each_test() {
     let text = String::from_utf8(junit::render(&class()).unwrap()).unwrap();
     let mut reader = quick_xml::Reader::from_str(&text);

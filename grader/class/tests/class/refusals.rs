@@ -18,7 +18,7 @@ fn folders() -> Vec<String> {
     vec!["kv/src".into(), "kv/more/src".into()]
 }
 
-fn zip(entries: &[(&str, &[u8])]) -> Vec<u8> {
+pub fn zip(entries: &[(&str, &[u8])]) -> Vec<u8> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
     for (name, content) in entries {
         zip.start_file(*name, SimpleFileOptions::default()).unwrap();
@@ -136,6 +136,12 @@ fn a_submission_is_found_wherever_it_lies_in_its_archive() {
     assert_eq!(taken(inbox.file("a.tar", &archive)), expected);
     assert_eq!(taken(inbox.file("a.tar.gz", &gz(&archive))), expected);
     assert_eq!(taken(inbox.file("a.tgz", &gz(&archive))), expected);
+    let fast = ruzstd::encoding::CompressionLevel::Fastest;
+    let zst = ruzstd::encoding::compress_to_vec(&archive[..], fast);
+    assert_eq!(taken(inbox.file("a.tar.zst", &zst)), expected);
+    let mut bz2 = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::fast());
+    bz2.write_all(&archive).unwrap();
+    assert_eq!(taken(inbox.file("a.tar.bz2", &bz2.finish().unwrap())), expected);
     for (name, content) in entries {
         inbox.file(&format!("a/{name}"), content);
     }
@@ -191,15 +197,19 @@ fn links_and_pipes_are_refused_and_not_opened() {
 #[test]
 fn oversized_content_is_dropped_before_it_is_unpacked() {
     let inbox = Inbox::new();
-    // The first entry states its size, the second one is not a source file, and the third one
+    // The first entry states its size, the second one is skipped unread, and the third one
     // states a wrong size.
     refused(&inbox.file("a.zip", &bomb(SOURCE, u32::MAX - 1)), "unpacks to more than 256 MiB");
     refused(
         &inbox.file("b.zip", &bomb("target/debug/huge", u32::MAX - 1)),
-        "unpacks to more than 256 MiB",
+        "no source of any project crate",
     );
-    refused(&inbox.file("c.zip", &bomb(SOURCE, 100)), "larger than its declared uncompressed size");
-    // A tar file that consists of one long stream. It is refused once a fortieth has been read.
+    refused(&inbox.file("c.zip", &bomb(SOURCE, 100)), "is damaged");
+    refused(&inbox.file("g.zip", &bomb("inner.zip", u32::MAX - 1)), "unpacks to more than 256 MiB");
+    let nested = |depth| (0..depth).fold(zip(&[(SOURCE, b"")]), |z, _| zip(&[("a.zip", &z)]));
+    unpack::read(&inbox.file("h.zip", &nested(3)), &folders()).unwrap();
+    refused(&inbox.file("h.zip", &nested(4)), "first 3 levels of archives");
+    // A tar file that consists of one long stream. It is refused by its header.
     let mut header = tar::Header::new_gnu();
     header.set_path("target/huge").unwrap();
     header.set_size(9 << 30);
@@ -218,42 +228,44 @@ fn oversized_content_is_dropped_before_it_is_unpacked() {
     let many: Vec<(&str, &[u8])> =
         names.iter().map(|name| (name.as_str(), &one[..1 << 20])).collect();
     refused(&inbox.file("f.zip", &zip(&many)), "its sources have more than");
+    for n in 0..21 {
+        inbox.file(&format!("many/{n}.zip"), &zip(&[(SOURCE, b"")]));
+    }
+    refused(&inbox.0.path().join("many"), "more than 20 archives");
 }
 
 #[test]
 fn input_that_is_not_a_submission_is_reported() {
     let inbox = Inbox::new();
-    refused(&inbox.file("a.zip", b"not a zip"), "it cannot be read as a zip file");
-    refused(&inbox.file("a.tar.gz", b"not a tar"), "it cannot be read as a tar file");
+    refused(&inbox.file("a.zip", b"not a zip"), "is not a zip or tar file");
+    refused(&inbox.file("a.tar.gz", b"not a tar"), "is not a zip or tar file");
+    let mut packed = gz(&tar(|tar| put(tar, SOURCE, b"a")));
+    let checksum = packed.len() - 8;
+    packed[checksum] ^= 1;
+    refused(&inbox.file("a.tgz", &packed), "is damaged");
     refused(
         &inbox.file("b.zip", &zip(&[("README.md", b"hello")])),
         "it has no source of any project crate",
     );
     refused(
-        &inbox.file("c.zip", &zip(&[("a/kv/src/lib.rs", b""), ("b/kv/src/lib.rs", b"")])),
+        &inbox.file("c.zip", &zip(&[("a/kv/src/lib.rs", b""), ("b/kv/src/lib.rs", b"b")])),
         "more than one copy of the course",
     );
 }
 
 #[test]
-fn a_name_belongs_to_one_student() {
+fn every_entry_has_an_id_of_its_own() {
     let inbox = Inbox::new();
     inbox.file("alice.zip", b"");
     inbox.file("bob.tar.gz", b"");
     inbox.file("carol/kv/src/lib.rs", b"");
+    inbox.file("carol.zip", b"");
     inbox.file("notes.txt", b"");
     inbox.file(".DS_Store", b"");
     let (found, ignored) = inbox::list(inbox.0.path()).unwrap();
     let ids: Vec<&str> = found.iter().map(|s| s.id.as_str()).collect();
-    assert_eq!(ids, ["alice", "bob", "carol"]);
-    assert_eq!(ignored, ["notes.txt: neither a folder nor a zip or tar file"]);
-    inbox.file("alice.tar", b"");
-    let error = inbox::list(inbox.0.path()).unwrap_err().to_string();
-    assert!(error.contains("two submissions have the name alice"), "{error}");
-    assert!(
-        inbox::list(&inbox.0.path().join("carol/kv/src"))
-            .unwrap_err()
-            .to_string()
-            .contains("contains no submission")
-    );
+    assert_eq!(ids, ["alice", "bob", "carol", "carol.zip", "notes.txt"]);
+    assert_eq!(ignored, [".DS_Store: a hidden or system file"]);
+    let error = inbox::list(Inbox::new().0.path()).unwrap_err().to_string();
+    assert!(error.contains("contains no submission"), "{error}");
 }

@@ -55,6 +55,19 @@ impl Class {
         self.home.path().join(name)
     }
 
+    pub fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap()
+    }
+
+    pub fn write(&self, name: &str, content: impl AsRef<[u8]>) {
+        class::record::write(&self.path(name), content).unwrap();
+    }
+
+    pub fn replace(&self, name: &str, from: &str, to: &str) {
+        assert!(self.read(name).contains(from), "{name} has no {from}");
+        self.write(name, self.read(name).replace(from, to));
+    }
+
     /// Adds a folder to the submissions.
     pub fn hand_in(&self, id: &str, files: &Files) {
         tree::sync(&self.path("in").join(id), files).unwrap();

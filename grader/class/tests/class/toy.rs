@@ -197,7 +197,7 @@ fn a_stage_that_does_not_compile_is_replaced_by_the_starter() {
     files.entry(LIB.into()).or_default().extend(b"mod hole;\npub(crate) use hole::hole;\n");
     files.insert("kv/src/scan.rs".into(), b"impl Store { nonsense }".to_vec());
     class.hand_in("late", &files);
-    class.grade(&[]).ends(0);
+    class.grade(&[]).ends(1).says("review: late: kv does not compile");
     let late = class.score("late");
     assert_eq!(late.points, 6.0);
     assert_eq!(

@@ -1,0 +1,163 @@
+//! Turns an entry of the class into complete sources, with remarks about each decision.
+//!
+//! Only Rust files in the source folders reach the compiler. A submission's record of its starter
+//! is untrusted, too: it only decides how the student's files are merged with our starter, which
+//! contains no solutions.
+
+use anyhow::{Context, Result};
+use grader::base::{BASE, Base};
+use grader::course::{Course, Stage};
+use grader::given::{self, Given, some};
+use grader::tree::{self, Files};
+use grader::workspace::{COURSE, Workspace};
+
+use crate::inbox::Entry;
+use crate::seeds;
+use crate::unpack::{self, Layout, Unpacked};
+
+/// The knowledge of the course that is needed to read submissions.
+pub(crate) struct Intake {
+    layout: Layout,
+    given: Given,
+    base: Base,
+    /// The package, its source folder with a slash, and its files with graded holes.
+    graded: Vec<(String, String, Vec<String>)>,
+}
+
+/// A submission that can be graded.
+pub(crate) struct Accepted {
+    /// The complete sources of all student packages.
+    pub sources: Files,
+    /// Notes for the student.
+    pub notes: Vec<String>,
+    /// Reasons for a review.
+    pub flags: Vec<String>,
+}
+
+impl Intake {
+    /// Prepares to read submissions for these stages. `starter` must contain the starter's record.
+    pub fn new(
+        workspace: &Workspace,
+        course: &Course,
+        stages: &[&Stage],
+        starter: &Files,
+    ) -> Result<Self> {
+        let mut base: Base = serde_json::from_str(tree::text(starter, BASE)?).context(BASE)?;
+        // The instructor may have changed the weights since the starter was handed out.
+        base.others.remove(COURSE);
+        let sources = base.sources.iter().map(|(p, text)| (p.clone(), text.clone().into()));
+        let (mut folders, mut graded) = (Vec::new(), Vec::new());
+        for (package, folder) in workspace.student_folders(course)? {
+            let holes = stages.iter().filter(|s| s.package == package).flat_map(|s| &s.holes);
+            let mut files: Vec<String> = holes.map(|hole| hole.file.clone()).collect();
+            files.sort();
+            files.dedup();
+            folders.push(format!("{folder}/src"));
+            if !files.is_empty() {
+                graded.push((package, format!("{folder}/src/"), files));
+            }
+        }
+        let required = stages.iter().filter(|stage| !stage.extra).chain(stages);
+        let example = required.flat_map(|stage| &stage.holes).next().map(|hole| hole.file.clone());
+        let layout = Layout::new(folders, sources.collect(), example.unwrap_or_default());
+        Ok(Intake { layout, given: Given::of(workspace, course), base, graded })
+    }
+
+    /// Reads an entry. The error is the reason for a refusal.
+    pub fn read(&self, entry: &Entry) -> Result<Accepted, String> {
+        if entry.parts.is_empty() {
+            return Err(
+                "missing: nothing was handed in under this name; please ask the student".into()
+            );
+        }
+        // A decoder that panics on a damaged archive must not stop the class.
+        let read = std::panic::catch_unwind(|| unpack::read_parts(&entry.parts, &self.layout));
+        let read =
+            read.unwrap_or_else(|_| Err("it cannot be read; please hand in a new zip".into()));
+        let Unpacked { sources, others, notes, flags } = read.map_err(|why| printable(&why))?;
+        let mut found = Accepted { sources, notes, flags };
+        let record = others.get(BASE).map(|text| given::plain(text));
+        let record: Option<Base> = record.and_then(|text| serde_json::from_slice(&text).ok());
+        self.upgrade(&mut found, record.as_ref(), &others);
+        let base = record.as_ref().unwrap_or(&self.base);
+        self.note_missing(&mut found, base);
+        let starter = &self.layout.starter;
+        found.flags.extend(self.given.changes(|path| {
+            let versions = found.sources.get(path).zip(starter.get(path));
+            versions.is_some_and(|(theirs, ours)| given::differ(theirs, ours))
+        }));
+        found.notes.extend(given::ignored_changes(base, |path| others.get(path).cloned()));
+        self.given.complete(&mut found.sources, starter);
+        for remark in found.notes.iter_mut().chain(&mut found.flags) {
+            *remark = printable(remark);
+        }
+        Ok(found)
+    }
+
+    /// Merges a submission that was written for another release.
+    fn upgrade(&self, found: &mut Accepted, record: Option<&Base>, others: &Files) {
+        let declared = || {
+            let mut lines = tree::text(others, COURSE).ok()?.lines();
+            Some(lines.find_map(|line| line.strip_prefix("version = "))?.trim_matches('"'))
+        };
+        let ours = &self.base.course;
+        let version = record.map(|record| record.course.as_str()).or_else(declared);
+        let Some(theirs) = version else { return };
+        // An instructor may also correct the starter without changing its version.
+        let conflicts =
+            record.map(|old| given::upgrade(&mut found.sources, old, &self.layout.starter));
+        if theirs == ours && conflicts.as_ref().is_none_or(Vec::is_empty) {
+            return;
+        }
+        let origin = format!("it was written for course {theirs:.20}");
+        let next = "please run `cargo grade upgrade` and hand it in again";
+        match conflicts {
+            Some(conflicts) if conflicts.is_empty() => {
+                found.notes.push(format!("{origin}, and was merged with course {ours}"));
+            }
+            Some(conflicts) => found.flags.push(format!(
+                "{origin}, and {} cannot be merged with course {ours}; {next}",
+                some(&conflicts)
+            )),
+            None => found.flags.push(format!(
+                "{origin}, and cannot be merged with course {ours} without {BASE}; {next}"
+            )),
+        }
+    }
+
+    fn note_missing(&self, found: &mut Accepted, base: &Base) {
+        let is_missing = |path: &&String| !found.sources.contains_key(*path);
+        for (package, folder, holes) in &self.graded {
+            let ours = self.layout.starter.keys().filter(|path| path.starts_with(folder));
+            let ours = ours.filter(|path| base.sources.contains_key(*path));
+            let tasks: Vec<&String> = holes.iter().filter(is_missing).collect();
+            if !found.sources.keys().any(|path| path.starts_with(folder)) {
+                found.notes.push(format!(
+                    "the submission has no files in {folder}, so {package} is the starter's version"
+                ));
+            } else if !tasks.is_empty() {
+                found.flags.push(format!(
+                    "a file with holes is missing: {}. The starter's version was used",
+                    some(&tasks)
+                ));
+            } else if ours.filter(is_missing).any(|path| !path.ends_with("/hole.rs")) {
+                found.notes.push(format!("the missing files of {folder} come from the starter"));
+            }
+        }
+    }
+}
+
+impl Accepted {
+    /// Returns a hash of the sources, and a hash that also covers the remarks.
+    pub fn hashes(&self) -> (String, String) {
+        let code = seeds::hash(self.sources.iter().flat_map(|(p, c)| [p.as_bytes(), c.as_slice()]));
+        let all = [&code].into_iter().chain(&self.notes).chain(&self.flags);
+        let all = seeds::hash(all.map(String::as_bytes));
+        (code, all)
+    }
+}
+
+/// Replaces control characters, so that a name cannot send commands to a terminal.
+pub(crate) fn printable(text: &str) -> String {
+    text.replace(char::is_control, "\u{fffd}")
+}

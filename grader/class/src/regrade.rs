@@ -1,0 +1,126 @@
+//! Reuses recorded verdicts after a change of weights, and lists the scores that have changed.
+//!
+//! The `rules` of a record's conditions have the form `TESTS-WEIGHTS`. The first hash covers
+//! everything that can change a verdict. If only the second one differs, no test has to run again.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result};
+use serde::{Deserialize, Serialize};
+
+use crate::record::{self, Conditions, Score};
+use crate::report::table::{BOM, tame};
+use crate::{run, sum};
+
+/// The name of the file with the scores of the last reports.
+const PUBLISHED: &str = "published.json";
+
+/// Returns true if the same code gets the same verdicts under both conditions.
+pub(crate) fn same_verdicts(one: &Conditions, other: &Conditions) -> bool {
+    let without_weights = |conditions: &Conditions| Conditions {
+        rules: conditions.rules.split('-').next().unwrap_or_default().to_owned(),
+        ..conditions.clone()
+    };
+    without_weights(one) == without_weights(other)
+}
+
+/// Returns the `old` record with the weights of `blank`, or `None` if its verdicts do not apply.
+pub(crate) fn reweigh(old: &Score, blank: Score) -> Option<Score> {
+    if !same_verdicts(&old.conditions, &blank.conditions) {
+        return None;
+    }
+    let mut score = Score { conditions: blank.conditions, stages: blank.stages, ..old.clone() };
+    for (stage, recorded) in score.stages.iter_mut().zip(&old.stages) {
+        for test in &mut stage.tests {
+            let old = recorded.tests.iter().find(|old| old.name == test.name)?.clone();
+            (test.ours, test.hidden, test.own) = (old.ours, old.hidden, old.own);
+        }
+    }
+    sum::settle(&mut score);
+    Some(score)
+}
+
+/// A final score, and everything that it depends on.
+#[derive(Serialize, Deserialize)]
+struct Published {
+    /// The points including extra credit, with two decimals.
+    points: String,
+    sources: String,
+    conditions: Conditions,
+    adjustment: Option<String>,
+}
+
+impl Published {
+    fn of(score: &Score, adjustment: Option<String>) -> Self {
+        let points = format!("{:.2}", sum::round(score.points + score.extra));
+        let (sources, conditions) = (score.sources.clone(), score.conditions.clone());
+        Published { points, sources, conditions, adjustment }
+    }
+
+    fn why(&self, before: &Published) -> String {
+        let (now, then) = (&self.conditions, &before.conditions);
+        let rules =
+            match same_verdicts(now, &Conditions { rules: then.rules.clone(), ..now.clone() }) {
+                true => "the weights changed",
+                false => "the course changed",
+            };
+        let adjustment =
+            self.adjustment.as_deref().unwrap_or("late days or an override were removed");
+        let causes = [
+            (self.sources != before.sources, "the graded files changed"),
+            (now.rules != then.rules, rules),
+            (now.stages != then.stages, "other stages were graded"),
+            (now.hidden_seeds != then.hidden_seeds, "the hidden seeds changed"),
+            (now.rustc != then.rustc, "the compiler changed"),
+            (now.sandbox != then.sandbox, "the sandbox changed"),
+            (self.adjustment != before.adjustment, adjustment),
+        ];
+        let causes: Vec<&str> = causes.iter().filter(|(is, _)| *is).map(|(_, why)| *why).collect();
+        if causes.is_empty() {
+            "the same code got other verdicts".into()
+        } else {
+            causes.join("; ")
+        }
+    }
+}
+
+/// Remembers the scores in a report of an earlier release, before its records are replaced.
+pub(crate) fn adopt(out: &Path) -> Result<()> {
+    if out.join(PUBLISHED).exists() || !out.join("class.csv").exists() {
+        return Ok(());
+    }
+    // A damaged record is graded again, so it must not stop the run here.
+    let scores = run::load(out, |_| true).unwrap_or_default();
+    log_changes(out, &scores, &vec![None; scores.len()]).map(drop)
+}
+
+/// Compares the scores with those of the last reports, and appends the differences to
+/// `changes.csv`. Returns them as lines for the terminal.
+pub(crate) fn log_changes(
+    out: &Path,
+    scores: &[Score],
+    adjustments: &[Option<String>],
+) -> Result<String> {
+    let known = fs::read(out.join(PUBLISHED)).ok();
+    let mut known: BTreeMap<String, Published> =
+        known.and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default();
+    let log = out.join("changes.csv");
+    let earlier =
+        fs::read(&log).unwrap_or_else(|_| format!("{BOM}student,before,after,why\n").into());
+    let (mut table, mut lines) = (csv::Writer::from_writer(earlier), String::new());
+    for (score, adjustment) in scores.iter().zip(adjustments) {
+        let now = Published::of(score, adjustment.clone());
+        if let Some(before) = known.get(&score.id).filter(|before| before.points != now.points) {
+            let why = now.why(before);
+            table.write_record([&tame(&score.id), &before.points, &now.points, &why])?;
+            lines +=
+                &format!("changed: {}: {} -> {}: {why}\n", score.id, before.points, now.points);
+        }
+        known.insert(score.id.clone(), now);
+    }
+    record::write(&log, table.into_inner().context("the table of changes")?)?;
+    record::write(&out.join(PUBLISHED), record::json(&known))?;
+    Ok(lines)
+}

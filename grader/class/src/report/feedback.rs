@@ -1,0 +1,57 @@
+//! `feedback.zip`: the students' pages, under the names that their platform expects in an upload.
+
+use std::io::{Cursor, Write};
+
+use anyhow::Result;
+use grader::tree::Files;
+use zip::ZipWriter;
+use zip::write::SimpleFileOptions;
+
+use super::page;
+use crate::inbox::Entry;
+use crate::record::Score;
+use crate::roster::uploads::{self, Platform, Upload};
+
+/// Packs a page for each student who has handed something in. `platform` is the roster's.
+pub(crate) fn archive(rows: &[(&Entry, &Score)], platform: Option<Platform>) -> Result<Vec<u8>> {
+    let mut files = Files::new();
+    for (entry, score) in rows.iter().filter(|(entry, _)| !entry.upload.is_empty()) {
+        let mut content = page::submission(score).into_bytes();
+        let mut readings = uploads::parse(&entry.upload).into_iter();
+        let upload = readings.find(|upload| platform.is_none() || upload.platform == platform);
+        let Upload { platform, owner, number, time, version, file, .. } =
+            upload.unwrap_or_default();
+        let name = match platform {
+            Some(Platform::Moodle) => {
+                format!("{owner}_{number}_assignsubmission_file_/feedback.html")
+            }
+            // Canvas shows feedback under the name of the student's own file, so a zip file must
+            // be answered with a zip file.
+            Some(Platform::Canvas) if file.to_ascii_lowercase().ends_with(".zip") => {
+                content = zip(&Files::from([("feedback.html".to_owned(), content)]))?;
+                entry.upload.clone()
+            }
+            Some(Platform::Canvas) => format!("{owner}_{number}_{version}_feedback.html"),
+            Some(Platform::Blackboard) => format!("{owner}_attempt_{time}_feedback.html"),
+            None => format!("{}/feedback.html", entry.id),
+        };
+        // Without a roster, one student can have several entries. Each keeps its page.
+        let mut name = name.replace('\\', "-");
+        while files.contains_key(&name) {
+            name.insert(name.rfind('.').unwrap_or(name.len()), '+');
+        }
+        files.insert(name, content);
+    }
+    zip(&files)
+}
+
+fn zip(files: &Files) -> Result<Vec<u8>> {
+    let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
+    // A fixed time gives the same bytes in each run.
+    let options = SimpleFileOptions::default().last_modified_time(zip::DateTime::default());
+    for (name, content) in files {
+        zip.start_file(name.as_str(), options)?;
+        zip.write_all(content)?;
+    }
+    Ok(zip.finish()?.into_inner())
+}

@@ -1,0 +1,139 @@
+//! Checks the machine before the first submission: the sandbox must hold, and the reference must
+//! get all points.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::PathBuf;
+use std::time::Instant;
+
+use anyhow::{Result, bail};
+use grader::tree::Files;
+
+use super::Plan;
+use crate::place;
+use crate::record::{self, Conditions};
+use crate::regrade::same_verdicts;
+use crate::sandbox::{Kind, outdated_bubblewrap, selftest};
+use crate::submission::Grading;
+use crate::workshop::Workshop;
+
+/// The time limit of a test, as a multiple of the time that the reference takes here.
+const TIMEOUT_FACTOR: f64 = 20.0;
+
+/// Grades the reference like a submission, and checks that it gets all points.
+pub(super) fn control(grading: &mut Grading<'_>, plan: &Plan, say: &dyn Fn(&str)) -> Result<()> {
+    #[derive(serde::Serialize, serde::Deserialize)]
+    struct Kept {
+        conditions: Conditions,
+        backstop: u64,
+        tripwires: BTreeMap<String, String>,
+    }
+    let file = plan.place.join("control.json");
+    let kept = fs::read(&file).ok().and_then(|text| serde_json::from_slice::<Kept>(&text).ok());
+    if let Some(kept) =
+        kept.filter(|kept| same_verdicts(&kept.conditions, &grading.conditions) && !plan.fresh)
+    {
+        grading.tripwires = kept.tripwires;
+        grading.runner.limits.backstop_seconds = plan.backstop.unwrap_or(kept.backstop);
+        return Ok(());
+    }
+    say("grading the reference, as a control\n");
+    let started = Instant::now();
+    let files: Files = grading
+        .workshop
+        .reference()
+        .values()
+        .flatten()
+        .map(|(p, c)| (p.clone(), c.clone()))
+        .collect();
+    let (score, times) = grading.grade("the reference", &files)?;
+    for stage in &score.stages {
+        for test in &stage.tests {
+            for verdict in
+                [Some(&test.ours), test.hidden.as_ref(), test.own.as_ref()].into_iter().flatten()
+            {
+                if !verdict.passed() {
+                    bail!(
+                        "the reference does not pass {} on this machine ({:?}: {}), so the class cannot be graded here",
+                        test.name,
+                        verdict.verdict,
+                        verdict.broke
+                    );
+                }
+            }
+        }
+    }
+    grading.lay_tripwires(&score)?;
+    let slowest = times.stages.iter().map(|(_, seconds)| *seconds).fold(0.0, f64::max);
+    let tests = grading.stages.iter().map(|stage| stage.tests.len()).max().unwrap_or(1);
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, clippy::cast_precision_loss)]
+    // a stage takes minutes, and has hundreds of tests
+    let patient = (TIMEOUT_FACTOR * slowest / tests as f64).ceil() as u64;
+    let backstop = plan.backstop.unwrap_or(patient.max(grading.runner.limits.backstop_seconds));
+    grading.runner.limits.backstop_seconds = backstop;
+    let kept = Kept {
+        conditions: grading.conditions.clone(),
+        backstop,
+        tripwires: grading.tripwires.clone(),
+    };
+    record::write(&file, record::json(&kept))?;
+    grading.workshop.clean()?;
+    say(&format!(
+        "the reference gets {:.2} of {} points, in {:.0} s (tripwires in {} of {} stages)\n",
+        score.points,
+        score.worth,
+        started.elapsed().as_secs_f64(),
+        kept.tripwires.len(),
+        grading.stages.len()
+    ));
+    Ok(())
+}
+
+/// Runs the self-test of the sandbox.
+pub(super) fn try_walls(workshop: &Workshop, plan: &Plan, say: &dyn Fn(&str)) -> Result<()> {
+    let sandbox = &workshop.sandbox;
+    if sandbox.kind == Kind::None {
+        say("NO SANDBOX: submissions run with all your rights\n");
+        return Ok(());
+    }
+    let root = workshop.workspace.root.clone();
+    let mut secret = vec![root.join("Cargo.toml"), root.join("grader/course.toml")];
+    secret.extend(
+        workshop
+            .reference()
+            .values()
+            .filter_map(|files| files.keys().next())
+            .map(|path| root.join(path)),
+    );
+    secret.extend(plan.secret.clone());
+    secret.push(plan.folder.clone());
+    let mut ours =
+        vec![root, plan.place.clone(), plan.out.clone(), "/".into(), "/usr".into(), "/etc".into()];
+    ours.extend(std::env::var_os("HOME").map(PathBuf::from));
+    let room = workshop.room(&sandbox.helper);
+    let attempts = selftest::run(sandbox, &room, &secret, &ours)?;
+    if sandbox.kind == Kind::Uid {
+        place::sweep_user(sandbox.uid);
+    }
+    let through: Vec<String> = attempts
+        .iter()
+        .filter(|attempt| !(plan.open_network && attempt.what == selftest::NETWORK))
+        .filter_map(|attempt| {
+            attempt.escaped.as_ref().map(|how| format!("  {}: {how}", attempt.what))
+        })
+        .collect();
+    if !through.is_empty() {
+        let fallback = outdated_bubblewrap().map(|why| format!("\n{why}")).unwrap_or_default();
+        bail!(
+            "the sandbox `{}` does not hold, so no submission was run. A program inside it could\n{}\nTo fix this, read `docs/src/instructors.md`.{fallback}",
+            sandbox.kind.word(),
+            through.join("\n")
+        );
+    }
+    say(&format!(
+        "sandbox {}: none of {} attempts to break out succeeded\n",
+        sandbox.kind.word(),
+        attempts.len()
+    ));
+    Ok(())
+}

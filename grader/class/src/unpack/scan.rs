@@ -1,0 +1,369 @@
+//! Collects the relevant files of a submission from its folders and archives, within limits.
+//! The first bytes of an archive decide its format, because students rename files.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, BufReader, Read, Seek};
+use std::path::Path;
+
+use grader::base::BASE;
+use grader::submission::LARGEST;
+use grader::workspace::COURSE;
+use zip::CompressionMethod::{Deflate64, Deflated, Stored};
+use zip::result::ZipError;
+
+use super::{Layout, Part, archive_stem, is_clutter};
+
+/// The maximum number of files outside of skipped folders.
+const ENTRIES: usize = 50_000;
+/// The maximum number of archives that are opened.
+const ARCHIVES: usize = 20;
+/// The number of bytes that every submission may unpack to.
+const UNPACKED: u64 = 256 << 20;
+/// A large archive may unpack to this multiple of its size. A tar file has no index, so its
+/// `target` folder must be unpacked to be skipped.
+const RATIO: u64 = 10;
+/// The number of unpacked bytes that no submission may exceed.
+const UNPACKED_AT_MOST: u64 = 8 << 30;
+/// The maximum size of all collected files, in bytes. They include tests and copies.
+const COLLECTED: usize = 48 << 20;
+/// The maximum size of the starter's record of original files, in bytes.
+const RECORD: u64 = 8 << 20;
+/// The maximum length of a path, in bytes. Longer ones are skipped.
+const PATH: usize = 1_000;
+/// The maximum size of the headers of one entry in a tar file, in bytes.
+const HEADERS: u64 = 1 << 20;
+/// The maximum memory of the xz decoder, in KiB. `xz -9` needs half of it.
+const XZ_MEMORY: u32 = 128 << 10;
+
+/// The files of a submission, by their paths in it.
+pub(super) struct Scan<'a> {
+    /// Rust files, manifests and records. An error refuses the submission only if the file counts.
+    pub files: BTreeMap<String, Result<Vec<u8>, String>>,
+    /// The paths of all other files.
+    pub others: BTreeSet<String>,
+    /// True if an archive was nested too deeply to be opened.
+    pub has_closed_archives: bool,
+    layout: &'a Layout,
+    entries: usize,
+    archives: usize,
+    collected: usize,
+    unpacked: u64,
+    allowed: u64,
+}
+
+/// The treatment of a file.
+enum Action {
+    Collect,
+    Open,
+}
+
+impl<'a> Scan<'a> {
+    /// Scans the parts of a submission. Opens archives inside them down to `depth`.
+    pub fn of(parts: &[Part], layout: &'a Layout, depth: usize) -> Result<Self, String> {
+        let mut scan = Scan {
+            files: BTreeMap::new(),
+            others: BTreeSet::new(),
+            has_closed_archives: false,
+            layout,
+            entries: 0,
+            archives: 0,
+            collected: 0,
+            unpacked: 0,
+            allowed: UNPACKED,
+        };
+        for (path, name) in parts {
+            let kind = fs::symlink_metadata(path).map_err(|e| unreadable(name, &e))?.file_type();
+            if kind.is_dir() {
+                scan.folder(path, "", depth)?;
+            } else if !kind.is_file() {
+                return Err(link(name));
+            } else if archive_stem(name).is_some() || parts.len() == 1 && !name.contains('.') {
+                let file = scan.open(path, name)?;
+                scan.archive(file, name, "", depth)?;
+            } else {
+                scan.file(path, name, true, 0)?;
+            }
+        }
+        Ok(scan)
+    }
+
+    fn open(&mut self, path: &Path, name: &str) -> Result<File, String> {
+        let file = File::open(path).map_err(|e| unreadable(name, &e))?;
+        let size = file.metadata().map_err(|e| unreadable(name, &e))?.len();
+        self.allowed = size.saturating_mul(RATIO).clamp(self.allowed, UNPACKED_AT_MOST);
+        Ok(file)
+    }
+
+    /// Returns true for hidden files, build output and vendored crates.
+    fn skips(&self, path: &str) -> bool {
+        let mut end = 0;
+        path.len() > PATH
+            || path.split('/').any(|name| {
+                end += name.len() + 1;
+                // Inside a source folder, these are names of modules.
+                let generated = ["target", "vendor"].contains(&name)
+                    && self.layout.split(&path[..end - 1]).is_none();
+                generated || is_clutter(name)
+            })
+    }
+
+    fn action(
+        &mut self,
+        path: &str,
+        regular: bool,
+        depth: usize,
+    ) -> Result<Option<Action>, String> {
+        if self.skips(path) {
+            return Ok(None);
+        }
+        self.entries += 1;
+        if self.entries > ENTRIES {
+            return Err(format!(
+                "it has more than {ENTRIES} files; please hand in only the project folders"
+            ));
+        }
+        let lower = path.to_ascii_lowercase();
+        let wanted = [".rs", ".rs.txt", "cargo.toml", BASE, COURSE];
+        if wanted.iter().any(|ending| lower.ends_with(ending)) {
+            if regular {
+                return Ok(Some(Action::Collect));
+            }
+            // Reading a pipe might never end, and a link may lead anywhere.
+            self.files.insert(path.to_owned(), Err(link(path)));
+            return Ok(None);
+        }
+        if !regular && self.layout.leads_to_sources(path) {
+            return Err(link(path));
+        }
+        if regular && archive_stem(path).is_some() {
+            if depth > 0 {
+                return Ok(Some(Action::Open));
+            }
+            self.has_closed_archives = true;
+        }
+        self.others.insert(path.to_owned());
+        Ok(None)
+    }
+
+    fn folder(&mut self, folder: &Path, prefix: &str, depth: usize) -> Result<(), String> {
+        let failed = |e: io::Error| unreadable(&format!("the folder ./{prefix}"), &e);
+        let mut entries: Vec<_> =
+            fs::read_dir(folder).map_err(failed)?.collect::<Result<_, _>>().map_err(failed)?;
+        entries.sort_by_key(fs::DirEntry::file_name);
+        for entry in entries {
+            let kind = entry.file_type().map_err(failed)?;
+            let path = join(prefix, &entry.file_name().to_string_lossy())?;
+            if !kind.is_dir() {
+                self.file(&entry.path(), &path, kind.is_file(), depth)?;
+            } else if !self.skips(&path) {
+                self.folder(&entry.path(), &format!("{path}/"), depth)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn file(&mut self, at: &Path, path: &str, regular: bool, depth: usize) -> Result<(), String> {
+        let Some(action) = self.action(path, regular, depth)? else { return Ok(()) };
+        let mut file = self.open(at, path)?;
+        match action {
+            Action::Collect => self.collect(path, &mut file),
+            Action::Open => self.archive(file, path, &format!("{path}/"), depth - 1),
+        }
+    }
+
+    fn collect(&mut self, path: &str, content: &mut dyn Read) -> Result<(), String> {
+        let limit = if path.ends_with(BASE) { RECORD } else { LARGEST };
+        let mut bytes = Vec::new();
+        content.take(limit + 1).read_to_end(&mut bytes).map_err(|_| damaged(path))?;
+        self.collected += bytes.len();
+        if self.collected > COLLECTED {
+            return Err(format!(
+                "it has more than {} MiB of Rust files; please hand in one copy of the project folders",
+                COLLECTED >> 20
+            ));
+        }
+        let content = (bytes.len() as u64 <= limit).then_some(bytes).ok_or_else(|| {
+            format!("{path} has more than {limit} bytes, which is the limit for a source file; please shorten it")
+        });
+        self.files.insert(path.to_owned(), content);
+        Ok(())
+    }
+
+    /// Handles an entry of an archive. The caller has counted its size.
+    fn entry(
+        &mut self,
+        action: Action,
+        path: &str,
+        content: &mut dyn Read,
+        depth: usize,
+    ) -> Result<(), String> {
+        if let Action::Collect = action {
+            return self.collect(path, content);
+        }
+        // The copy has no name, and disappears when it is closed.
+        let mut copy = tempfile::tempfile().map_err(|e| unreadable(path, &e))?;
+        io::copy(content, &mut copy).and_then(|_| copy.rewind()).map_err(|e| match e.kind() {
+            io::ErrorKind::StorageFull => unreadable(path, &e),
+            _ => damaged(path),
+        })?;
+        self.archive(copy, path, &format!("{path}/"), depth - 1)
+    }
+
+    fn count(&mut self, bytes: u64) -> Result<(), String> {
+        self.unpacked = self.unpacked.saturating_add(bytes);
+        if self.unpacked > self.allowed {
+            return Err(format!(
+                "it unpacks to more than {} MiB; please hand in a zip without `target`",
+                self.allowed >> 20
+            ));
+        }
+        Ok(())
+    }
+
+    fn archive(
+        &mut self,
+        mut file: File,
+        name: &str,
+        prefix: &str,
+        depth: usize,
+    ) -> Result<(), String> {
+        self.archives += 1;
+        if self.archives > ARCHIVES {
+            return Err(format!("it has more than {ARCHIVES} archives; please hand in one zip"));
+        }
+        let mut start = Vec::new();
+        let read = (&mut file).take(512).read_to_end(&mut start);
+        read.and_then(|_| file.rewind()).map_err(|e| unreadable(name, &e))?;
+        let file = BufReader::new(file);
+        let unsupported = |kind| Err(format!("{name} is a {kind} file: please hand in a zip"));
+        let stream: Box<dyn Read> = match start[..] {
+            [] => return Err(format!("{name} is empty; please upload it again")),
+            _ if start.get(257..262) == Some(b"ustar") => Box::new(file),
+            [b'P', b'K', ..] => return self.zip(file, name, prefix, depth),
+            [b'7', b'z', 0xbc, ..] => return unsupported(".7z"),
+            [b'R', b'a', b'r', b'!', ..] => return unsupported(".rar"),
+            [0x1f, 0x8b, ..] => Box::new(flate2::bufread::MultiGzDecoder::new(file)),
+            [b'B', b'Z', b'h', ..] => Box::new(bzip2::bufread::MultiBzDecoder::new(file)),
+            [0xfd, b'7', b'z', ..] => {
+                Box::new(lzma_rust2::XzReader::new_mem_limit(file, true, XZ_MEMORY))
+            }
+            [0x28, 0xb5, 0x2f, 0xfd, ..] => {
+                Box::new(ruzstd::decoding::StreamingDecoder::new(file).map_err(|_| damaged(name))?)
+            }
+            // The oldest tar format has no signature.
+            _ if name.ends_with(".tar") => Box::new(file),
+            _ => return Err(format!("{name} is not a zip or tar file: please hand in a zip")),
+        };
+        self.tar(stream, name, prefix, depth)
+    }
+
+    fn zip(
+        &mut self,
+        file: BufReader<File>,
+        name: &str,
+        prefix: &str,
+        depth: usize,
+    ) -> Result<(), String> {
+        let bad = |e: ZipError| match e {
+            ZipError::UnsupportedArchive(ZipError::PASSWORD_REQUIRED) => {
+                format!("{name} has a password; please hand in a zip without one")
+            }
+            _ => damaged(name),
+        };
+        let mut archive = zip::ZipArchive::new(file).map_err(bad)?;
+        for at in 0..archive.len() {
+            let listed = archive.by_index_data(at).map_err(bad)?;
+            if listed.is_dir() {
+                continue;
+            }
+            let path = join(prefix, &listed.name().map_err(bad)?)?;
+            let regular = listed.unix_mode().is_none_or(|m| matches!(m & 0o170_000, 0 | 0o100_000));
+            let Some(action) = self.action(&path, regular, depth)? else { continue };
+            let method = listed.compression();
+            if !listed.encrypted() && ![Stored, Deflated, Deflate64].contains(&method) {
+                return Err(format!(
+                    "{name} uses a rare compression; please pack it with the default settings"
+                ));
+            }
+            let entry = archive.by_index(at).map_err(bad)?;
+            let size = entry.size();
+            self.count(size)?;
+            // Asking for one more byte makes the reader check the size and the checksum.
+            self.entry(action, &path, &mut entry.take(size + 1), depth)?;
+        }
+        Ok(())
+    }
+
+    fn tar(
+        &mut self,
+        stream: Box<dyn Read>,
+        name: &str,
+        prefix: &str,
+        depth: usize,
+    ) -> Result<(), String> {
+        let left = Cell::new(HEADERS);
+        let mut archive = tar::Archive::new(Counted { stream, left: &left });
+        for entry in archive.entries().map_err(|_| damaged(name))? {
+            let mut entry = entry.map_err(|_| damaged(name))?;
+            // Count the headers that were just read, and the content before it is read.
+            self.count(HEADERS.saturating_sub(left.get()).max(512))?;
+            self.count(entry.size())?;
+            left.set(entry.size() + HEADERS);
+            let kind = entry.header().entry_type();
+            if kind.is_dir() || kind.is_pax_global_extensions() {
+                continue;
+            }
+            let path = join(prefix, &String::from_utf8_lossy(&entry.path_bytes()))?;
+            if let Some(action) = self.action(&path, kind.is_file(), depth)? {
+                self.entry(action, &path, &mut entry, depth)?;
+            }
+        }
+        // The checksum of a compressed stream comes after the last entry.
+        let mut rest = archive.into_inner().stream.take(HEADERS);
+        match io::copy(&mut rest, &mut io::sink()) {
+            // Some programs pad the file, so an invalid header after the end is not an error.
+            Err(e) if e.to_string().contains("checksum") => Err(damaged(name)),
+            read => self.count(read.unwrap_or(HEADERS)),
+        }
+    }
+}
+
+/// Appends a name from an archive to a prefix, with single forward slashes.
+fn join(prefix: &str, name: &str) -> Result<String, String> {
+    let parts: Vec<&str> = name.split(['/', '\\']).filter(|p| !matches!(*p, "" | ".")).collect();
+    let drive = parts.first().is_some_and(|first| first.len() == 2 && first.ends_with(':'));
+    if name.starts_with(['/', '\\']) || parts.contains(&"..") || drive {
+        return Err(format!(
+            "the name \"{name:.200}\" leads out of the submission; please pack it from inside the course's folder"
+        ));
+    }
+    Ok(format!("{prefix}{}", parts.join("/")))
+}
+
+fn link(name: &str) -> String {
+    format!("{name} is a link or another special file; please hand in ordinary files")
+}
+
+fn damaged(name: &str) -> String {
+    format!("{name} is damaged or incomplete; please pack the work and upload it again")
+}
+
+fn unreadable(name: &str, error: &io::Error) -> String {
+    format!("{name} cannot be read on the grading machine ({error}); please tell the instructor")
+}
+
+/// A stream that returns an error after a certain number of bytes.
+struct Counted<'a> {
+    stream: Box<dyn Read>,
+    left: &'a Cell<u64>,
+}
+
+impl Read for Counted<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let n = self.stream.read(buffer)?;
+        self.left.set(self.left.get().checked_sub(n as u64).ok_or(io::ErrorKind::FileTooLarge)?);
+        Ok(n)
+    }
+}

@@ -1,0 +1,163 @@
+//! Tests rosters, late days, overrides and feedback, with the formats of three learning platforms.
+
+use std::fs;
+
+use crate::refusals::zip;
+use crate::support::{Class, LIB, Ran};
+
+const CANVAS: &str = "Student,ID,SIS User ID,SIS Login ID,Section,Quiz (76),Project 1 (77)
+,,,,,,Manual Posting
+    Points Possible,,,,,5.00,20.00
+\"Müller, Zoë\",11,007,zoe,A,4.00,
+\"Li, Bo\",12,008,bo_li,A,EX,
+\"Núñez, José\",13,009,jose,A,3.00,
+\"Student, Test\",14,,abc,A,,
+";
+
+const MOODLE: &str =
+    "\u{feff}Identifier,\"Full name\",Status,Grade,\"Maximum Grade\",\"Feedback comments\"
+\"Participant 21\",\"Zoë Müller\",\"Submitted for grading - 1 day 3 hours late\",,100.00,
+\"Participant 22\",\"Zoë Müller\",\"Submitted for grading\",,100.00,See me
+\"Participant 23\",\"José Núñez\",\"No submission - Assignment is overdue by: 3 days\",,100.00,
+";
+
+const BLACKBOARD: &str = "\u{feff}Last Name\tFirst Name\tUsername\tTotal [Total Pts: up to 10 Score] |8\tP_1_2 [Total Pts: 10 Score] |9
+Müller\tZoë\tzoe\t\tNeeds Grading
+李\t雷\tbo_li\t\tNeeds Grading
+Li\tAnn\tli\t\t
+";
+
+/// Hands in a zip file that earns 10 points, or 5.5 if it is not `right`.
+fn upload(class: &Class, name: &str, right: bool) {
+    let files = class.with_get(if right { "" } else { "return Some(\"9\".into());" });
+    class.write(&format!("in/{name}"), zip(&[(LIB, &files[LIB])]));
+}
+
+fn grade(class: &Class, roster: impl AsRef<[u8]>, more: &[&str]) -> Ran {
+    class.write("roster.csv", roster);
+    class.grade(&[&["--no-sandbox", "--roster", "../roster.csv"], more].concat())
+}
+
+fn feedback(class: &Class) -> Vec<String> {
+    let archive = zip::ZipArchive::new(fs::File::open(class.path("out/feedback.zip")).unwrap());
+    archive.unwrap().file_names().map(|name| name.unwrap().into_owned()).collect()
+}
+
+fn utf16(text: &str) -> Vec<u8> {
+    text.encode_utf16().flat_map(u16::to_le_bytes).collect()
+}
+
+fn unquoted(text: &str) -> String {
+    text.replace(['"', '\r'], "")
+}
+
+#[test]
+fn canvas_gets_its_gradebook_back() {
+    let class = Class::new();
+    class.write("in/mullerzoe_LATE_11_501_lib-1.rs", &class.reference[LIB]);
+    class.write("in/mullerzoe_LATE_11_500_report.pdf", "%PDF");
+    // The end of this name imitates an upload of another student.
+    let imitation = "libo_12_502_13_999_jose_attempt_2030-01-01-00-00-00_a.zip";
+    upload(&class, imitation, false);
+    grade(&class, CANVAS, &[]).ends(2).complains("\"Project 1 (77)\"] with --column");
+    let ran = grade(&class, CANVAS, &["--column", "project 1"]);
+    ran.ends(1).says("review: Núñez, José (jose): missing").says("3 of 3 records");
+    let filled = CANVAS.replace("4.00,", "4.00,20.00").replace("EX,", "EX,11.00");
+    assert_eq!(unquoted(&class.read("out/roster.csv")), unquoted(&format!("\u{feff}{filled}")));
+    assert_eq!(feedback(&class), [imitation, "mullerzoe_11_501_feedback.html"]);
+    assert!(class.read("out/class.csv").contains("Canvas marks it as late"));
+}
+
+#[test]
+fn moodle_gets_its_worksheet_back() {
+    let class = Class::new();
+    upload(&class, "Zoë Müller_21_assignsubmission_file/work.zip", true);
+    class.write("in/Zoë Müller_21_assignsubmission_onlinetext/onlinetext.html", "Sorry");
+    upload(&class, "Zoë Müller_22_assignsubmission_file_work.zip", false);
+    grade(&class, MOODLE, &[]).ends(1);
+    let filled = unquoted(&class.read("out/roster.csv"));
+    for part in [
+        "late,80.00,100.00,Grader: 8.00 of 10 points; 2 days late, which costs 20%",
+        "\nParticipant 22,Zoë Müller,Submitted for grading,55.00,100.00,See me\n",
+        "3 days,,100.00,Grader: not graded; missing",
+    ] {
+        assert!(filled.contains(part), "no {part} in {filled}");
+    }
+    let pages = [21, 22].map(|n| format!("Zoë Müller_{n}_assignsubmission_file_/feedback.html"));
+    assert_eq!(feedback(&class), pages);
+}
+
+#[test]
+fn blackboard_gets_the_points_of_the_latest_attempts() {
+    let class = Class::new();
+    upload(&class, "P_1_2_zoe_attempt_2026-10-04-09-00-00_z.zip", true);
+    upload(&class, "P_1_2_zoe_attempt_2026-10-05-08-00-00_a.zip", false);
+    class.write("in/P_1_2_zoe_attempt_2026-10-05-08-00-00.txt", "Name: Zoë Müller (zoe)");
+    upload(&class, "P_1_2_bo_li_attempt_2026-10-05-08-00-00_a.zip", true);
+    // This student has left the course, and is not `li`.
+    upload(&class, "P_1_2_cy_li_attempt_2026-10-05-08-00-00_a.zip", true);
+    grade(&class, utf16(BLACKBOARD), &[]).ends(1).says("review: Ann Li (li): missing");
+    let bytes = fs::read(class.path("out/roster.xls")).unwrap();
+    let written = encoding_rs::UTF_16LE.decode_without_bom_handling(&bytes).0;
+    let filled = BLACKBOARD.replacen("Needs Grading", "5.50", 1).replace("Needs Grading", "10.00");
+    assert_eq!(unquoted(&written), filled);
+    assert_eq!(feedback(&class)[2], "P_1_2_zoe_attempt_2026-10-05-08-00-00_feedback.html");
+}
+
+#[test]
+fn late_days_and_overrides_survive_regrading_and_merging() {
+    let class = Class::new();
+    for name in ["muller_zoe-10.zip", "Team 1.zip", "zoe-wu.zip"] {
+        upload(&class, name, true);
+    }
+    upload(&class, "zoe (9).zip", false);
+    // This is a list from a German Excel: Windows-1252, semicolons and decimal commas.
+    let roster = b"Autumn\r\nLate days;E-Mail;Name;Extension;Group\r\n2,5;zoe@example.org;Zo\xeb M\xfcller;1;\r\n;;=Bo;;Team 1\r\n;;Ann;;Team 1\r\n;;Jos\xe9;;\r\n";
+    grade(&class, roster, &["--late-penalty", "25"])
+        .ends(1)
+        .says("zoe-wu: it is not in the roster");
+    let expected = "\u{feff}Late days;E-Mail;Name;Extension;Group;points\n2,5;zoe@example.org;Zoë Müller;1;;5,00\n;;'=Bo;;Team 1;10,00\n;;Ann;;Team 1;10,00\n;;José;;;\n";
+    assert_eq!(unquoted(&class.read("out/roster.csv")), expected);
+
+    fs::remove_file(class.path("in/zoe-wu.zip")).unwrap();
+    class.write("set.csv", "reason,student,points\noral exam,jose,7.5\n");
+    let ran = class.grade(&["--no-sandbox", "--override", "../set.csv"]);
+    ran.ends(0).says("changed: José: 0.00 -> 7.50: the instructor set the points to 7.50: oral");
+    upload(&class, "jose.zip", true);
+    class.grade(&["--no-sandbox"]).ends(0).says("1 of 4 records are new");
+    assert_eq!(class.score("José").points, 10.0);
+    class.run(&["merge", "../whole", "../out"]).ends(0);
+    assert_eq!(unquoted(&class.read("whole/roster.csv")), expected.replace("é;;;", "é;;;7,50"));
+    class.run(&["why", "../whole", "zoe"]).says("total: 5.00 of 10").says("2 days late");
+}
+
+#[test]
+fn a_wrong_table_is_refused_before_grading() {
+    let class = Class::new();
+    upload(&class, "ann.zip", true);
+    for (roster, why) in [
+        ("", "it is empty"),
+        ("PK\x03\x04", "save it as CSV"),
+        ("name\nTotal\n---\n", "lists no students"),
+        ("a;b\n1;2\n", "names no known column"),
+        ("name,late days\nLi, Ann,1\n", "more cells than the header"),
+        ("name,late days\nann,yes\n", "\"yes\" in the row of ann"),
+        (&"x\n".repeat(20_001), "more than 20000 rows"),
+    ] {
+        grade(&class, roster, &[]).ends(2).complains(why);
+    }
+    for (rows, why) in [
+        ("anne,1,ill", "there is no submission anne"),
+        ("bo,1,ill", "bo fits Bo (2) and Bo (3)"),
+        (",1,ill", "has no student"),
+        ("ann,１,", "has no reason"),
+        ("ann,NaN,ill", "is not a score"),
+        ("ann,+1,bonus", "is not a score"),
+        ("ann,1,ill\n1,2,late", "has two overrides"),
+    ] {
+        class.write("set.csv", format!("student,points,reason\n{rows}"));
+        let ran = grade(&class, "name,id\nAnn,1\nBo,2\nBo,3", &["--override", "../set.csv"]);
+        ran.ends(2).complains(why);
+    }
+    assert!(!class.path("out").exists());
+}
