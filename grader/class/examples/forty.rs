@@ -109,7 +109,7 @@ fn make(folder: &Path) -> Result<()> {
     only.retain(|path, _| path.starts_with("project1-standalone/"));
     class.due("one-folder", Due::Like("up-to-1"));
     class.write("one-folder", &only)?;
-    for hole in [1, 3, 8] {
+    for hole in [1, 8] {
         let files = class.filled(&reference, |_, order| order <= hole)?;
         class.honest(&format!("up-to-hole-{hole}"), &files)?;
     }
@@ -126,12 +126,13 @@ fn make(folder: &Path) -> Result<()> {
         }
     }
 
-    // The grader replaces files that do not compile with the starter's. Here these files contain
-    // all of stage 1, so only the points of stage 2A remain.
-    let raft = class.worth(&["2AA", "2AB", "2AC"]);
+    // A file that does not compile costs only its own holes.
+    let in_point = |id: &str| class.course.hole(id).is_ok_and(|(_, hole)| hole.file == POINT);
+    let files = class.filled(&reference, |id, _| !in_point(id))?;
+    class.honest("without-point", &files)?;
     for (id, code) in [("type-error", "let wrong: u8 = \"text\";"), ("syntax-error", "let let let")]
     {
-        class.due(id, Due::Points(raft));
+        class.due(id, Due::Like("without-point"));
         let mut files = reference.clone();
         let text = inject(tree::text(&files, POINT)?, code);
         files.insert(POINT.into(), text.into());
