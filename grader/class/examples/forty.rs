@@ -172,15 +172,6 @@ fn make(folder: &Path) -> Result<()> {
 }
 
 impl Class<'_> {
-    fn worth(&self, stages: &[&str]) -> f64 {
-        self.course
-            .stages
-            .iter()
-            .filter(|s| stages.contains(&s.id.as_str()))
-            .map(|s| f64::from(s.points))
-            .sum()
-    }
-
     /// Returns the position of a stage's last hole in the course.
     fn last_of(&self, stage: &str) -> usize {
         self.course

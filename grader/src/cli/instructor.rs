@@ -34,7 +34,11 @@ impl Similar {
         let found = folders
             .map(|(at, dir)| unpacked(app, &app.here.join(dir), &scratch.join(at.to_string())))
             .collect::<Result<Vec<_>>>()
-            .and_then(|all| similar::similar(&app.workspace, &course, &all[0], &all[1..]));
+            .and_then(|all| {
+                app.during("comparing", || {
+                    similar::similar(&app.workspace, &course, &all[0], &all[1..])
+                })
+            });
         let _ = std::fs::remove_dir_all(&scratch);
         let found = found?;
         say(&similar::report::text(&found, app.paint()));
