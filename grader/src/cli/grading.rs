@@ -92,7 +92,10 @@ impl Grade {
                 }
                 copy
             }
-            None => app.workspace.clone(),
+            None => {
+                say(&crate::given::notes(&app.workspace, &course));
+                app.workspace.clone()
+            }
         };
         let progress = app.progress();
         let focused = focus::grade(&workspace, &course, &options, &progress)?;

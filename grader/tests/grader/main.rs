@@ -19,6 +19,7 @@ mod daily_loop;
 mod first_failure;
 mod fixtures;
 mod former_names;
+mod given;
 mod handouts;
 mod manifests;
 mod paper;
