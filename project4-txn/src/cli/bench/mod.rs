@@ -49,6 +49,7 @@ const ACCOUNTS: u64 = 1_000;
 
 /// The options of `tinykv bench`.
 #[derive(Debug, Clone, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub struct Args {
     /// The workload: raw-a to raw-f, txn-a to txn-f, or bank
     workload: Workload,
