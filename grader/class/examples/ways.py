@@ -120,7 +120,7 @@ def ways(starter, changed, folder):
     yield "tar-in-zip.zip", zipped({"upload/work.tar.xz": tarred(work, "xz")})
     yield "zip-in-tar.tar", tarred({"work.zip": archive})
     yield "two-levels", {"outer.zip": zipped({"inner.zip": archive})}
-    yield "unpacked-beside-archive", work | {"work.zip": zipped(typo)}
+    yield "unpacked-beside-archive", work | {"work.zip": zipped(typo)}, FULL, "was not opened"
 
     yield "with-target.zip", zipped(work | {"target/debug/big": bytes(300 << 20)})
     yield "with-scratch-copy.tgz", tarred(work | below("target/grade/old/", typo), "gz")

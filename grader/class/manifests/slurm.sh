@@ -3,15 +3,18 @@
 # the course's folder, which all nodes must see. Compute nodes need bubblewrap and user namespaces,
 # but no network.
 #
-# `sbatch --array=2,3,5` repeats these three of the eight shards. For another number of shards, set
-# both: `SHARDS=16 sbatch --array=1-16`.
+# An array from 1 to N, such as `sbatch --array=1-16`, grades N shards. Any other array, such as
+# `--array=2,3,5`, repeats some of eight shards. Set SHARDS to repeat shards of another total, or
+# the shards from 1 to k: `SHARDS=8 sbatch --array=1-3`.
 #SBATCH --job-name=tinykv-class
 #SBATCH --array=1-8
 #SBATCH --cpus-per-task=2
 #SBATCH --mem=8G
 #SBATCH --time=08:00:00
 set -eu
-export SHARDS="${SHARDS:-8}"
+count=${SLURM_ARRAY_TASK_COUNT:-8}
+[ "${SLURM_ARRAY_TASK_MIN:-1}-${SLURM_ARRAY_TASK_MAX:-$count}" = "1-$count" ] || count=8
+export SHARDS="${SHARDS:-$count}"
 export SUBMISSIONS="${SUBMISSIONS:-$PWD/submissions}" REPORT="${REPORT:-$PWD/report}"
 # The nodes share the course's folder. So each shard gets its own work folder and target folder on
 # the disk of its node.

@@ -228,6 +228,13 @@ fn grade(class: Class) -> Result<ExitCode> {
     for ignored in &ignored {
         say(&format!("ignored: {ignored}\n"));
     }
+    let absent = book.absent(&scores);
+    if plan.only.is_some() && !absent.is_empty() {
+        say(&format!(
+            "The reports have no record of {}. Run the command without --only.\n",
+            given::some(&absent)
+        ));
+    }
     if let Some(same) = done.same {
         say(if same {
             "The result is identical to the earlier record.\n"
@@ -258,8 +265,7 @@ fn merge(out: &Path, shards: &[PathBuf]) -> Result<ExitCode> {
     }
     let scores = book.publish(out, &run::merge(out, shards)?, &say)?;
     say(&format!("{} records are in {}\n", scores.len(), out.display()));
-    let ids = book.entries.iter().map(|entry| &entry.id);
-    let absent: Vec<_> = ids.filter(|id| scores.iter().all(|score| score.id != **id)).collect();
+    let absent = book.absent(&scores);
     if !absent.is_empty() {
         say(&format!("No shard has graded {}. Add the missing shards.\n", given::some(&absent)));
         return Ok(ExitCode::FAILURE);

@@ -4,7 +4,7 @@
 //! copies of the records whenever reports are written. They are saved in the report folder, so
 //! they survive regrading, even by a command that does not name their files again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::inbox::{self, Entry};
 use crate::record::{self, GradingResult, Score};
 use crate::roster::sheet::{Sheet, number};
-use crate::roster::uploads::Platform;
+use crate::roster::uploads::{Download, Platform};
 use crate::roster::{self, POINTS, Roster, attempts};
 use crate::{regrade, report, sum};
 
@@ -50,6 +50,11 @@ pub(crate) struct Gradebook {
     column: Option<String>,
     late_penalty: Option<u8>,
     overrides: Vec<Override>,
+    /// The names of the roster and override files inside the folder of submissions.
+    table_names: BTreeSet<String>,
+    /// The roster and override files that this command names.
+    #[serde(skip)]
+    pub table_paths: Vec<PathBuf>,
     /// The rows of the whole class, sorted by id.
     pub entries: Vec<Entry>,
 }
@@ -97,9 +102,14 @@ impl Gradebook {
         self.column = options.column.clone().or(self.column.take());
         self.late_penalty = options.late_penalty.or(self.late_penalty);
         let (mut submissions, ignored) = inbox::list(folder)?;
-        for table in options.roster.iter().chain(&options.overrides) {
-            submissions.retain(|s| s.path.canonicalize().ok() != table.canonicalize().ok());
+        let tables = options.roster.iter().chain(&options.overrides);
+        self.table_paths = tables.filter_map(|path| path.canonicalize().ok()).collect();
+        for submission in &submissions {
+            if submission.path.canonicalize().is_ok_and(|path| self.table_paths.contains(&path)) {
+                self.table_names.insert(submission.name());
+            }
         }
+        submissions.retain(|submission| !self.table_names.contains(&submission.name()));
         self.entries = match self.roster()? {
             Some(roster) => attempts::entries(&roster, &submissions),
             None if self.column.is_some() || self.late_penalty.is_some() => {
@@ -110,8 +120,25 @@ impl Gradebook {
         Ok(ignored)
     }
 
+    /// Returns true if there is a roster or an override.
+    pub fn is_confidential(&self) -> bool {
+        self.roster.is_some() || !self.overrides.is_empty()
+    }
+
+    /// Returns true if an entry has this id.
+    pub fn lists(&self, id: &str) -> bool {
+        self.entries.iter().any(|entry| entry.id == id)
+    }
+
+    /// Returns the ids of the entries without a score.
+    pub fn absent(&self, scores: &[Score]) -> Vec<&str> {
+        let ids = self.entries.iter().map(|entry| entry.id.as_str());
+        ids.filter(|id| scores.iter().all(|score| score.id != *id)).collect()
+    }
+
     /// Adds the entries of another shard. Returns false if that shard has other decisions.
     pub fn absorb(&mut self, other: Gradebook) -> bool {
+        self.table_names.extend(other.table_names);
         self.entries.extend(other.entries);
         self.entries.sort_by(|a, b| a.id.cmp(&b.id));
         self.entries.dedup_by(|a, b| a.id == b.id);
@@ -216,7 +243,8 @@ impl Gradebook {
         let rows: Vec<_> = self.entries.iter().filter_map(|e| Some((e, scored(e)?))).collect();
         let roster = self.roster()?;
         let platform = roster.as_ref().and_then(|roster| roster.platform);
-        record::write(&out.join("feedback.zip"), report::feedback::archive(&rows, platform)?)?;
+        let download = Download::of(roster.as_ref(), self.entries.iter().map(|e| &e.upload));
+        record::write(&out.join("feedback.zip"), report::feedback::archive(&rows, download)?)?;
         if let Some(roster) = roster {
             let title = roster.points_title(self.column.as_deref())?;
             let rows: Vec<_> =

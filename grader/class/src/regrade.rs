@@ -42,6 +42,21 @@ pub(crate) fn reweigh(old: &Score, blank: Score) -> Option<Score> {
     Some(score)
 }
 
+/// Flags a score whose verdicts do not apply. It keeps its total, but gets the stages of `blank`,
+/// because all rows of a report need the same columns.
+pub(crate) fn mark_stale(score: &mut Score, blank: Score) {
+    for old in std::mem::replace(&mut score.stages, blank.stages) {
+        if let Some(stage) = score.stages.iter_mut().find(|stage| stage.id == old.id)
+            && stage.tests.iter().map(|t| &t.name).eq(old.tests.iter().map(|t| &t.name))
+        {
+            *stage = old;
+        }
+    }
+    let flag =
+        "it was graded under other conditions than the last run; grade the whole class again";
+    score.flags.push(flag.into());
+}
+
 /// A final score, and everything that it depends on.
 #[derive(Serialize, Deserialize)]
 struct Published {

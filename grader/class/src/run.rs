@@ -119,8 +119,9 @@ pub(crate) fn run_entries(
     let sandbox = Sandbox::find(plan.sandbox, plan.uid, helper)?;
     let mut workshop = Workshop::new(workspace, sandbox, plan.place.clone(), plan.shown.clone())?;
     workshop.clean()?;
-    checks::try_walls(&workshop, plan, say)?;
-    let confidential = !plan.hidden.is_empty() || book.entries.iter().any(|e| e.row.is_some());
+    checks::hide_control(plan)?;
+    checks::try_walls(&workshop, plan, &book.table_paths, say)?;
+    let confidential = !plan.hidden.is_empty() || book.is_confidential();
     if workshop.sandbox.kind == Kind::Uid && confidential {
         // Otherwise a submission could read the hidden seeds and the roster in the reports.
         set_mode(&plan.out, 0o700)?;
@@ -206,11 +207,30 @@ pub(crate) fn run_entries(
         graded += 1;
         say(&line(&score, at + 1, mine.len(), times.total));
     }
+    let mut scores = load(&plan.out, |id| book.lists(id))?;
+    reweighed += update_others(&mut scores, &grading, &plan.out)?;
     if reweighed > 0 {
         say(&format!("{reweighed} sums were recomputed from the recorded verdicts\n"));
     }
-    let scores = load(&plan.out, |id| book.entries.iter().any(|entry| entry.id == id))?;
     Ok(Done { scores, graded, ignored: Vec::new(), same })
+}
+
+/// Reweighs or flags the records with other conditions, which a partial run leaves behind. Returns
+/// the number of reweighed records.
+fn update_others(scores: &mut [Score], grading: &Grading<'_>, out: &Path) -> Result<usize> {
+    let mut reweighed = 0;
+    for score in scores.iter_mut().filter(|score| score.conditions != grading.conditions) {
+        let blank = grading.blank(&score.id, GradingResult::Graded);
+        if let Some(current) = regrade::reweigh(score, blank.clone()) {
+            record::write(&score_file(out, &score.id), record::json(&current))?;
+            *score = current;
+            reweighed += 1;
+        } else {
+            // The saved record stays valid for its own conditions.
+            regrade::mark_stale(score, blank);
+        }
+    }
+    Ok(reweighed)
 }
 
 /// Grades a submission, unless the score of identical sources is `known` from this run.
@@ -276,7 +296,9 @@ pub fn load_times(out: &Path, scores: &[Score]) -> Vec<Times> {
 pub fn merge(out: &Path, shards: &[PathBuf]) -> Result<Vec<Score>> {
     let mut conditions: Option<Conditions> = None;
     for shard in shards {
-        let scores = load(shard, |_| true)?;
+        // Records of renamed or removed entries stay on disk. Earlier releases list no entries.
+        let book = Gradebook::load(shard)?;
+        let scores = load(shard, |id| book.entries.is_empty() || book.lists(id))?;
         // A finished shard has no records if there are more shards than students.
         if scores.is_empty() && !shard.join("class.json").is_file() {
             bail!(

@@ -2,7 +2,7 @@
 //!
 //! [`scan`] collects the relevant files from folders and archives, and [`layout`] finds their
 //! places in the course. An archive inside the submission is opened only if the files around it
-//! lack the course's folders.
+//! lack the course's folders. An archive that stays closed is flagged.
 //!
 //! No file is ever created under a name from an archive before that name is checked. Sizes, names
 //! and types in an archive are not trusted:
@@ -23,6 +23,7 @@ mod scan;
 
 use std::path::{Path, PathBuf};
 
+use grader::given::some;
 use grader::tree::Files;
 
 pub(crate) use layout::{Layout, Unpacked};
@@ -50,7 +51,7 @@ pub fn read(path: &Path, folders: &[String]) -> Result<Files, String> {
 pub(crate) fn read_parts(parts: &[Part], layout: &Layout) -> Result<Unpacked, String> {
     let mut scan = Scan::of(parts, layout, 0)?;
     for depth in 1..=NESTING {
-        if !scan.has_closed_archives || layout.has_folders(&scan) {
+        if scan.closed.is_empty() || layout.has_folders(&scan) {
             break;
         }
         match Scan::of(parts, layout, depth) {
@@ -62,7 +63,15 @@ pub(crate) fn read_parts(parts: &[Part], layout: &Layout) -> Result<Unpacked, St
             }
         }
     }
-    layout.arrange(&scan)
+    let mut found = layout.arrange(&scan)?;
+    if !scan.closed.is_empty() {
+        let verb = if scan.closed.len() == 1 { "was" } else { "were" };
+        found.flags.push(format!(
+            "{} {verb} not opened; check that the other files are the latest work",
+            some(&scan.closed)
+        ));
+    }
+    Ok(found)
 }
 
 /// The endings of archives that can be read. Longer ones come first.

@@ -10,17 +10,15 @@ use zip::write::SimpleFileOptions;
 use super::page;
 use crate::inbox::Entry;
 use crate::record::Score;
-use crate::roster::uploads::{self, Platform, Upload};
+use crate::roster::uploads::{Download, Platform, Upload};
 
-/// Packs a page for each student who has handed something in. `platform` is the roster's.
-pub(crate) fn archive(rows: &[(&Entry, &Score)], platform: Option<Platform>) -> Result<Vec<u8>> {
+/// Packs a page for each student who has handed something in.
+pub(crate) fn archive(rows: &[(&Entry, &Score)], download: Download) -> Result<Vec<u8>> {
     let mut files = Files::new();
     for (entry, score) in rows.iter().filter(|(entry, _)| !entry.upload.is_empty()) {
         let mut content = page::submission(score).into_bytes();
-        let mut readings = uploads::parse(&entry.upload).into_iter();
-        let upload = readings.find(|upload| platform.is_none() || upload.platform == platform);
         let Upload { platform, owner, number, time, version, file, .. } =
-            upload.unwrap_or_default();
+            download.read(&entry.upload).unwrap_or_default();
         let name = match platform {
             Some(Platform::Moodle) => {
                 format!("{owner}_{number}_assignsubmission_file_/feedback.html")

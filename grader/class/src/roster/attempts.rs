@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use grader::given::some;
 
 use super::sheet::fold;
-use super::uploads::{self, Platform, Upload};
+use super::uploads::{self, Download, Platform, Upload};
 use super::{Roster, Student};
 use crate::inbox::{Entry, Submission, unique_id};
 use crate::unpack::archive_stem;
@@ -16,9 +16,10 @@ pub(crate) fn entries(roster: &Roster, submissions: &[Submission]) -> Vec<Entry>
     let names: Vec<String> = submissions.iter().map(Submission::name).collect();
     let mut owned = BTreeMap::<usize, Vec<_>>::new();
     let assignment = assignment(roster, &names);
+    let download = Download::of(Some(roster), names.iter());
     let mut unknown = Vec::new();
     for (submission, name) in submissions.iter().zip(&names) {
-        match owners(roster, name, assignment) {
+        match owners(roster, name, download, assignment) {
             Ok((rows, upload)) => {
                 rows.iter()
                     .for_each(|row| owned.entry(*row).or_default().push((submission, upload)));
@@ -59,6 +60,7 @@ fn assignment<'a>(roster: &Roster, names: &'a [String]) -> &'a str {
 fn owners<'a>(
     roster: &Roster,
     name: &'a str,
+    download: Download,
     assignment: &str,
 ) -> Result<(Vec<usize>, Upload<'a>), &'static str> {
     const UNKNOWN: &str = "it is not in the roster";
@@ -67,9 +69,7 @@ fn owners<'a>(
         1 => Ok((rows, upload)),
         _ => Err("its name fits several students of the roster"),
     };
-    let mut readings = uploads::parse(name).into_iter();
-    let reading = readings.find(|u| roster.platform.is_none() || u.platform == roster.platform);
-    if let Some(upload) = reading {
+    if let Some(upload) = download.read(name) {
         let Upload { owner, number, .. } = upload;
         let rows = if upload.platform == Some(Platform::Blackboard) {
             owner.strip_prefix(assignment).map(|user| roster.find(user)).unwrap_or_default()
@@ -84,11 +84,12 @@ fn owners<'a>(
     let stem = archive_stem(name).or_else(|| Some(name.rsplit_once('.')?.0)).unwrap_or(name);
     let stem = if is_document(name) || archive_stem(name).is_some() { stem } else { name };
     let ends = stem.rmatch_indices([' ', '-', '_', '(']).map(|(at, _)| at);
-    for (owner, rest) in [stem.len()].into_iter().chain(ends).map(|at| stem.split_at(at)) {
-        let (group, rest) = (fold(owner), fold(rest));
-        let digits = rest.trim_start_matches("attempt").trim_start_matches('v');
-        let Ok(version) = (if rest.is_empty() { Ok(0) } else { digits.parse() }) else { continue };
-        let upload = Upload { version, file: name, ..Upload::default() };
+    for (owner, suffix) in [stem.len()].into_iter().chain(ends).map(|at| stem.split_at(at)) {
+        if numbers(suffix).is_none() {
+            continue;
+        }
+        let group = fold(owner);
+        let upload = Upload { suffix, file: name, ..Upload::default() };
         let rows = roster.find(owner);
         if !rows.is_empty() {
             return one(rows, upload);
@@ -101,6 +102,16 @@ fn owners<'a>(
     Err(UNKNOWN)
 }
 
+/// Returns the numbers in a suffix such as `-v1.2`, or `None` if it has other text.
+fn numbers(suffix: &str) -> Option<Vec<u64>> {
+    let suffix = fold(suffix);
+    if suffix.is_empty() {
+        return Some(vec![0]);
+    }
+    let digits = suffix.trim_start_matches("attempt").trim_start_matches('v');
+    digits.split('-').map(|run| run.parse().ok()).collect()
+}
+
 fn is_document(name: &str) -> bool {
     [".rs", ".pdf", ".docx", ".txt", ".md"].iter().any(|ending| name.ends_with(ending))
 }
@@ -110,7 +121,8 @@ fn latest(student: &Student, all: &[(&Submission, Upload<'_>)]) -> Entry {
     let mut entry = Entry::default();
     let time = all.iter().map(|(_, upload)| upload.time).max();
     let mut attempt: Vec<_> = all.iter().filter(|(_, upload)| Some(upload.time) == time).collect();
-    attempt.sort_by_key(|(_, upload)| upload.version);
+    let order = |upload: &Upload<'_>| (upload.version, numbers(upload.suffix));
+    attempt.sort_by_key(|(_, upload)| order(upload));
     let (mut packed, loose): (Vec<_>, Vec<_>) = attempt
         .into_iter()
         .partition(|(file, upload)| file.path.is_dir() || archive_stem(upload.file).is_some());
@@ -123,7 +135,7 @@ fn latest(student: &Student, all: &[(&Submission, Upload<'_>)]) -> Entry {
     if !unused.is_empty() {
         let choice = format!("{} was graded, and not {}", entry.upload, some(&unused));
         // Two archives from Canvas may also be two parts of one attempt.
-        let tie = packed.last().is_some_and(|(_, other)| other.version == upload.version);
+        let tie = packed.last().is_some_and(|(_, other)| order(other) == order(upload));
         let mixed = all.iter().any(|(_, other)| other.platform != upload.platform);
         if tie || mixed || upload.platform == Some(Platform::Canvas) {
             entry.flags.push(format!("{choice}; remove the entries that should not count"));

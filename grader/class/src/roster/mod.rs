@@ -235,7 +235,7 @@ fn students(sheet: &Sheet, platform: Option<Platform>) -> Result<BTreeMap<usize,
         let mailboxes = keys.iter().copied().chain([&*name]).filter_map(|key| key.split_once('@'));
         let keys = keys.iter().copied().chain(mailboxes.map(|(user, _)| user));
         let turned =
-            name.match_indices([' ', ',']).map(|(at, _)| [&name[at..], &name[..at]].concat());
+            name.match_indices([' ', ',']).map(|(at, _)| [&name[at..], &name[..at]].join(" "));
         let names = turned.chain([name.clone()]).map(|name| fold(&name));
         let extension = days(extension, &label)?.unwrap_or(0.0);
         let late = days(late, &label)?.or_else(|| moodle_days(status));

@@ -135,9 +135,18 @@ fn decode(bytes: &[u8]) -> String {
     encoding.decode(bytes).0.into_owned()
 }
 
-/// Reduces a name to its letters and digits, in lower case and without accents.
+/// Reduces a name to its letters and digits, in lower case and without accents. Two numbers keep a
+/// hyphen between them, because `team 1 (2)` is not `team 12`.
 pub(crate) fn fold(text: &str) -> String {
-    text.nfkd().flat_map(char::to_lowercase).filter(|c| c.is_alphanumeric()).collect()
+    let lower: String = text.nfkd().flat_map(char::to_lowercase).collect();
+    let mut folded = String::new();
+    for word in lower.split(|c: char| !c.is_alphanumeric()) {
+        if folded.ends_with(char::is_numeric) && word.starts_with(char::is_numeric) {
+            folded.push('-');
+        }
+        folded.push_str(word);
+    }
+    folded
 }
 
 /// Parses a finite number with a decimal point or a decimal comma.

@@ -7,7 +7,10 @@
 //! ```
 //!
 //! The student chooses the end of such a name, and could imitate another student's name there. So
-//! the first match from the left counts.
+//! the first match from the left counts. But Blackboard's `Project_1_4711_attempt_...` begins like a
+//! name from Canvas, so the other names in the [`Download`] decide about that form.
+
+use super::Roster;
 
 /// A learning platform.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,12 +31,46 @@ pub(crate) struct Upload<'a> {
     pub number: &'a str,
     /// The time of Blackboard's attempt. Later times sort last.
     pub time: &'a str,
-    /// The number of the file or version. Later ones are higher.
+    /// The platform's number of the file. Later ones are higher.
     pub version: u64,
+    /// The text after the student in a name without a known form, such as `-v1.2`.
+    pub suffix: &'a str,
     /// True if Canvas marked the file as late.
     pub late: bool,
     /// The name that the student gave the file.
     pub file: &'a str,
+}
+
+/// The form of the names in a folder of submissions.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Download {
+    /// The platform that exported the roster.
+    platform: Option<Platform>,
+    mostly_blackboard: bool,
+}
+
+impl Download {
+    /// Finds the form from the roster and from all names.
+    pub fn of<'a>(roster: Option<&Roster>, names: impl Iterator<Item = &'a String>) -> Self {
+        let (mut all, mut votes) = (0, 0);
+        for name in names {
+            let Some(first) = parse(name).into_iter().next() else { continue };
+            // Blackboard's names begin with the assignment, and all others with the student.
+            let is_student = || roster.is_some_and(|roster| !roster.find(first.owner).is_empty());
+            all += 1;
+            votes += usize::from(blackboard(name).is_some() && !is_student());
+        }
+        Download { platform: roster.and_then(|r| r.platform), mostly_blackboard: 2 * votes > all }
+    }
+
+    /// Returns the parts of a name, or `None` if it is not from the platform.
+    pub fn read(self, name: &str) -> Option<Upload<'_>> {
+        let mut readings = parse(name).into_iter();
+        match self.platform {
+            Some(_) => readings.find(|upload| upload.platform == self.platform),
+            None => blackboard(name).filter(|_| self.mostly_blackboard).or_else(|| readings.next()),
+        }
+    }
 }
 
 /// Returns the possible readings of a name, the leftmost match first.
@@ -63,6 +100,7 @@ fn canvas(name: &str) -> Option<Upload<'_>> {
             owner,
             number,
             time: "",
+            suffix: "",
             version,
             late,
             file,

@@ -3,11 +3,14 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Write;
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::time::Instant;
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use grader::tree::Files;
+use tempfile::NamedTempFile;
 
 use super::Plan;
 use crate::place;
@@ -19,6 +22,18 @@ use crate::workshop::Workshop;
 
 /// The time limit of a test, as a multiple of the time that the reference takes here.
 const TIMEOUT_FACTOR: f64 = 20.0;
+/// The name of the reference's result in the work folder. It contains the hidden seeds.
+const CONTROL: &str = "control.json";
+
+/// Restricts an existing result of the reference to its owner.
+pub(super) fn hide_control(plan: &Plan) -> Result<()> {
+    let file = plan.place.join(CONTROL);
+    if !file.exists() {
+        return Ok(());
+    }
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o600))
+        .with_context(|| format!("{} cannot be made private; remove it", file.display()))
+}
 
 /// Grades the reference like a submission, and checks that it gets all points.
 pub(super) fn control(grading: &mut Grading<'_>, plan: &Plan, say: &dyn Fn(&str)) -> Result<()> {
@@ -28,7 +43,7 @@ pub(super) fn control(grading: &mut Grading<'_>, plan: &Plan, say: &dyn Fn(&str)
         backstop: u64,
         tripwires: BTreeMap<String, String>,
     }
-    let file = plan.place.join("control.json");
+    let file = plan.place.join(CONTROL);
     let kept = fs::read(&file).ok().and_then(|text| serde_json::from_slice::<Kept>(&text).ok());
     if let Some(kept) =
         kept.filter(|kept| same_verdicts(&kept.conditions, &grading.conditions) && !plan.fresh)
@@ -76,7 +91,11 @@ pub(super) fn control(grading: &mut Grading<'_>, plan: &Plan, say: &dyn Fn(&str)
         backstop,
         tripwires: grading.tripwires.clone(),
     };
-    record::write(&file, record::json(&kept))?;
+    // A temporary file has mode 0600 from the start.
+    let failed = || format!("{} cannot be written", file.display());
+    let mut new = NamedTempFile::new_in(&plan.place).with_context(failed)?;
+    new.write_all(record::json(&kept).as_bytes()).with_context(failed)?;
+    new.persist(&file).with_context(failed)?;
     grading.workshop.clean()?;
     say(&format!(
         "the reference gets {:.2} of {} points, in {:.0} s (tripwires in {} of {} stages)\n",
@@ -89,8 +108,13 @@ pub(super) fn control(grading: &mut Grading<'_>, plan: &Plan, say: &dyn Fn(&str)
     Ok(())
 }
 
-/// Runs the self-test of the sandbox.
-pub(super) fn try_walls(workshop: &Workshop, plan: &Plan, say: &dyn Fn(&str)) -> Result<()> {
+/// Runs the self-test of the sandbox. `tables` are the files with the roster and the overrides.
+pub(super) fn try_walls(
+    workshop: &Workshop,
+    plan: &Plan,
+    tables: &[PathBuf],
+    say: &dyn Fn(&str),
+) -> Result<()> {
     let sandbox = &workshop.sandbox;
     if sandbox.kind == Kind::None {
         say("NO SANDBOX: submissions run with all your rights\n");
@@ -106,7 +130,8 @@ pub(super) fn try_walls(workshop: &Workshop, plan: &Plan, say: &dyn Fn(&str)) ->
             .map(|path| root.join(path)),
     );
     secret.extend(plan.secret.clone());
-    secret.push(plan.folder.clone());
+    secret.extend([plan.folder.clone(), plan.place.join(CONTROL)]);
+    secret.extend_from_slice(tables);
     let mut ours =
         vec![root, plan.place.clone(), plan.out.clone(), "/".into(), "/usr".into(), "/etc".into()];
     ours.extend(std::env::var_os("HOME").map(PathBuf::from));

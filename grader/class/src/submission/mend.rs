@@ -70,7 +70,10 @@ impl Grading<'_> {
             let mut files = theirs[package].clone();
             for path in replaced {
                 // A new module becomes empty, so that its declaration still compiles.
-                files.insert((*path).to_owned(), starter.get(*path).cloned().unwrap_or_default());
+                let original = self.original(package, path);
+                let text = starter.get(&original).cloned().unwrap_or_default();
+                files.remove(*path);
+                files.entry(original).or_insert(text);
             }
             let files = if replaced.len() == all { starter.clone() } else { files };
             self.attempt(Base::Ours, package, &Sources::from([(package.into(), files)]), score)
@@ -121,8 +124,19 @@ impl Grading<'_> {
         kept.iter().copied().filter(|file| Some(self.rank(package, file)) == first).collect()
     }
 
+    /// Returns the starter's path of a module that moved between `name.rs` and `name/mod.rs`.
+    /// Returns other paths unchanged.
+    fn original(&self, package: &str, file: &str) -> String {
+        let twin = match file.strip_suffix("/mod.rs") {
+            Some(module) => format!("{module}.rs"),
+            None => format!("{}/mod.rs", file.trim_end_matches(".rs")),
+        };
+        if self.workshop.starter(package).contains_key(&twin) { twin } else { file.to_owned() }
+    }
+
     /// Returns the rank of a file's group. The highest rank is replaced first.
     fn rank(&self, package: &str, file: &str) -> usize {
+        let file = &self.original(package, file);
         let is_new = !self.workshop.starter(package).contains_key(file);
         match self.workshop.course.stages.iter().rposition(|stage| has_hole(stage, file)) {
             Some(stage) => stage + 1,
@@ -134,6 +148,7 @@ impl Grading<'_> {
 
     fn describe(&self, package: &str, file: &str) -> String {
         let replaced = format!("{file} was replaced by the starter's version");
+        let file = &self.original(package, file);
         match self.workshop.course.stages.iter().rfind(|stage| has_hole(stage, file)) {
             Some(stage) => format!("{replaced} (stage {})", stage.id),
             None if self.workshop.starter(package).contains_key(file) => replaced,

@@ -249,7 +249,7 @@ impl Layout {
         let names: Vec<&String> = scan.files.keys().chain(&scan.others).collect();
         let content = match names[..] {
             [] => "and no other files outside of `target` and hidden folders".into(),
-            _ if scan.has_closed_archives => format!("in its first {NESTING} levels of archives"),
+            _ if !scan.closed.is_empty() => format!("in its first {NESTING} levels of archives"),
             _ => format!("only {}", some(&names)),
         };
         format!(

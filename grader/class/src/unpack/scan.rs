@@ -34,6 +34,8 @@ const RECORD: u64 = 8 << 20;
 const PATH: usize = 1_000;
 /// The maximum size of the headers of one entry in a tar file, in bytes.
 const HEADERS: u64 = 1 << 20;
+/// The maximum size of the index of a zip file, in bytes. It is loaded as a whole.
+const INDEX: u64 = 32 << 20;
 /// The maximum memory of the xz decoder, in KiB. `xz -9` needs half of it.
 const XZ_MEMORY: u32 = 128 << 10;
 
@@ -43,8 +45,8 @@ pub(super) struct Scan<'a> {
     pub files: BTreeMap<String, Result<Vec<u8>, String>>,
     /// The paths of all other files.
     pub others: BTreeSet<String>,
-    /// True if an archive was nested too deeply to be opened.
-    pub has_closed_archives: bool,
+    /// The paths of the archives that were nested too deeply to be opened.
+    pub closed: Vec<String>,
     layout: &'a Layout,
     entries: usize,
     archives: usize,
@@ -65,7 +67,7 @@ impl<'a> Scan<'a> {
         let mut scan = Scan {
             files: BTreeMap::new(),
             others: BTreeSet::new(),
-            has_closed_archives: false,
+            closed: Vec::new(),
             layout,
             entries: 0,
             archives: 0,
@@ -141,7 +143,7 @@ impl<'a> Scan<'a> {
             if depth > 0 {
                 return Ok(Some(Action::Open));
             }
-            self.has_closed_archives = true;
+            self.closed.push(path.to_owned());
         }
         self.others.insert(path.to_owned());
         Ok(None)
@@ -272,7 +274,15 @@ impl<'a> Scan<'a> {
             }
             _ => damaged(name),
         };
-        let mut archive = zip::ZipArchive::new(file).map_err(bad)?;
+        let left = Cell::new(INDEX);
+        let archive = zip::ZipArchive::new(Counted { stream: file, left: &left });
+        if left.replace(u64::MAX) == 0 {
+            return Err(format!(
+                "the list of files in {name} has more than {} MiB; please hand in only the project folders",
+                INDEX >> 20
+            ));
+        }
+        let mut archive = archive.map_err(bad)?;
         for at in 0..archive.len() {
             let listed = archive.by_index_data(at).map_err(bad)?;
             if listed.is_dir() {
@@ -309,8 +319,9 @@ impl<'a> Scan<'a> {
             let mut entry = entry.map_err(|_| damaged(name))?;
             // Count the headers that were just read, and the content before it is read.
             self.count(HEADERS.saturating_sub(left.get()).max(512))?;
-            self.count(entry.size())?;
-            left.set(entry.size() + HEADERS);
+            let size = stored_size(&mut entry).ok_or_else(|| damaged(name))?;
+            self.count(size)?;
+            left.set(size + HEADERS);
             let kind = entry.header().entry_type();
             if kind.is_dir() || kind.is_pax_global_extensions() {
                 continue;
@@ -328,6 +339,16 @@ impl<'a> Scan<'a> {
             read => self.count(read.unwrap_or(HEADERS)),
         }
     }
+}
+
+/// Returns the number of bytes that an entry's content takes in a tar file.
+fn stored_size(entry: &mut tar::Entry<'_, impl Read>) -> Option<u64> {
+    if !entry.header().entry_type().is_gnu_sparse() {
+        return Some(entry.size());
+    }
+    // A pax header could replace the size. GNU tar never combines the two formats.
+    let plain = entry.pax_extensions().ok()?.is_none();
+    entry.header().entry_size().ok().filter(|_| plain)
 }
 
 /// Appends a name from an archive to a prefix, with single forward slashes.
@@ -354,16 +375,27 @@ fn unreadable(name: &str, error: &io::Error) -> String {
     format!("{name} cannot be read on the grading machine ({error}); please tell the instructor")
 }
 
-/// A stream that returns an error after a certain number of bytes.
-struct Counted<'a> {
-    stream: Box<dyn Read>,
+/// A stream that returns an error after a certain number of bytes. `left` is then 0.
+struct Counted<'a, R> {
+    stream: R,
     left: &'a Cell<u64>,
 }
 
-impl Read for Counted<'_> {
+impl<R: Read> Read for Counted<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let n = self.stream.read(buffer)?;
-        self.left.set(self.left.get().checked_sub(n as u64).ok_or(io::ErrorKind::FileTooLarge)?);
+        self.left.set(self.left.take().checked_sub(n as u64).ok_or(io::ErrorKind::FileTooLarge)?);
         Ok(n)
+    }
+}
+
+impl<R: Seek> Seek for Counted<'_, R> {
+    fn seek(&mut self, to: io::SeekFrom) -> io::Result<u64> {
+        self.stream.seek(to)
+    }
+
+    // The default would discard the stream's buffer.
+    fn stream_position(&mut self) -> io::Result<u64> {
+        self.stream.stream_position()
     }
 }

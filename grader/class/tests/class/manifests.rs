@@ -73,6 +73,8 @@ fn repeating_some_slurm_tasks_keeps_the_number_of_shards() {
     let env = [
         ("SLURM_ARRAY_TASK_ID", "2"),
         ("SLURM_ARRAY_TASK_COUNT", "3"),
+        ("SLURM_ARRAY_TASK_MIN", "2"),
+        ("SLURM_ARRAY_TASK_MAX", "5"),
         ("SLURM_JOB_ID", "77"),
         ("SUBMISSIONS", "/in"),
         ("REPORT", "/out"),
@@ -88,6 +90,23 @@ fn repeating_some_slurm_tasks_keeps_the_number_of_shards() {
         )
     );
     assert!(!scratch.exists(), "the node's disk is left as it was");
+}
+
+#[test]
+fn a_slurm_array_from_one_to_n_has_n_shards() {
+    for (max, count, set, shards) in
+        [("16", "16", "", 16), ("4", "4", "", 4), ("4", "4", "6", 6), ("5", "3", "", 8)]
+    {
+        let env = [
+            ("SLURM_ARRAY_TASK_ID", "1"),
+            ("SLURM_ARRAY_TASK_MIN", "1"),
+            ("SLURM_ARRAY_TASK_MAX", max),
+            ("SLURM_ARRAY_TASK_COUNT", count),
+            ("SHARDS", set),
+        ];
+        let noted = run("slurm.sh", &env, 0).1;
+        assert!(noted.contains(&format!("--shard 1/{shards} ")), "{noted}");
+    }
 }
 
 #[test]

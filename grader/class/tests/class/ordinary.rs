@@ -38,10 +38,11 @@ fn a_changed_file_costs_only_the_code_that_needs_it() {
     hand_in("typo", "keys::key();", KEYS, "pub fn key( {}");
     // The compiler names the caller, which is correct.
     hand_in("signature", "keys::key();", KEYS, "pub fn key(_: u8) {}");
+    hand_in("was-moved", "keys::key();", "kv/src/keys/mod.rs", "pub fn key( {}");
     class.hand_in("starter", &class.starter);
     class.write("in/seven.7z", b"7z\xbc\xaf\x27\x1c");
     class.grade(&["--no-sandbox"]).ends(1);
-    for id in ["all", "helper", "fixed", "typo", "signature"] {
+    for id in ["all", "helper", "fixed", "typo", "signature", "was-moved"] {
         assert_eq!(class.score(id).points, 10.0, "{id}");
     }
     let (table, page) = (class.read("out/class.csv"), class.read("out/index.html"));
@@ -54,12 +55,13 @@ fn a_changed_file_costs_only_the_code_that_needs_it() {
         "it was graded without kv/src/keys.rs",
         "no test passes",
         "kv does not compile (kv/src/keys.rs:1",
+        "it was graded without kv/src/keys/mod.rs",
     ];
     for (row, why) in rows[1..].iter().zip(reasons) {
         assert!(row.contains(why) && review.contains(why), "no {why} in {row} or {review}");
     }
     assert!(rows[0].starts_with("\u{feff}student,"));
-    assert!(rows[7].starts_with("all,10.00,10,0.00,graded,0,,"), "{table}");
+    assert!(rows[8].starts_with("all,10.00,10,0.00,graded,0,,"), "{table}");
 }
 
 #[test]
@@ -93,9 +95,11 @@ fn usual_forms_give_the_same_sources() {
         assert_eq!(class.read(&format!("sources/{id}/{LIB}")), text, "{id}");
     }
     class.write("in/conflict.zip", zip(&[(LIB, b"//! Mine.\n"), (BASE, record.as_bytes())]));
+    class.write("in/both.zip", zip(&[(LIB, b"//! A draft.\n"), ("final.zip", &archive)]));
     class.write("in/src/work.zip", archive);
     let ran = class.run(&["unpack", "../in", "../more"]);
     ran.ends(1).says("course 0.0.0, and kv/src/lib.rs cannot be merged with course 0.0.1");
+    ran.says("review: both: final.zip was not opened");
     ran.says("review: src.zip: several entries have the name src");
 }
 

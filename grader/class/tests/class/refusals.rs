@@ -269,3 +269,35 @@ fn every_entry_has_an_id_of_its_own() {
     let error = inbox::list(Inbox::new().0.path()).unwrap_err().to_string();
     assert!(error.contains("contains no submission"), "{error}");
 }
+
+#[test]
+fn the_index_of_a_zip_is_limited() {
+    let inbox = Inbox::new();
+    let long = "x".repeat(65_000);
+    let names: Vec<String> = (0..520).map(|n| format!("target/{n}{long}")).collect();
+    let entries: Vec<(&str, &[u8])> = names.iter().map(|name| (&name[..], &b""[..])).collect();
+    refused(&inbox.file("a.zip", &zip(&entries)), "list of files in a.zip has more than 32 MiB");
+}
+
+#[test]
+fn a_sparse_file_counts_with_its_stored_size() {
+    let inbox = Inbox::new();
+    let after_sparse = |size: u64, name: &str| {
+        let archive = tar(|tar| {
+            let mut header = tar::Header::new_gnu();
+            header.set_size(0);
+            let mut sparse = header.clone();
+            sparse.set_entry_type(tar::EntryType::GNUSparse);
+            let gnu = sparse.as_gnu_mut().unwrap();
+            gnu.set_real_size(size);
+            gnu.sparse[0].set_offset(size);
+            gnu.sparse[0].set_length(0);
+            tar.append_data(&mut sparse, "target/sparse", std::io::empty()).unwrap();
+            tar.append_data(&mut header, name, std::io::empty()).unwrap();
+        });
+        inbox.file("a.tar", &archive)
+    };
+    assert!(unpack::read(&after_sparse(1 << 30, SOURCE), &folders()).unwrap().contains_key(SOURCE));
+    // The limit for the next entry's headers does not grow.
+    refused(&after_sparse(100 << 20, &"x".repeat(2 << 20)), "is damaged");
+}

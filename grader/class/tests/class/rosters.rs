@@ -161,3 +161,59 @@ fn a_wrong_table_is_refused_before_grading() {
     }
     assert!(!class.path("out").exists());
 }
+
+#[test]
+fn numbers_in_names_are_kept_apart() {
+    let class = Class::new();
+    class.write("list.csv", "name,group\nann,team-1\nbo,team-12\ns1,\ns12,\nzoe,\ncy,\ndi,\n");
+    let attempts = [
+        ("ann", "team-1", "team-1-2"),
+        ("bo", "team-12", "Team 12 (1)"),
+        ("s1", "s1", "s1 (2)"),
+        ("s12", "s12-1", "s12-1 (1)"),
+        ("zoe", "zoe-2 (1)", "zoe-3"),
+        ("cy", "cy-v1.1", "cy-v2"),
+        ("di", "di-2026-9-30", "di-2026-10-5"),
+    ];
+    for name in attempts.iter().flat_map(|(_, old, new)| [old, new]) {
+        class.write(&format!("in/{name}.zip"), zip(&[(LIB, format!("// {name}\n").as_bytes())]));
+    }
+    class.run(&["unpack", "../in", "../sources", "--roster", "../list.csv"]).ends(0);
+    for (id, _, new) in attempts {
+        assert_eq!(class.read(&format!("sources/{id}/{LIB}")), format!("// {new}\n"));
+    }
+}
+
+#[test]
+fn a_plain_list_inside_a_blackboard_download_is_remembered() {
+    let class = Class::new();
+    upload(&class, "Project_1_12345_attempt_2026-10-05-08-00-00_a.zip", true);
+    class.write("in/list.csv", "name,id\nAnn,12345\n");
+    class.write("in/set.csv", "student,points,reason\nAnn,9,oral exam\n");
+    let tables = ["--no-sandbox", "--roster", "../in/list.csv", "--override", "../in/set.csv"];
+    class.grade(&tables).ends(0);
+    assert_eq!(class.score("Ann (12345)").points, 10.0);
+    assert_eq!(feedback(&class), ["Project_1_12345_attempt_2026-10-05-08-00-00_feedback.html"]);
+    class.grade(&["--no-sandbox"]).ends(0).says("0 of 1 records are new");
+}
+
+#[test]
+fn outdated_records_are_never_published_silently() {
+    let class = Class::new();
+    upload(&class, "bo.zip", false);
+    upload(&class, "zoe.zip", false);
+    class.grade(&["--no-sandbox"]).ends(0);
+    let only = |more: &[&str]| class.grade(&[&["--no-sandbox", "--only", "zoe"], more].concat());
+    class.replace("course/grader/course.toml", "weight = 2", "weight = 0");
+    only(&[]).says("changed: bo: 5.50 -> 7.00: the weights changed");
+    for other in [["--hidden-seeds", "7"], ["--stages", "2"]] {
+        only(&other).ends(1).says("review: bo: it was graded under other conditions");
+        assert!(class.read("out/class.csv").contains("\nbo,7.00,10,"));
+    }
+    assert_eq!(class.score("bo").flags, [""; 0]);
+
+    class.write("list.csv", "name,id\nZoë Müller,zoe\nBo Li,bo\n");
+    only(&["--stages", "2", "--roster", "../list.csv"]).says("no record of Bo Li (bo)");
+    let ran = class.run(&["merge", "../whole", "../out"]);
+    ran.ends(1).says("1 records are in").says("No shard has graded Bo Li (bo)");
+}

@@ -1,6 +1,7 @@
 //! Tests the self-test of the sandbox. It must report each way out of the sandbox, and nothing if
 //! there is none.
 
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use class::place;
@@ -17,7 +18,6 @@ fn sandbox(kind: Kind, uid: u32) -> (TempDir, Sandbox, PathBuf) {
 }
 
 fn sandbox_in(place: &str, kind: Kind, uid: u32) -> (TempDir, Sandbox, PathBuf) {
-    use std::os::unix::fs::PermissionsExt;
     // All users may enter the folder, because the helper runs as another user.
     let home = TempDir::new_in(place).unwrap();
     std::fs::set_permissions(home.path(), std::fs::Permissions::from_mode(0o711)).unwrap();
@@ -151,4 +151,39 @@ fn grading_without_a_sandbox_needs_explicit_consent() {
     class.grade(&["--no-sandbox"]).ends(0).says("NO SANDBOX");
     assert_eq!(class.score("all").points, 10.0);
     assert_eq!(class.score("all").conditions.sandbox, "none");
+}
+
+#[test]
+fn the_saved_hidden_seeds_are_private() {
+    let class = Class::new();
+    class.write("in/empty.zip", "");
+    let control = class.path("course/target/grade/class/control.json");
+    for cached in [false, true] {
+        let ran = class.grade(&["--no-sandbox", "--hidden-seeds", "7"]);
+        assert_eq!(ran.ends(1).out.contains("as a control"), !cached);
+        assert_eq!(control.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+        std::fs::set_permissions(&control, std::fs::Permissions::from_mode(0o644)).unwrap();
+    }
+}
+
+#[test]
+fn the_probe_is_asked_to_read_the_seeds_and_the_tables() {
+    let class = Class::new();
+    class.write("in/ann.zip", "");
+    class.write("list.csv", "ann\n");
+    class.write("set.csv", "student,points,reason\nann,1,ill\n");
+    // This bubblewrap only records its arguments.
+    class.write(
+        "bin/bwrap",
+        format!("#!/bin/sh\necho \"$*\" >>'{}'\n", class.path("log").display()),
+    );
+    std::fs::set_permissions(class.path("bin/bwrap"), PermissionsExt::from_mode(0o755)).unwrap();
+    let path = format!("{}:{}", class.path("bin").display(), std::env::var("PATH").unwrap());
+    let mut command = class.command(&["../in", "--out", "../out", "--sandbox", "bwrap"]);
+    command.args(["--roster", "../list.csv", "--override", "../set.csv"]).env("PATH", path);
+    assert_eq!(command.output().unwrap().status.code(), Some(2));
+    let log = class.read("log");
+    for file in ["/control.json", "/list.csv", "/set.csv"] {
+        assert!(log.split(" --").any(|a| a.starts_with("read ") && a.ends_with(file)), "{log}");
+    }
 }
