@@ -23,7 +23,11 @@ struct Changes {
 
 /// The merged changes of all regions.
 #[derive(Debug, Default, Clone)]
-pub(super) struct Recent(BTreeMap<u64, Changes>);
+pub(super) struct Recent {
+    regions: BTreeMap<u64, Changes>,
+    /// The number of entries that were added, including those that were replaced later.
+    pub(super) added: usize,
+}
 
 /// The answer of [`Recent::entries`].
 pub(super) struct Found {
@@ -41,20 +45,21 @@ impl Recent {
         for op in ops {
             match op {
                 LogOp::Append { region, entries } => {
-                    let known = &mut self.0.entry(*region).or_default().entries;
+                    let known = &mut self.regions.entry(*region).or_default().entries;
                     let Some(first) = entries.first() else { continue };
                     while known.pop_if(|entry| entry.index >= first.index).is_some() {}
                     known.extend(entries.iter().cloned());
+                    self.added += entries.len();
                 }
                 LogOp::State { region, state } => {
-                    self.0.entry(*region).or_default().state = Some(*state);
+                    self.regions.entry(*region).or_default().state = Some(*state);
                 }
                 LogOp::Compact { region, index } => {
-                    let compact = &mut self.0.entry(*region).or_default().compact;
+                    let compact = &mut self.regions.entry(*region).or_default().compact;
                     *compact = Some(compact.map_or(*index, |before| before.max(*index)));
                 }
                 LogOp::Clear { region } => {
-                    self.0.insert(*region, Changes { clear: true, ..Changes::default() });
+                    self.regions.insert(*region, Changes { clear: true, ..Changes::default() });
                 }
             }
         }
@@ -62,14 +67,14 @@ impl Recent {
 
     /// Returns true if the changes allow the table to remove entries.
     pub(super) fn has_removals(&self) -> bool {
-        self.0.values().any(|changes| changes.clear || changes.compact.is_some())
+        self.regions.values().any(|changes| changes.clear || changes.compact.is_some())
     }
 
     /// Returns the operations that have the same effect on the table. All [`LogOp::Compact`] are at
     /// the end, so that the table can handle them together.
     pub(super) fn ops(&self) -> Vec<LogOp> {
         let (mut changes, mut compacts) = (Vec::new(), Vec::new());
-        for (&region, merged) in &self.0 {
+        for (&region, merged) in &self.regions {
             if merged.clear {
                 changes.push(LogOp::Clear { region });
             }
@@ -86,14 +91,14 @@ impl Recent {
     /// Returns whether the newest state of a region is known here, together with that state. The
     /// state is `None` if it was removed.
     pub(super) fn state(&self, region: u64) -> (bool, Option<RaftLocalState>) {
-        let Some(changes) = self.0.get(&region) else { return (false, None) };
+        let Some(changes) = self.regions.get(&region) else { return (false, None) };
         (changes.clear || changes.state.is_some(), changes.state)
     }
 
     /// Returns those of the entries `low..high` that are here, limited to `max_size` bytes, but at
     /// least one.
     pub(super) fn entries(&self, region: u64, low: u64, high: u64, max_size: u64) -> Found {
-        let changes = self.0.get(&region);
+        let changes = self.regions.get(&region);
         let known = changes.map_or(&[][..], |changes| &changes.entries);
         let from = known.first().map_or(high, |entry| entry.index.clamp(low, high));
         let at = |index| known.partition_point(|entry| entry.index < index);

@@ -28,8 +28,8 @@
 //! - After a restart, the old epoch gets no new records. A crash may have kept an old record after
 //!   a torn one, and this record must not follow a new one. So opening ends with a fold.
 //!
-//! Left out: folding on a separate thread. Under full load, a commit has to wait for a fold of
-//! several megabytes every few seconds. TiKV's raft-engine never folds, because its journal is the
+//! Left out: folding on a separate thread. Under full load, a commit has to wait for a short
+//! fold several times per second. TiKV's raft-engine never folds, because its journal is the
 //! log, with an index in memory.
 
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -50,6 +50,9 @@ use crate::{Result, keys};
 /// The size of the records at which even a longer journal is folded, in bytes. It limits the memory
 /// for [`Recent`], and the time for which a fold delays commits.
 const FOLD_BYTES: usize = 4 << 20;
+
+/// The same limit as a number of entries. With small entries, their number decides the time.
+const FOLD_ENTRIES: usize = 4 << 10;
 
 /// A [`LogStore`] that has a table behind a journal.
 pub struct WalLog {
@@ -121,7 +124,8 @@ impl LogStore for WalLog {
         }
         let mut journal = lock(&self.journal);
         let mut record = journal.record(batch);
-        if journal.end >= FOLD_BYTES || journal.end + record.len() > journal.len {
+        let long = journal.end >= FOLD_BYTES || lock(&self.recent).added >= FOLD_ENTRIES;
+        if long || journal.end + record.len() > journal.len {
             self.fold(&mut journal)?;
             if record.len() > journal.len {
                 return self.table.commit(batch);

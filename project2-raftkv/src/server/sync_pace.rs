@@ -16,6 +16,14 @@ pub const FLUSH_EVERY: Micros = 3_000_000;
 /// The time that a sync should take at most.
 const TARGET: Duration = Duration::from_millis(120);
 
+/// The size up to which a file is small, in bytes.
+const SMALL_FILE: u64 = 128 << 20;
+
+/// The target for a small file. There, further writes change the same or adjacent pages, so a later
+/// sync takes hardly longer. With [`TARGET`], the limit could settle where the store syncs all the
+/// time.
+const SMALL_FILE_TARGET: Duration = Duration::from_millis(360);
+
 /// The lowest limit. On a disk where even an empty sync is slow, more syncs would not help.
 const LEAST_WRITES: u64 = 256;
 
@@ -35,13 +43,14 @@ impl SyncPace {
         self.unsynced.fetch_add(writes, Relaxed) + writes >= self.limit.load(Relaxed)
     }
 
-    /// Adjusts the limit after a sync.
-    pub(super) fn synced(&self, took: Duration) {
+    /// Adjusts the limit after a sync of a file with this size.
+    pub(super) fn synced(&self, took: Duration, file_bytes: u64) {
+        let target = if file_bytes <= SMALL_FILE { SMALL_FILE_TARGET } else { TARGET };
         let (writes, limit) = (self.unsynced.swap(0, Relaxed), self.limit.load(Relaxed));
-        let fitting = u128::from(writes) * TARGET.as_micros() / took.as_micros().max(1);
+        let fitting = u128::from(writes) * target.as_micros() / took.as_micros().max(1);
         let fitting = u64::try_from(fitting).unwrap_or(u64::MAX).min(2 * writes);
         // A short sync never lowers the limit: it may only have had little to do.
-        let least = if took > TARGET { LEAST_WRITES } else { limit };
+        let least = if took > target { LEAST_WRITES } else { limit };
         self.limit.store(fitting.max(least), Relaxed);
     }
 }
@@ -55,10 +64,21 @@ mod tests {
         let pace = SyncPace::new();
         let writes_until_sync = |took| {
             let writes = (1..10_000).find(|_| pace.add(1));
-            pace.synced(took);
+            pace.synced(took, SMALL_FILE + 1);
             writes.unwrap()
         };
         let times = [TARGET / 8, TARGET / 8, TARGET * 2, TARGET * 100, TARGET];
         assert_eq!(times.map(writes_until_sync), [256, 512, 1024, 512, 256]);
+    }
+
+    #[test]
+    fn a_small_file_may_have_longer_syncs() {
+        let limit_after_a_slow_sync = |file_bytes| {
+            let pace = SyncPace::new();
+            pace.add(2_000);
+            pace.synced(TARGET * 2, file_bytes);
+            pace.limit.load(Relaxed)
+        };
+        assert_eq!([SMALL_FILE, SMALL_FILE + 1].map(limit_after_a_slow_sync), [3_000, 1_000]);
     }
 }

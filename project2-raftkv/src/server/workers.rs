@@ -123,7 +123,8 @@ impl KvWriter {
             write.batch.simplify();
             let done = write.run(&engine);
             if write.durability == Durability::Immediate {
-                measured.synced(began.elapsed());
+                let file = engine.path().and_then(|path| path.metadata().ok());
+                measured.synced(began.elapsed(), file.map_or(u64::MAX, |file| file.len()));
             }
             took(began.elapsed(), write.durability);
             report_if_slow("data", began.elapsed());
