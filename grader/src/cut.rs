@@ -209,7 +209,8 @@ fn render(text: &str, places: &[(Block, Place)], how: Cut) -> String {
     out
 }
 
-fn call(id: &str, parameters: &[String]) -> String {
+/// Returns the call that stands for the body of a hole.
+pub(crate) fn call(id: &str, parameters: &[String]) -> String {
     match parameters {
         [only] => format!("crate::hole({id:?}, ({only},))"),
         all => format!("crate::hole({id:?}, ({}))", all.join(", ")),

@@ -31,6 +31,7 @@ use crate::base::{BASE, Base};
 use crate::cargo_build;
 use crate::course::{Course, Stage};
 use crate::cut::{self, Cut};
+use crate::former_holes;
 use crate::manifest;
 use crate::markers;
 use crate::tree::{self, Files};
@@ -192,6 +193,9 @@ pub fn starter(workspace: &Workspace, course: &Course, scope: &Scope) -> Result<
         bail!(
             "no source has a `BEGIN SOLUTION` marker, so there is nothing to cut. This workspace is a starter; make starters from the reference."
         );
+    }
+    for former in former_holes::read(workspace)? {
+        former.add_copy(&mut files)?;
     }
     leave_out_authors_parts(&mut files)?;
     leave_out_ungraded_projects(&mut files, folders.values().map(String::as_str))?;

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use anyhow::Result;
 
 use crate::course::{Course, Hole, Stage};
+use crate::former_holes::SKIPPED;
 use crate::markers;
 use crate::tree;
 use crate::workspace::Workspace;
@@ -129,6 +130,10 @@ pub fn calls(text: &str) -> Vec<(String, usize)> {
         let part_of_a_word =
             text[..at].chars().next_back().is_some_and(|c| c.is_alphanumeric() || c == '_');
         if part_of_a_word || text[line_start..at].trim_start().starts_with("//") {
+            continue;
+        }
+        // Only a signature stands between the attribute of a former hole and its call.
+        if text[..at].rsplit('}').next().is_some_and(|before| before.contains(SKIPPED)) {
             continue;
         }
         let id = text[at + "hole(".len()..].trim_start().strip_prefix('"');

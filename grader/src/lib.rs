@@ -22,7 +22,7 @@
 //!   be filled in order, [`zoo`] that the suites catch mistakes, and [`sweep`] that they accept
 //!   correct code. [`submission`] puts a student's files into a clean copy. [`tree`] copies files,
 //!   [`manifest`] edits manifests, and [`anchors`] reads the book's headings. [`given`] decides
-//!   which of a student's files count.
+//!   which of a student's files count, and [`former_holes`] lets a hole become given code.
 //!
 //! Rules for the whole crate:
 //!
@@ -51,6 +51,7 @@ pub mod debugger;
 pub mod demo;
 mod failures;
 mod focus;
+mod former_holes;
 pub mod given;
 pub mod grade;
 pub mod handout;

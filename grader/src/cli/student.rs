@@ -8,9 +8,10 @@ use anyhow::Result;
 use clap::{Args, Subcommand};
 
 use super::{App, say, success};
+use crate::course::Course;
 use crate::holes::Holes;
 use crate::results::Results;
-use crate::{bughunt, hint, list, reset, solution, tidy, upgrade};
+use crate::{bughunt, former_holes, hint, list, reset, solution, tidy, upgrade};
 
 /// List the stages with their holes, tests and progress
 #[derive(Debug, Args)]
@@ -32,6 +33,18 @@ impl List {
     }
 }
 
+/// If `id` names a hole that has become given code, says so and returns true.
+fn report_if_given(app: &App, course: &Course, id: &str) -> Result<bool> {
+    let all = former_holes::read(&app.workspace)?;
+    let former = all.iter().find(|former| former.id.eq_ignore_ascii_case(id));
+    let Some(former) = former.filter(|_| course.hole(id).is_err()) else { return Ok(false) };
+    say(&format!(
+        "{} is given code now, so there is nothing to write. Read `{}` in {}.\n",
+        former.id, former.function, former.file
+    ));
+    Ok(true)
+}
+
 /// Show the next hint for a hole
 #[derive(Debug, Args)]
 pub struct Hint {
@@ -42,6 +55,11 @@ pub struct Hint {
 impl Hint {
     pub(super) fn run(self, app: &App) -> Result<ExitCode> {
         let course = app.workspace.course()?;
+        if let Some(id) = &self.hole
+            && report_if_given(app, &course, id)?
+        {
+            return Ok(ExitCode::SUCCESS);
+        }
         let holes = Holes::find(&app.workspace, &course)?;
         say(&hint::next(&app.workspace, &course, &holes, self.hole.as_deref(), app.paint())?);
         Ok(ExitCode::SUCCESS)
@@ -64,6 +82,9 @@ pub struct Solution {
 impl Solution {
     pub(super) fn run(self, app: &App) -> Result<ExitCode> {
         let course = app.workspace.course()?;
+        if report_if_given(app, &course, &self.hole)? {
+            return Ok(ExitCode::SUCCESS);
+        }
         let reference = self.reference.map(|folder| app.here.join(folder));
         let how = (reference.as_deref(), self.give_up);
         let text =
@@ -83,6 +104,9 @@ pub struct Reset {
 impl Reset {
     pub(super) fn run(self, app: &App) -> Result<ExitCode> {
         let course = app.workspace.course()?;
+        if report_if_given(app, &course, &self.hole)? {
+            return Ok(ExitCode::SUCCESS);
+        }
         say(&app.during("resetting", || reset::reset(&app.workspace, &course, &self.hole))?);
         Ok(ExitCode::SUCCESS)
     }

@@ -91,6 +91,30 @@ fn a_students_work_survives_a_newer_release() {
 }
 
 #[test]
+fn a_written_hole_that_became_given_code_is_not_a_conflict() {
+    let (old, new) = releases("former-hole");
+    old.replace(LIB, "crate::hole(\"1.put\", (self,))", "self.pairs.len()");
+    old.replace(LIB, "crate::hole(\"1.get\", (self, key))", "my_unfinished_attempt(key)");
+    new.replace(LIB, "        // BEGIN SOLUTION 1.get\n", "");
+    new.replace(LIB, "key.cloned()\n        // END SOLUTION\n", "key.cloned()\n");
+    let course = new.read("grader/course.toml");
+    let tables: Vec<_> = course.split("\n\n").filter(|t| !t.contains("id = \"1.get\"")).collect();
+    new.write("grader/course.toml", &tables.join("\n\n").replace("1.get", "1.put"));
+    new.write("grader/former-holes.txt", "1.get kv/src/lib.rs Store::get\n");
+    let newer = handed_out(&new, "former-hole-newer-starter");
+    let text = std::fs::read_to_string(format!("{newer}/{LIB}")).unwrap();
+    let open: Vec<_> = grader::holes::calls(&text).into_iter().map(|(id, _)| id).collect();
+    assert_eq!(open, ["1.put", "2.scan", "1.put"]);
+
+    old.grade(&["upgrade", &newer]).ends(0);
+    assert!(old.read(LIB).contains("my_unfinished_attempt(key)"));
+    old.grade(&["1"]).ends(0).says("1 A map 3/3 6.0/6");
+    for command in ["hint", "solution", "reset"] {
+        old.grade(&[command, "1.GET"]).ends(0).says("1.get is given code now").says(LIB);
+    }
+}
+
+#[test]
 fn a_test_that_came_later_costs_no_points() {
     let (old, new) = releases("later-test");
     // The first put of a key wins. The old release had no test for this mistake.

@@ -1,0 +1,75 @@
+//! Functions that were holes in an earlier release and are given code now.
+//!
+//! A student upgrades with the grader of the *old* release, which merges line by line. If the new
+//! starter simply replaced the call of `hole`, every student who has written that hole would get a
+//! conflict. So the starter keeps the three lines of the empty function below the given one, and
+//! the compiler skips them. The merge puts the student's code there.
+//!
+//! The reference has no such copies. [`LIST`] names the functions, and the handout adds the copies.
+
+use anyhow::{Context, Result, bail};
+
+use crate::cut;
+use crate::tree::{self, Files};
+use crate::workspace::Workspace;
+
+/// The path of the list. Each line has the id of a hole, a file and a function.
+pub const LIST: &str = "grader/former-holes.txt";
+
+/// The line above a copy that the compiler skips.
+pub const SKIPPED: &str = "#[cfg(false)] // Nothing to write. An upgrade keeps your earlier version of this function here.";
+
+/// A function that is no longer a hole.
+#[derive(Debug, Clone)]
+pub struct FormerHole {
+    /// The id of the hole. Other functions with this id may still be holes.
+    pub id: String,
+    /// The file that contains the function.
+    pub file: String,
+    /// `Type::name` or `name`.
+    pub function: String,
+}
+
+/// Reads the list of a workspace. A course without the file has no former holes.
+///
+/// # Errors
+/// A line does not have three words.
+pub fn read(workspace: &Workspace) -> Result<Vec<FormerHole>> {
+    let list = workspace.read(LIST).unwrap_or_default();
+    let lines = list.lines().map(str::trim).filter(|l| !l.is_empty() && !l.starts_with('#'));
+    let parse = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [id, file, function] => {
+            Ok(FormerHole { id: id.into(), file: file.into(), function: function.into() })
+        }
+        _ => bail!("{LIST} has the line `{line}`; write a hole, a file and a function"),
+    };
+    lines.map(parse).collect()
+}
+
+impl FormerHole {
+    /// Adds the skipped copy to the files of a starter.
+    ///
+    /// # Errors
+    /// The file or the function does not exist.
+    pub fn add_copy(&self, files: &mut Files) -> Result<()> {
+        let FormerHole { id, file, function } = self;
+        let text = self.with_copy(tree::text(files, file)?).with_context(|| {
+            format!("{file} has no function `{function}`; correct the line of {id} in {LIST}")
+        })?;
+        files.insert(file.clone(), text.into());
+        Ok(())
+    }
+
+    fn with_copy(&self, text: &str) -> Option<String> {
+        let found = cut::functions(text).ok()?.into_iter().find(|f| f.path == self.function)?;
+        let name = format!("fn {}", self.function.rsplit("::").next()?);
+        let start = text[..text[..found.body].rfind(&name)?].rfind('\n').map_or(0, |at| at + 1);
+        let signature = &text[start..found.body];
+        let indent = &signature[..signature.len() - signature.trim_start().len()];
+        let call = cut::call(&self.id, &found.parameters);
+        let copy = format!("{indent}{SKIPPED}\n{signature}\n{indent}    {call}\n{indent}}}");
+        // The comment makes the two signatures differ, so that the merge cannot confuse them.
+        let (head, body) = (&text[..found.body], &text[found.body..=found.end]);
+        Some(format!("{head} // given{body}\n\n{copy}{}", &text[found.end + 1..]))
+    }
+}
