@@ -1,0 +1,23 @@
+# Attaches the archives to a draft release. A maintainer publishes it.
+name: release
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: write
+
+jobs:
+  archives:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # `cargo install --git` cannot read a shallow clone
+      - run: rustup update stable && rustup default stable
+      - run: grader/interop/release/make.py "$RUNNER_TEMP/release"
+      - run: grader/interop/release/check.py "$RUNNER_TEMP/release" --install
+      - run: gh release create "$GITHUB_REF_NAME" --draft --notes-file CHANGELOG.md "$RUNNER_TEMP"/release/*
+        env:
+          GH_TOKEN: ${{ github.token }}
