@@ -46,6 +46,7 @@ pub struct Scenario {
     mix: Mix,
     chaos: Chaos,
     length: Micros,
+    longest_stall: Option<Micros>,
     probe: Option<fn(&mut World<'_, '_>) -> Outcome>,
 }
 
@@ -61,6 +62,7 @@ impl Scenario {
             mix: Mix::KV,
             chaos: Chaos::NONE,
             length: 10 * SECOND,
+            longest_stall: None,
             probe: None,
         }
     }
@@ -87,6 +89,13 @@ impl Scenario {
     #[must_use]
     pub fn length(self, length: Micros) -> Self {
         Scenario { length, ..self }
+    }
+
+    /// Makes stores stall at random for up to `longest_stall`, and then handle all waiting events
+    /// in one round. See [`World::gather_events`].
+    #[must_use]
+    pub fn gather_events(self, longest_stall: Micros) -> Self {
+        Scenario { longest_stall: Some(longest_stall), ..self }
     }
 
     /// Adds a check of the recovered world, such as the size of the logs, or regions without gaps.
@@ -125,8 +134,16 @@ impl Scenario {
         }
     }
 
+    fn world<'w, 'a>(&self, run: &'w mut Run<'a, Cluster>) -> Outcome<World<'w, 'a>> {
+        let mut world = World::new(run, self.setup.clone(), (self.dialect)())?;
+        if let Some(longest_stall) = self.longest_stall {
+            world.gather_events(longest_stall);
+        }
+        Ok(world)
+    }
+
     fn play(&self, run: &mut Run<'_, Cluster>, plan: &Plan) -> (Outcome, Micros) {
-        let mut world = match World::new(run, self.setup.clone(), (self.dialect)()) {
+        let mut world = match self.world(run) {
             Ok(world) => world,
             Err(failure) => return (Err(failure), 0),
         };
@@ -185,7 +202,7 @@ impl Scenario {
     /// The same as for [`Scenario::run`].
     pub fn sweep(&self, run: &mut Run<'_, Cluster>, most: usize) -> Outcome {
         let calm = Plan { faults: Vec::new(), ..self.plan(run.seed) };
-        let mut world = World::new(run, self.setup.clone(), (self.dialect)())?;
+        let mut world = self.world(run)?;
         world.play(&calm)?;
         let passed = world.passed();
         world.finish()?;

@@ -45,7 +45,7 @@ impl Subject<Cluster> for Life {
             }
             _ if self.stopped.is_some() => return Vec::new(),
             event => match &mut self.running {
-                Some(running) => running.handle(event, input.now),
+                Some(running) => running.handle(event, input.now, input.look.is_some()),
                 None => panic!("the world must open a store first"),
             },
         };
@@ -92,7 +92,7 @@ impl Running {
         Ok(Running { store, kv, calls, jobs, recorder })
     }
 
-    fn handle(&mut self, event: Event, now: Micros) -> Result<()> {
+    fn handle(&mut self, event: Event, now: Micros, ends_round: bool) -> Result<()> {
         self.calls.set_now(now);
         self.store.set_now(now);
         match event {
@@ -111,6 +111,9 @@ impl Running {
             }
             Event::RunJob { id } => self.job(id)?,
             Event::FailDisk { file, call, nth } => self.recorder.fail(&file, call, nth),
+        }
+        if !ends_round {
+            return self.pass_requests(now);
         }
         self.go_on(now)?;
         for id in self.calls.take_overdue(now) {
@@ -145,14 +148,20 @@ impl Running {
         }
     }
 
+    /// Runs the handlers, and passes their requests to the store.
+    fn pass_requests(&mut self, now: Micros) -> Result<()> {
+        self.calls.run();
+        self.reply();
+        for (request, deadline) in self.calls.take_asked() {
+            self.store.request(request, now, deadline)?;
+        }
+        Ok(())
+    }
+
     /// Runs the handlers, then the store, then its effects, until nothing more can be done now.
     fn go_on(&mut self, now: Micros) -> Result<()> {
         loop {
-            self.calls.run();
-            self.reply();
-            for (request, deadline) in self.calls.take_asked() {
-                self.store.request(request, now, deadline)?;
-            }
+            self.pass_requests(now)?;
             let effects = self.store.poll()?;
             if effects.is_empty() {
                 return Ok(());

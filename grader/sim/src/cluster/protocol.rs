@@ -90,7 +90,8 @@ pub struct Input {
     /// The event.
     pub event: Event,
     /// If this is `Some`, the answer ends with one [`Effect::Inspected`], which shows the state
-    /// after the event.
+    /// after the event. `None` means that more events are waiting. The store may then take them
+    /// all before it acts, as a real driver does.
     pub look: Option<Look>,
 }
 

@@ -9,6 +9,7 @@
 //! - `stores`: sends inputs to stores through a [`Link`](crate::link::Link), in this process or
 //!   through a pipe. It releases their effects one by one: a sync takes time, and a crash may
 //!   happen between any two effects.
+//! - `rounds`: lets several events gather before a store acts on them.
 //! - `network`: latency, losses, duplicates, late messages, and cuts in one or both directions.
 //! - `clients`: sessions that retry as official clients do, and the history of their results.
 //! - `faults`: begins and ends the scheduled faults.
@@ -30,6 +31,7 @@ mod lives;
 mod network;
 mod node;
 mod operator;
+mod rounds;
 mod stores;
 mod traffic;
 
@@ -61,6 +63,7 @@ enum Due {
     Deliver { message: u64, from: NodeId, to: NodeId, channel: Channel, bytes: ByteBuf, order: u64 },
     Unreachable { node: NodeId, life: u64, to: NodeId, channel: Channel },
     Release { node: NodeId, life: u64 },
+    StallEnds { node: NodeId, life: u64 },
     RunJob { node: NodeId, life: u64, job: u64 },
     Ask(CallId),
     Told(CallId, CallEnd),
@@ -89,6 +92,8 @@ pub struct World<'w, 'a> {
     next_fault: usize,
     messages: u64,
     max_message: usize,
+    // `None` if each event is a round of its own.
+    longest_stall: Option<Micros>,
     arrived: BTreeMap<(NodeId, NodeId, Channel), u64>,
     rng: Rng,
     inputs: u64,
@@ -137,6 +142,7 @@ impl<'w, 'a> World<'w, 'a> {
             next_fault: 0,
             messages: 0,
             max_message: usize::MAX,
+            longest_stall: None,
             arrived: BTreeMap::new(),
             rng,
             inputs: 0,
@@ -373,6 +379,7 @@ impl<'w, 'a> World<'w, 'a> {
                 self.unreachable(node, life, to, channel)
             }
             Due::Release { node, life } => self.release(node, life),
+            Due::StallEnds { node, life } => self.stall_ends(node, life),
             Due::RunJob { node, life, job } => self.run_job(node, life, job),
             Due::Ask(call) => self.arrives(call),
             Due::Told(call, end) => self.told(call, end),

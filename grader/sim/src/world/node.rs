@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde_bytes::ByteBuf;
 
+use super::rounds::Handled;
 use crate::cluster::digest::Hasher;
 use crate::cluster::faults::{Cut, Point};
 use crate::cluster::protocol::{Cluster, Effect, Event, Lane, Look, Micros, NodeId};
@@ -108,8 +109,8 @@ pub(super) struct OpenRequest {
 /// The input whose effects are being released.
 #[derive(Debug, Default)]
 pub(super) struct Current {
-    /// The [`Look`] of the input.
-    pub asked: Look,
+    /// The [`Look`] of the input, or `None` if more events of the same round follow.
+    pub asked: Option<Look>,
     /// True while the first remaining effect is a sync in progress.
     pub syncing: bool,
     /// True if the input is a job. The job's duration has already passed.
@@ -136,10 +137,15 @@ pub(super) struct Node {
     pub effects: VecDeque<Effect>,
     /// The input that the effects belong to.
     pub input: Current,
+    /// The events of the current round so far.
+    pub round: Vec<Handled>,
     pub paused: u32,
+    pub stalled: bool,
     pub slow: u64,
     pub lanes: BTreeMap<Lane, Micros>,
     pub jobs: BTreeMap<u64, Lane>,
+    /// The jobs whose time has come, until the store runs them.
+    pub due_jobs: BTreeMap<u64, Lane>,
     pub requests: BTreeMap<u64, OpenRequest>,
     pub answered: BTreeSet<u64>,
     pub traps: Vec<Trap>,
@@ -171,10 +177,13 @@ impl Node {
             inbox: VecDeque::new(),
             effects: VecDeque::new(),
             input: Current::default(),
+            round: Vec::new(),
             paused: 0,
+            stalled: false,
             slow: 1,
             lanes: BTreeMap::new(),
             jobs: BTreeMap::new(),
+            due_jobs: BTreeMap::new(),
             requests: BTreeMap::new(),
             answered: BTreeSet::new(),
             traps: Vec::new(),
@@ -198,7 +207,7 @@ impl Node {
 
     /// Returns true if the store cannot handle an input now.
     pub fn busy(&self) -> bool {
-        self.paused > 0 || !self.effects.is_empty()
+        self.paused > 0 || self.stalled || !self.effects.is_empty()
     }
 
     /// Returns the files that the store finds when it starts.
@@ -222,10 +231,12 @@ impl Node {
         self.effects.clear();
         self.lanes.clear();
         self.jobs.clear();
+        self.due_jobs.clear();
+        self.round.clear();
         self.answered.clear();
         self.traps.clear();
         self.input = Current::default();
-        (self.failing, self.doomed) = (None, false);
+        (self.failing, self.doomed, self.stalled) = (None, false, false);
     }
 
     pub fn unsynced(&self) -> bool {

@@ -21,6 +21,7 @@ const MAX_EFFECTS: usize = 200_000;
 impl World<'_, '_> {
     /// Sends an event to a store: now, or when the store is no longer busy.
     pub(super) fn happens(&mut self, id: NodeId, event: Event) -> Outcome {
+        self.maybe_stall(id);
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.up()) else { return Ok(()) };
         if node.busy() || !node.inbox.is_empty() {
             let pointless =
@@ -44,7 +45,10 @@ impl World<'_, '_> {
     }
 
     pub(super) fn input(&mut self, id: NodeId, event: Event) -> Outcome {
-        let look = self.monitors.want(id);
+        let Some(node) = self.nodes.get_mut(&id) else { return Ok(()) };
+        node.note(&event);
+        let ends_round = self.longest_stall.is_none() || node.inbox.is_empty();
+        let look = ends_round.then(|| self.monitors.want(id));
         let request = match &event {
             Event::Request { id, deadline, .. } => Some((*id, *deadline)),
             _ => None,
@@ -68,10 +72,10 @@ impl World<'_, '_> {
         node.effects.extend(effects);
         let life = node.life;
         self.release(id, life)?;
-        if tick { self.keeps_its_word(id) } else { Ok(()) }
+        if tick && ends_round { self.keeps_its_word(id) } else { Ok(()) }
     }
 
-    fn exchange(&mut self, id: NodeId, event: Event, look: Look) -> Outcome<Vec<Effect>> {
+    fn exchange(&mut self, id: NodeId, event: Event, look: Option<Look>) -> Outcome<Vec<Effect>> {
         self.inputs += 1;
         self.run.count_input();
         if self.inputs > self.setup.limits.inputs {
@@ -84,7 +88,7 @@ impl World<'_, '_> {
         let now = self.now;
         let Some(node) = self.nodes.get_mut(&id) else { return Ok(Vec::new()) };
         node.told = node.told.max(node.clock.at(now));
-        let input = Input { now: node.told, event, look: Some(look) };
+        let input = Input { now: node.told, event, look };
         match &mut node.link {
             Some(link) => link.exchange(input),
             None => Ok(Vec::new()),
@@ -169,8 +173,8 @@ impl World<'_, '_> {
             Effect::Inspected(shown) => {
                 // The store has accepted its files.
                 node.intact = None;
-                let asked = std::mem::take(&mut node.input.asked);
-                self.inspected(id, &asked, &shown)
+                let asked = node.input.asked.as_mut().map(std::mem::take).unwrap_or_default();
+                self.inspected(id, &asked, &shown).map_err(|failure| self.with_round(id, failure))
             }
             Effect::Stopped { why } => self.stopped(id, why),
         }
@@ -195,7 +199,7 @@ impl World<'_, '_> {
 
     /// Inspects a store without an event.
     pub(super) fn look(&mut self, id: NodeId, look: Look) -> Outcome<crate::monitors::Seen> {
-        for effect in self.exchange(id, Event::Look, look.clone())? {
+        for effect in self.exchange(id, Event::Look, Some(look.clone()))? {
             if let Effect::Inspected(shown) = effect {
                 let seen =
                     self.monitors.observe(id, self.now, &look, &shown, &mut self.coverage)?;
@@ -238,9 +242,8 @@ impl World<'_, '_> {
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.life == life) else {
             return Ok(());
         };
-        if node.jobs.remove(&job).is_none() {
-            return Ok(());
-        }
+        let Some(lane) = node.jobs.remove(&job) else { return Ok(()) };
+        node.due_jobs.insert(job, lane);
         self.trace.line(self.now, || Traced::Run { n: id, life, job });
         self.happens(id, Event::RunJob { id: job })
     }
