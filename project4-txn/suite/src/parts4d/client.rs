@@ -20,6 +20,7 @@ use sim::link::Link;
 
 use super::protocol::{Coordinator, Effect, Input, Key, Outcome, Settings, What};
 use crate::rows::text;
+use crate::world::Brief;
 
 /// One run of a test.
 pub type World<'a> = Run<'a, Coordinator>;
@@ -276,7 +277,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
             other => Err(wrong(
                 "a transaction begins with the oracle's timestamp",
                 format!("Began({})", self.last_ts),
-                format!("{other:?}"),
+                other.brief(),
             )),
         }
     }
@@ -361,8 +362,8 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
     pub fn expect(&mut self, what: &str, outcome: &Outcome) -> Verdict {
         match self.done() {
             Some(done) if done == *outcome => Ok(()),
-            Some(other) => Err(wrong(what, format!("{outcome:?}"), format!("{other:?}"))),
-            None => Err(wrong(what, format!("{outcome:?}"), "the call has not finished")),
+            Some(other) => Err(wrong(what, outcome.brief(), other.brief())),
+            None => Err(wrong(what, outcome.brief(), "the call has not finished")),
         }
     }
 
@@ -370,7 +371,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
     pub fn expect_open(&mut self, what: &str) -> Verdict {
         match self.done() {
             None => Ok(()),
-            Some(outcome) => Err(wrong(what, "the call goes on", format!("{outcome:?}"))),
+            Some(outcome) => Err(wrong(what, "the call goes on", outcome.brief())),
         }
     }
 

@@ -71,8 +71,13 @@ fn a_request_names_its_region(run: &mut World) -> Verdict {
     {
         return Err(wrong(
             "a request says which region it means",
-            format!("region 2, {:?}, {leader:?}", region.region_epoch),
-            format!("{context:?}"),
+            format!("region 2, version 2, peer {}", leader.id),
+            format!(
+                "region {}, version {}, peer {}",
+                context.region_id,
+                context.region_epoch.unwrap_or_default().version,
+                context.peer.unwrap_or_default().id
+            ),
         ));
     }
     Ok(())

@@ -6,6 +6,7 @@
 //! - the other modules: the tests, one module per hole. A test's doc comment is the long form of
 //!   its failure message.
 
+mod brief;
 pub(crate) mod client;
 mod commit;
 mod group;

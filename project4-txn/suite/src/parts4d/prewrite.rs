@@ -70,10 +70,14 @@ fn all_keys_are_locked_and_name_one_primary(run: &mut World) -> Verdict {
     let put = |key: &[u8]| (key.to_vec(), false, [b"new ", key].concat());
     let right = [put(b"a"), (b"b".to_vec(), true, Vec::new()), put(b"n"), put(b"z")];
     if writes != right || all.len() != 3 {
+        let mutations = all.iter().flat_map(|prewrite| &prewrite.mutations);
+        let seen: Vec<String> = mutations
+            .map(|m| format!("{:?} {}={}", m.op(), text(&m.key), text(&m.value)))
+            .collect();
         return Err(wrong(
             "prewrites in three regions",
             "one prewrite each; in all: put a, delete b, put n, put z",
-            format!("{}: {writes:?}", show(&sent)),
+            format!("{}: {}", show(&sent), seen.join(", ")),
         ));
     }
     let primary = all[0].primary_lock.to_vec();

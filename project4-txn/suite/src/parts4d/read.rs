@@ -8,6 +8,7 @@ use sim::harness::Test;
 
 use super::client::{ClientUnderTest, SETTINGS, StoreRequest, World, wrong};
 use super::protocol::{Coordinator, Outcome, What};
+use crate::world::Brief;
 
 pub(super) fn tests() -> Vec<Test<Coordinator>> {
     sim::tests!("read.rs":
@@ -66,7 +67,7 @@ fn a_read_uses_the_start_timestamp(run: &mut World) -> Verdict {
         let sent = client.one("a key is read")?;
         match &sent.asked {
             StoreRequest::BatchGet(get) if get.version == start => {}
-            other => return Err(wrong("a read's timestamp", start, format!("{other:?}"))),
+            _ => return Err(wrong("a read's timestamp", start, sent.brief())),
         }
         client.answer(&sent, &pairs(&[]))?;
         client.expect("the key is absent", &read(&[(key, None)]))?;
@@ -90,7 +91,7 @@ fn a_refused_read_fails(run: &mut World) -> Verdict {
     }
     match client.done() {
         Some(Outcome::Failed(_)) => Ok(()),
-        other => Err(wrong("the stores refuse to read", "Failed", format!("{other:?}"))),
+        other => Err(wrong("the stores refuse to read", "Failed", other.brief())),
     }
 }
 

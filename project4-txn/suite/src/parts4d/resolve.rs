@@ -9,6 +9,7 @@ use sim::harness::Test;
 use super::client::{ClientUnderTest, SETTINGS, Sent, StoreRequest, World, locked, wrong};
 use super::protocol::{Coordinator, Outcome};
 use super::read::{pairs, read};
+use crate::world::Brief;
 
 pub(super) fn tests() -> Vec<Test<Coordinator>> {
     sim::tests!("resolve.rs":
@@ -83,7 +84,7 @@ fn the_status_of_a_lock_is_checked_at_its_primary(run: &mut World) -> Verdict {
     Err(wrong(
         "the owner's status is checked at its primary",
         format!("primary z on store 3, lock_ts {OWNER}, caller_start_ts {start}, current_ts {now}"),
-        format!("{} {asked:?}", question.show()),
+        question.brief(),
     ))
 }
 
@@ -115,11 +116,11 @@ fn finished(run: &mut World, commit_version: u64) -> Verdict {
             if order.store == 1
                 && asked.start_version == OWNER
                 && asked.commit_version == commit_version => {}
-        other => {
+        _ => {
             return Err(wrong(
                 "the lock must get the status of its owner",
                 format!("KvResolveLock {OWNER} -> {commit_version} to store 1"),
-                format!("{} {other:?}", order.show()),
+                order.brief(),
             ));
         }
     }
@@ -146,7 +147,7 @@ fn a_client_waits_for_a_live_lock_owner(run: &mut World) -> Verdict {
         if let Some(outcome) = client.done() {
             return match outcome {
                 Outcome::Failed(_) => Ok(()),
-                other => Err(wrong("the owner stays alive", "Failed", format!("{other:?}"))),
+                other => Err(wrong("the owner stays alive", "Failed", other.brief())),
             };
         }
         client.wait("the owner is alive")?;

@@ -9,6 +9,7 @@ use sim::harness::Test;
 
 use super::client::{ClientUnderTest, SETTINGS, Sent, StoreRequest, World, show, wrong};
 use super::protocol::{Coordinator, Outcome};
+use crate::world::{Brief, show_keys};
 
 pub(super) fn tests() -> Vec<Test<Coordinator>> {
     sim::tests!("rollback.rs":
@@ -34,7 +35,7 @@ fn conflict(key: &[u8]) -> PrewriteResponse {
 fn is_aborted(client: &mut ClientUnderTest, why: &str) -> Verdict {
     match client.done() {
         Some(Outcome::Aborted(_)) => Ok(()),
-        other => Err(wrong(why, "Aborted", format!("{other:?}"))),
+        other => Err(wrong(why, "Aborted", other.brief())),
     }
 }
 
@@ -56,7 +57,7 @@ fn all_rolled_back(sent: &[Sent], start: u64, wanted: &[&[u8]]) -> Verdict {
     }
     Err(wrong(
         "the transaction has failed, so all keys that it may have locked are rolled back",
-        format!("KvBatchRollback of {} keys, once each", wanted.len()),
+        format!("KvBatchRollback of {}, once each", show_keys(wanted)),
         show(sent),
     ))
 }

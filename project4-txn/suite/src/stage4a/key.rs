@@ -23,8 +23,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
 /// The last group holds zero to seven bytes, padded with zeros, and is followed by `f7` plus the
 /// number of real bytes.
 ///
-/// Hint: there is always a last group. If the key's length is a multiple of eight, the last group
-/// is all padding. The empty key has one, too.
+/// Hint: `lock_key` does all this. A version adds eight bytes for its timestamp.
 fn the_key_encoding_matches_tikv_byte_for_byte(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let full = [b'x', 1, 2, 3, 4, 5, 6, 7, 8, 255, 0, 0, 0, 0, 0, 0, 0, 0, 247];
@@ -135,7 +134,8 @@ fn an_engine_key_decodes_to_its_key_and_timestamp(run: &mut World) -> Outcome {
         }
         if seen.decoded != Ok((key.clone(), ts)) {
             let what = format!("the engine key of {}@{ts} decodes to something else", text(&key));
-            return Err(wrong(what, format!("{:?}", (&key, ts)), format!("{:?}", seen.decoded)));
+            let version = |(key, ts): (Vec<u8>, u64)| format!("{}@{ts}", text(&key));
+            return Err(wrong(what, version((key, ts)), seen.decoded.map_or_else(|e| e, version)));
         }
     }
     Ok(())

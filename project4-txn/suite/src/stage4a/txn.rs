@@ -5,7 +5,7 @@ use sim::failure::Outcome;
 use sim::harness::Test;
 
 use crate::protocol::{Cf, Change, Step, Txn};
-use crate::rows::{Kind, Lock, Row, Write, lock_key, version_key};
+use crate::rows::{Kind, Lock, Row, Write, lock_key, text, version_key};
 use crate::world::{Store, World, wrong};
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
@@ -19,8 +19,18 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
     )
 }
 
+fn show_step(step: &Step) -> String {
+    match step {
+        Step::PutLock(key, _) => format!("put_lock of {}", text(key)),
+        Step::Unlock(key) => format!("unlock of {}", text(key)),
+        Step::PutValue(key, _) => format!("put_value of {}", text(key)),
+        Step::DeleteValue(key) => format!("delete_value of {}", text(key)),
+        Step::PutWrite(key, ts, _) => format!("put_write of {} at {ts}", text(key)),
+    }
+}
+
 fn expect(store: &mut Store, start: u64, steps: Vec<Step>, right: &[Change]) -> Outcome {
-    let asked = format!("{steps:?}");
+    let asked = steps.iter().map(show_step).collect::<Vec<_>>().join(", ");
     let seen = store.steps(start, steps)?;
     if seen == right {
         return Ok(());

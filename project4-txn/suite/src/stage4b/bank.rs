@@ -6,7 +6,7 @@ use sim::harness::Test;
 
 use crate::protocol::Txn;
 use crate::world::{
-    Call, Raced, Responds, Store, World, commit, expect_ok, get, prewrite, put, wrong,
+    Call, Raced, Responds, Store, World, commit, expect_ok, get, prewrite, put, show_error, wrong,
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
@@ -214,7 +214,7 @@ fn money_is_neither_made_nor_lost(run: &mut World) -> Outcome {
     finish(&mut store, &mut clients, &mut clock)?;
     let end = store.call(&all_of(&[0, 1, 2, 3], clock + 1))?;
     let Some(read) = balances(&end) else {
-        return Err(wrong("all transactions have ended", "no lock is left", format!("{end:?}")));
+        return Err(wrong("all transactions have ended", "no lock is left", first_error(&end)));
     };
     check_sum(&read, clock + 1)?;
     let moved: u32 = clients.iter().map(|client| client.done).sum();
@@ -226,6 +226,11 @@ fn money_is_neither_made_nor_lost(run: &mut World) -> Outcome {
         ));
     }
     Ok(())
+}
+
+fn first_error(response: &BatchGetResponse) -> String {
+    let in_pair = response.pairs.iter().find_map(|pair| pair.error.as_ref());
+    show_error(in_pair.or(response.error.as_ref()))
 }
 
 fn check_sum(read: &[(u8, i64)], at: u64) -> Outcome {
@@ -253,7 +258,7 @@ fn write_skew_is_allowed(run: &mut World) -> Outcome {
     for start in [10, 11] {
         let read = store.call(&all_of(&[0, 1], start))?;
         if balances(&read).is_none() {
-            return Err(wrong("a read without any locks", "two balances", format!("{read:?}")));
+            return Err(wrong("a read without any locks", "two balances", first_error(&read)));
         }
     }
     for (start, key) in [(10, 0_u8), (11, 1)] {

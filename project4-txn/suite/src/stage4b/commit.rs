@@ -7,8 +7,8 @@ use sim::harness::Test;
 use crate::protocol::Txn;
 use crate::rows::{Kind, Lock, Row, Write};
 use crate::world::{
-    Store, TTL, World, commit, committed, delete, expect_ok, expect_rows, get, locked, prewrite,
-    put, rolled_back, show_error, wrong,
+    Brief, Store, TTL, World, commit, committed, delete, expect_ok, expect_rows, get, locked,
+    prewrite, put, rolled_back, show_error, wrong,
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
@@ -204,7 +204,11 @@ fn a_commit_below_min_commit_ts_is_refused(run: &mut World) -> Outcome {
     let seen = seen.map(|e| (e.start_ts, e.attempted_commit_ts, &e.key[..], e.min_commit_ts));
     if seen != Some((10, 19, b"k", 20)) {
         let what = "a commit at 19 of a lock that has promised 20";
-        return Err(wrong(what, "commit_ts_expired (10, 19, k, 20)", show(&response)));
+        return Err(wrong(
+            what,
+            "commit_ts_expired: k of 10 at 19, min_commit_ts 20",
+            show(&response),
+        ));
     }
     expect_rows(&mut store, "after a refused commit", &[Row::Lock(b"k".to_vec(), lock)])?;
     succeed(&mut store, &commit(10, 20, &[b"k"]))
@@ -258,7 +262,7 @@ fn a_committed_transaction_is_read(run: &mut World) -> Outcome {
         let got = store.call(&get(b"k", start + 5))?;
         if got.not_found || got.value != value {
             let what = format!("a read at {}, the commit timestamp of the value", start + 5);
-            return Err(wrong(what, sim::failure::show(value), format!("{got:?}")));
+            return Err(wrong(what, sim::failure::show(value), got.brief()));
         }
     }
     Ok(())

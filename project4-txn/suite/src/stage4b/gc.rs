@@ -10,8 +10,8 @@ use sim::harness::Test;
 use crate::protocol::Txn;
 use crate::rows::{Kind, Row, Write, text};
 use crate::world::{
-    Store, World, committed, deleted, expect_rows, get, locked, prewrite, put, rolled_back, scan,
-    wrong,
+    Brief, Store, World, committed, deleted, expect_rows, get, locked, prewrite, put, rolled_back,
+    scan, wrong,
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
@@ -169,7 +169,7 @@ fn a_read_below_the_safe_point_is_refused(run: &mut World) -> Outcome {
         let got = store.call(&get(b"k", at))?;
         if got.value != b"new"[..] {
             let what = format!("a KvGet at {at}, after a collection of garbage up to 30");
-            return Err(wrong(what, "new", format!("{got:?}")));
+            return Err(wrong(what, "new", got.brief()));
         }
     }
     Ok(())
@@ -189,13 +189,13 @@ fn a_new_leader_reads_after_it_has_caught_up(run: &mut World) -> Outcome {
     let waiting = store.begin_one(&here)?;
     if let Some(answer) = store.poll(&waiting)? {
         let what = "a read from a new leader that has not heard from the scheduler";
-        return Err(wrong(what, "a read waits", format!("{answer:?}")));
+        return Err(wrong(what, "a read waits", answer.brief()));
     }
     store.sync(7, 1, 30)?;
     match store.poll(&waiting)? {
         Some(answer) if answer.value == b"v"[..] => {}
         other => {
-            return Err(wrong("the leader is ready", "the read finds v", format!("{other:?}")));
+            return Err(wrong("the leader is ready", "the read finds v", other.brief()));
         }
     }
     store.unsync(7, 2)?;
@@ -203,7 +203,7 @@ fn a_new_leader_reads_after_it_has_caught_up(run: &mut World) -> Outcome {
     store.pass(1_000)?;
     match store.poll(&waiting)? {
         Some(answer) if answer.region_error.is_some() => Ok(()),
-        other => Err(wrong("a read after a 1 s wait", "a region error", format!("{other:?}"))),
+        other => Err(wrong("a read after a 1 s wait", "a region error", other.brief())),
     }
 }
 
@@ -240,7 +240,7 @@ fn a_deleted_range_is_gone_with_all_its_versions(run: &mut World) -> Outcome {
         let got = store.call(&get(key, 15))?;
         if got.not_found == found || got.error.is_some() {
             let what = format!("a read of {} after both", text(key));
-            return Err(wrong(what, if found { "v" } else { "not found" }, format!("{got:?}")));
+            return Err(wrong(what, if found { "v" } else { "not found" }, got.brief()));
         }
     }
     Ok(())

@@ -6,7 +6,9 @@ use sim::harness::Test;
 
 use crate::protocol::Txn;
 use crate::rows::{Kind, Lock, Row, text};
-use crate::world::{Store, World, committed, deleted, get, locked, rolled_back, show_error, wrong};
+use crate::world::{
+    Brief, Store, World, committed, deleted, get, locked, rolled_back, show_error, wrong,
+};
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
     sim::tests!("get.rs":
@@ -44,7 +46,7 @@ fn expect(store: &mut Store, request: &GetRequest, right: &Right, why: &str) -> 
 
 fn show(response: &GetResponse) -> String {
     match response {
-        GetResponse { region_error: Some(error), .. } => format!("region error: {error:?}"),
+        GetResponse { region_error: Some(error), .. } => error.brief(),
         GetResponse { error: Some(error), .. } => show_error(Some(error)),
         GetResponse { not_found: true, .. } => "not found".into(),
         GetResponse { value, .. } => format!("\"{}\"", value.escape_ascii()),
@@ -139,7 +141,7 @@ fn an_earlier_lock_blocks_a_read(run: &mut World) -> Outcome {
     let right = (&b"primary"[..], 200, &b"k"[..], 3_000);
     if seen != right {
         let what = "the lock in a read's error must be the existing one";
-        return Err(wrong(what, format!("{right:?}"), format!("{seen:?}")));
+        return Err(wrong(what, "k: lock of 200, primary primary, ttl 3000", info.brief()));
     }
     Ok(())
 }

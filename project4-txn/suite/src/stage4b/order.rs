@@ -7,7 +7,7 @@ use sim::harness::Test;
 use crate::protocol::{Fault, Txn};
 use crate::rows::{Row, show_rows};
 use crate::world::{
-    Responds, Store, World, commit, committed, expect_ok, expect_rows, get, prewrite,
+    Brief, Responds, Store, World, commit, committed, expect_ok, expect_rows, get, prewrite,
     prewrite_under, put, wrong,
 };
 
@@ -71,7 +71,7 @@ fn race_for(run: &mut World, call: impl Fn(u64) -> crate::world::Call) -> Outcom
             return Err(Failure::broke(
                 "exactly one of several prewrites of a key must succeed",
                 format!("transactions 10 to 13 prewrote k at the same time; {winners:?} succeeded"),
-                format!("the storage has the lock of {holder:?}"),
+                holder.map_or("k has no lock".into(), |start| format!("k has the lock of {start}")),
             ));
         }
     }
@@ -162,7 +162,8 @@ fn a_region_error_is_passed_on(run: &mut World) -> Outcome {
     let hint = response.region_error.and_then(|e| e.not_leader).and_then(|e| e.leader);
     if hint.map(|peer| peer.store_id) != Some(42) {
         let what = "the storage is not the leader, and names the leader";
-        return Err(wrong(what, "region_error.not_leader, store 42", format!("{hint:?}")));
+        let seen = hint.map_or("no leader".into(), |peer| format!("store {}", peer.store_id));
+        return Err(wrong(what, "region_error.not_leader, store 42", seen));
     }
     expect_rows(&mut store, "after a refused prewrite", &[])?;
     let response = store.call(&prewrite(11, &[put(b"k", b"v")]))?;
@@ -191,7 +192,8 @@ fn a_failed_disk_is_never_a_success(run: &mut World) -> Outcome {
                 Err(status) if !status.definite => {}
                 other => {
                     let what = "the disk failed, and it is unknown whether the write happened";
-                    return Err(wrong(what, "an indefinite status", format!("{other:?}")));
+                    let seen = other.map_or_else(|status| status.text, |errors| errors.brief());
+                    return Err(wrong(what, "an indefinite status", seen));
                 }
             }
             match again(&mut store)? {
@@ -203,7 +205,7 @@ fn a_failed_disk_is_never_a_success(run: &mut World) -> Outcome {
         }
         let got = store.call(&get(b"k", 20))?;
         if got.value != b"v"[..] {
-            return Err(wrong("a read after the commit succeeded", "v", format!("{got:?}")));
+            return Err(wrong("a read after the commit succeeded", "v", got.brief()));
         }
     }
     Ok(())

@@ -10,8 +10,8 @@ use sim::harness::Test;
 use crate::protocol::Txn;
 use crate::rows::{Kind, Lock, Row, Write};
 use crate::world::{
-    Responds, Store, TTL, World, commit, committed, expect_ok, expect_rows, get, lock, locked,
-    mutation, prewrite, put, rolled_back, wrong,
+    Brief, Responds, Store, TTL, World, commit, committed, expect_ok, expect_rows, get, lock,
+    locked, mutation, prewrite, put, rolled_back, wrong,
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
@@ -158,7 +158,7 @@ fn a_one_phase_commit_is_refused_as_a_whole(run: &mut World) -> Outcome {
         let response = store.call(&one_phase(10, &[put(b"a", b"1"), put(b"b", b"2")]))?;
         if response.errors.is_empty() || response.one_pc_commit_ts != 0 {
             let what = format!("a one-phase commit of 10, and the storage has {}", there.show());
-            return Err(wrong(what, "an error", format!("{response:?}")));
+            return Err(wrong(what, "an error", response.brief()));
         }
         expect_rows(&mut store, "after a refused one-phase commit", &[there])?;
     }
@@ -180,7 +180,7 @@ fn a_retry_gets_the_same_timestamp(run: &mut World) -> Outcome {
         let told = |r: &PrewriteResponse| (r.errors.len(), r.min_commit_ts, r.one_pc_commit_ts);
         if told(&first) != told(&second) {
             let what = "the same prewrite twice, with a read in between";
-            return Err(wrong(what, format!("{:?}", told(&first)), format!("{:?}", told(&second))));
+            return Err(wrong(what, first.brief(), second.brief()));
         }
     }
     Ok(())
@@ -252,7 +252,7 @@ fn a_new_leader_waits_for_a_timestamp(run: &mut World) -> Outcome {
         Some(response) if response.one_pc_commit_ts > 600 => {}
         other => {
             let what = "a one-phase commit, after the oracle has handed out 600";
-            return Err(wrong(what, "a commit above it", format!("{other:?}")));
+            return Err(wrong(what, "a commit above it", other.brief()));
         }
     }
     store.unsync(7, 3)?;
@@ -260,6 +260,6 @@ fn a_new_leader_waits_for_a_timestamp(run: &mut World) -> Outcome {
     store.pass(1_000)?;
     match store.poll(&waiting)? {
         Some(response) if response.region_error.is_some() => Ok(()),
-        other => Err(wrong("a commit after 1 s", "a region error", format!("{other:?}"))),
+        other => Err(wrong("a commit after 1 s", "a region error", other.brief())),
     }
 }

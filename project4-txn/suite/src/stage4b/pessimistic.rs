@@ -12,8 +12,8 @@ use sim::harness::Test;
 use crate::protocol::Txn;
 use crate::rows::{Kind, Lock, Row};
 use crate::world::{
-    Store, TTL, World, commit, committed, expect_ok, expect_rows, lock, locked, prewrite, put,
-    rolled_back, show_error, wrong,
+    Brief, Store, TTL, World, commit, committed, expect_ok, expect_rows, lock, locked, prewrite,
+    put, rolled_back, show_error, show_keys, wrong,
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
@@ -31,8 +31,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
 }
 
 fn errors(response: &PessimisticLockResponse) -> String {
-    let errors: Vec<String> = response.errors.iter().map(|e| show_error(Some(e))).collect();
-    if errors.is_empty() { "no error".into() } else { errors.join(", ") }
+    response.errors.brief()
 }
 
 fn held(start: u64, for_update: u64) -> Lock {
@@ -55,7 +54,8 @@ fn a_pessimistic_lock_is_taken_and_returns_the_value(run: &mut World) -> Outcome
         let seen = (response.values.clone(), response.not_founds.clone());
         if seen.0 != [&b"v"[..], b""] || seen.1 != [false, true] {
             let what = "a lock with return_values; k has a value, and j has none";
-            return Err(wrong(what, "[v, \"\"], [false, true]", format!("{seen:?}")));
+            let seen = format!("values {}, not_founds {:?}", show_keys(&seen.0), seen.1);
+            return Err(wrong(what, "values [v \"\"], not_founds [false, true]", seen));
         }
         let [a, b] = there.clone();
         let right =
@@ -270,9 +270,7 @@ fn a_checked_prewrite_replaces_its_own_lock(run: &mut World) -> Outcome {
     let response = store.call(&request)?;
     if !response.errors.iter().any(|error| error.conflict.is_some()) {
         let what = "k was committed at 15, and 10 checks it for newer commits";
-        let errors: Vec<String> =
-            response.errors.iter().map(|error| show_error(Some(error))).collect();
-        return Err(wrong(what, "conflict", format!("{errors:?}")));
+        return Err(wrong(what, "conflict", response.brief()));
     }
     expect_rows(&mut store, "after a refused prewrite", &there)
 }
@@ -320,7 +318,11 @@ fn a_heartbeat_extends_the_ttl_of_a_lock(run: &mut World) -> Outcome {
         let response = store.call(&request)?;
         if response.lock_ttl != right || response.error.is_some() {
             let what = format!("a heartbeat that requests {advised} ms");
-            return Err(wrong(what, right, format!("{response:?}")));
+            return Err(wrong(
+                what,
+                right,
+                format!("{}, {}", response.lock_ttl, show_error(response.error.as_ref())),
+            ));
         }
     }
     let lock = Lock { ttl: 6_000, ..Lock::put(b"k", 10, TTL, b"v") };

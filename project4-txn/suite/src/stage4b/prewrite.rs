@@ -8,8 +8,8 @@ use sim::harness::Test;
 use crate::protocol::Txn;
 use crate::rows::{Kind, Lock, Row, Write, text};
 use crate::world::{
-    Store, TTL, World, committed, delete, deleted, expect_ok, expect_rows, locked, mutation,
-    prewrite, prewrite_under, put, rolled_back, show_error, wrong,
+    Brief, Store, TTL, World, committed, delete, deleted, expect_ok, expect_rows, locked, mutation,
+    prewrite, prewrite_under, put, rolled_back, wrong,
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
@@ -32,8 +32,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
 }
 
 fn errors(response: &PrewriteResponse) -> String {
-    let errors: Vec<String> = response.errors.iter().map(|e| show_error(Some(e))).collect();
-    if errors.is_empty() { "no error".into() } else { errors.join(", ") }
+    response.errors.brief()
 }
 
 fn succeed(store: &mut Store, request: &PrewriteRequest) -> Outcome {

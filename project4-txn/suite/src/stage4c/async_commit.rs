@@ -72,7 +72,7 @@ fn an_async_transaction_with_all_its_locks_is_committed(run: &mut World) -> Outc
         expect(&mut store, &check(b"k", START, LATE), at(right), why)?;
         let [_, s, t] = there;
         let left = [committed(b"k", START, right, b"v"), s, t];
-        expect_rows(&mut store, "after the question", &left)?;
+        expect_rows(&mut store, "after the status check", &left)?;
         expect_ok("a resolve", &store.call(&resolve(START, right))?.error)?;
         let keys: [&[u8]; 3] = [b"k", b"s", b"t"];
         let left = keys.map(|key| committed(key, START, right, b"v"));
@@ -84,7 +84,7 @@ fn an_async_transaction_with_all_its_locks_is_committed(run: &mut World) -> Outc
     store.load([Row::Lock(b"k".to_vec(), Lock { secondaries: Some(Vec::new()), ..lock })])?;
     let why = "its only lock is there";
     expect(&mut store, &check(b"k", START, u64::MAX), at(START + 4), why)?;
-    expect_rows(&mut store, "after the question", &[committed(b"k", START, START + 4, b"v")])
+    expect_rows(&mut store, "after the status check", &[committed(b"k", START, START + 4, b"v")])
 }
 
 // graded: 4C after 4C.async_fate, chapter-4c.md#async-commit
@@ -113,7 +113,7 @@ fn an_async_transaction_that_lacks_a_lock_is_rolled_back(run: &mut World) -> Out
         let why = "t is not locked for async commit";
         expect(&mut store, &check(b"k", START, LATE), DEAD, why)?;
         let left: Vec<Row> = [rolled_back(b"k", START), s()].into_iter().chain(left).collect();
-        expect_rows(&mut store, "after the question", &left)?;
+        expect_rows(&mut store, "after the status check", &left)?;
     }
     store.anew()?;
     store.load([primary(START + 1), s()])?;
@@ -146,7 +146,7 @@ fn a_partly_committed_async_transaction_keeps_its_timestamp(run: &mut World) -> 
         let why = "one key is committed 9 after the start";
         expect(&mut store, &check(b"k", START, LATE), at(START + 9), why)?;
         let left = [committed(b"k", START, START + 9, b"v"), s, t];
-        expect_rows(&mut store, "after the question", &left)?;
+        expect_rows(&mut store, "after the status check", &left)?;
     }
     Ok(())
 }

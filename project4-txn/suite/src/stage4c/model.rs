@@ -10,8 +10,8 @@ use sim::rng::Rng;
 use crate::protocol::Txn;
 use crate::rows::{Kind, Lock, Row, Write, text};
 use crate::world::{
-    Answers, Store, TTL, World, check, commit, delete, expect_rows, get, mutation, prewrite_under,
-    put, resolve, rollback,
+    Answers, Brief, Store, TTL, World, check, commit, delete, expect_rows, get, mutation,
+    prewrite_under, put, resolve, rollback, show_error,
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
@@ -49,6 +49,23 @@ enum CommandResult {
     Other(String),
 }
 
+impl Brief for CommandResult {
+    fn brief(&self) -> String {
+        match self {
+            Self::Ok => "no error".into(),
+            Self::Locked(start) => format!("locked by {start}"),
+            Self::Conflict => "conflict".into(),
+            Self::NoLock => "retryable (no lock)".into(),
+            Self::Committed(0) => "abort (already committed)".into(),
+            Self::Committed(at) => format!("committed at {at}"),
+            Self::Value(value) => value.as_deref().map_or("not found".into(), sim::failure::show),
+            Self::Alive => "alive".into(),
+            Self::Dead => "rolled back".into(),
+            Self::Other(error) => error.clone(),
+        }
+    }
+}
+
 fn said(error: Option<&KeyError>) -> CommandResult {
     match error {
         None => CommandResult::Ok,
@@ -56,7 +73,7 @@ fn said(error: Option<&KeyError>) -> CommandResult {
         Some(KeyError { conflict: Some(_), .. }) => CommandResult::Conflict,
         Some(KeyError { retryable, .. }) if !retryable.is_empty() => CommandResult::NoLock,
         Some(KeyError { abort, .. }) if !abort.is_empty() => CommandResult::Committed(0),
-        Some(error) => CommandResult::Other(format!("{error:?}")),
+        Some(error) => CommandResult::Other(show_error(Some(error))),
     }
 }
 
@@ -324,8 +341,8 @@ pub(crate) fn step(
             let last = &story[story.len().saturating_sub(6)..];
             return Err(Failure::broke(
                 format!("the last of these calls has the wrong answer: {}", last.join("; ")),
-                format!("expected: {right:?}"),
-                format!("answered: {seen:?}, and {}", store.holds()?),
+                format!("expected: {}", right.brief()),
+                format!("answered: {}, and {}", seen.brief(), store.holds()?),
             ));
         }
     }

@@ -8,7 +8,7 @@ use crate::protocol::Txn;
 use crate::rows::{Kind, Lock, Row, Write, show_rows, text};
 use crate::world::{
     Responds, Store, TTL, World, commit, committed, expect_ok, expect_rows, locked, prewrite, put,
-    resolve, rollback, rolled_back, wrong,
+    resolve, rollback, rolled_back, show_keys, wrong,
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
@@ -209,7 +209,7 @@ fn old_locks_are_listed_in_order(run: &mut World) -> Outcome {
         let seen: Vec<&[u8]> = response.locks.iter().map(|lock| &lock.key[..]).collect();
         if seen != right {
             let what = format!("KvScanLock up to {max}, limit {limit}");
-            return Err(wrong(what, format!("{right:?}"), format!("{seen:?}")));
+            return Err(wrong(what, show_keys(right), show_keys(&seen)));
         }
     }
     // The course provides KvScanLock. This resolve makes the test depend on the stage's own code.

@@ -7,8 +7,8 @@ use sim::harness::Test;
 use crate::protocol::Txn;
 use crate::rows::{Kind, Lock, Row, Write};
 use crate::world::{
-    Responds, Store, TTL, World, commit, committed, deleted, expect_ok, expect_rows, get, locked,
-    ms, prewrite, put, rollback, rolled_back, show_error, wrong,
+    Brief, Responds, Store, TTL, World, commit, committed, deleted, expect_ok, expect_rows, get,
+    locked, ms, prewrite, put, rollback, rolled_back, show_error, wrong,
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
@@ -184,7 +184,7 @@ fn a_rollback_hides_no_commit(run: &mut World) -> Outcome {
         return Err(wrong(
             "a read of k, committed at 10, after rollbacks of other transactions",
             "v",
-            format!("{got:?}"),
+            got.brief(),
         ));
     }
     let right = [5, 15, 20, 30].map(|ts| match ts {
@@ -210,7 +210,7 @@ fn a_rollback_does_not_overwrite_a_commit(run: &mut World) -> Outcome {
             return Err(Failure::broke(
                 "a rollback has removed a committed value",
                 "transaction 10 committed k at 50, then transaction 50 was rolled back on k",
-                format!("a read at 60 returns {got:?}"),
+                format!("a read at 60 returns {}", got.brief()),
             ));
         }
         let write = Write { overlapped: true, ..Write::put(10, b"v") };
@@ -244,7 +244,7 @@ fn a_rollback_is_recorded_in_an_async_lock_that_may_overlap_it(run: &mut World) 
     if got.value == b"v"[..] {
         Ok(())
     } else {
-        Err(wrong("a read of k, which 10 has committed", "v", format!("{got:?}")))
+        Err(wrong("a read of k, which 10 has committed", "v", got.brief()))
     }
 }
 
@@ -312,7 +312,8 @@ fn a_cleanup_leaves_a_live_transaction_alone(run: &mut World) -> Outcome {
     store.load([committed(b"k", start, start + 9, b"v")])?;
     let response = store.call(&ask(0))?;
     if response.commit_version != start + 9 || response.error.is_some() {
-        return Err(wrong("a cleanup of a committed one", start + 9, format!("{response:?}")));
+        let seen = format!("{}, {}", response.commit_version, show_error(response.error.as_ref()));
+        return Err(wrong("the commit_version in the answer to a cleanup", start + 9, seen));
     }
     store.anew()?;
     let lock =

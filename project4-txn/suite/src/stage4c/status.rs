@@ -9,8 +9,8 @@ use sim::harness::Test;
 use crate::protocol::Txn;
 use crate::rows::{Kind, Lock, Row, Write};
 use crate::world::{
-    Store, TTL, World, check, commit, committed, deleted, expect_rows, get, locked, ms, prewrite,
-    put, rolled_back, show_error, wrong,
+    Brief, Store, TTL, World, check, commit, committed, deleted, expect_rows, get, locked, ms,
+    prewrite, put, rolled_back, show_error, show_keys, wrong,
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
@@ -45,8 +45,12 @@ pub(super) fn expect(
         return Ok(response);
     }
     let show = |(commit, ttl, action): (u64, u64, Action)| {
-        format!("committed {commit}, alive for {ttl} ms, action {action:?}")
+        format!("commit_version {commit}, lock_ttl {ttl}, action {action:?}")
     };
+    if response.error.is_none() && seen == right {
+        let (right, seen) = if right.1 > 0 { ("a lock", "none") } else { ("none", "a lock") };
+        return Err(wrong(format!("the lock_info of a status is wrong: {why}"), right, seen));
+    }
     let error = response.error.as_ref().map(|error| show_error(Some(error)));
     let seen = error.unwrap_or_else(|| show(seen));
     Err(wrong(format!("KvCheckTxnStatus is wrong: {why}"), show(right), seen))
@@ -69,7 +73,7 @@ fn a_committed_transaction_reports_its_commit_timestamp(run: &mut World) -> Outc
         store.load(there.clone())?;
         let right = (START + 7, 0, Action::NoAction);
         expect(&mut store, &check(b"k", START, u64::MAX), right, "it committed 7 after its start")?;
-        expect_rows(&mut store, "after the question", &there)?;
+        expect_rows(&mut store, "after the status check", &there)?;
     }
     Ok(())
 }
@@ -87,7 +91,7 @@ fn a_rolled_back_transaction_reports_an_empty_status(run: &mut World) -> Outcome
         store.load(there.clone())?;
         let right = (0, 0, Action::NoAction);
         expect(&mut store, &check(b"k", START, u64::MAX), right, "it was rolled back")?;
-        expect_rows(&mut store, "after the question", &there)?;
+        expect_rows(&mut store, "after the status check", &there)?;
     }
     Ok(())
 }
@@ -107,9 +111,13 @@ fn a_live_transaction_is_left_alone(run: &mut World) -> Outcome {
         let response = expect(&mut store, &check(b"k", START, now), right, why)?;
         let info = response.lock_info.unwrap_or_default();
         if (info.lock_version, &info.primary_lock[..], &info.key[..]) != (START, b"k", b"k") {
-            return Err(wrong("the lock in the answer", "that of k", format!("{info:?}")));
+            return Err(wrong(
+                "the lock in the answer",
+                format!("k: lock of {START}, primary k"),
+                info.brief(),
+            ));
         }
-        expect_rows(&mut store, "after the question", std::slice::from_ref(&there))?;
+        expect_rows(&mut store, "after the status check", std::slice::from_ref(&there))?;
     }
     Ok(())
 }
@@ -129,7 +137,7 @@ fn an_expired_transaction_is_rolled_back_permanently(run: &mut World) -> Outcome
         ])?;
         let right = (0, 0, Action::TtlExpireRollback);
         expect(&mut store, &check(b"k", START, now), right, "its time to live has expired")?;
-        expect_rows(&mut store, "after the question", &[rolled_back(b"k", START)])?;
+        expect_rows(&mut store, "after the status check", &[rolled_back(b"k", START)])?;
         let response = store.call(&commit(START, START + 5, &[b"k"]))?;
         if response.error.is_none() {
             return Err(wrong("a commit after the rollback", "it fails", "it succeeded"));
@@ -156,7 +164,7 @@ fn a_missing_transaction_is_rolled_back_permanently(run: &mut World) -> Outcome 
         let why = "k had neither a lock nor a record of it";
         expect(&mut store, &check(b"k", START, ms(9_000)), (0, 0, action), why)?;
         let [a, b] = other.clone();
-        expect_rows(&mut store, "after the question", &[a, b, rolled_back(b"k", START)])?;
+        expect_rows(&mut store, "after the status check", &[a, b, rolled_back(b"k", START)])?;
     }
     store.anew()?;
     expect(
@@ -187,11 +195,11 @@ fn a_recent_missing_transaction_counts_as_alive(run: &mut World) -> Outcome {
         |now| CheckTxnStatusRequest { rollback_if_not_exist: false, ..check(b"k", START, now) };
     for now in [START, ms(4_000)] {
         expect(&mut store, &patient(now), (0, 3_000, Action::NoAction), "it is at most 3 s old")?;
-        expect_rows(&mut store, "after the question", &[])?;
+        expect_rows(&mut store, "after the status check", &[])?;
     }
     let right = (0, 0, Action::LockNotExistRollback);
     expect(&mut store, &patient(ms(4_001)), right, "it started over 3 s ago")?;
-    expect_rows(&mut store, "after the question", &[rolled_back(b"k", START)])
+    expect_rows(&mut store, "after the status check", &[rolled_back(b"k", START)])
 }
 
 // graded: 4C after 4C.check_txn_status, chapter-4c.md#status
@@ -213,14 +221,14 @@ fn an_async_transaction_names_its_other_keys(run: &mut World) -> Outcome {
     let response = expect(&mut store, &request, (0, TTL, Action::NoAction), why)?;
     let info = response.lock_info.unwrap_or_default();
     if !info.use_async_commit || info.secondaries != [&b"s"[..]] {
-        return Err(wrong("the secondary keys in the answer", "[s]", format!("{info:?}")));
+        return Err(wrong("the secondary keys in the answer", "[s]", show_keys(&info.secondaries)));
     }
-    expect_rows(&mut store, "after the question", &[Row::Lock(b"k".to_vec(), lock)])?;
+    expect_rows(&mut store, "after the status check", &[Row::Lock(b"k".to_vec(), lock)])?;
     let insisting =
         CheckTxnStatusRequest { force_sync_commit: true, ..check(b"k", START, u64::MAX) };
     let right = (0, 0, Action::TtlExpireRollback);
     expect(&mut store, &insisting, right, "force_sync_commit is set")?;
-    expect_rows(&mut store, "after the question", &[rolled_back(b"k", START)])
+    expect_rows(&mut store, "after the status check", &[rolled_back(b"k", START)])
 }
 
 // graded: 4C after 4C.check_txn_status, chapter-4c.md#status
@@ -237,14 +245,14 @@ fn a_pessimistic_lock_is_removed_without_a_record(run: &mut World) -> Outcome {
     expect(&mut store, &asking(ms(2_000)), (0, TTL, Action::NoAction), "its time is not over")?;
     let right = (0, 0, Action::TtlExpirePessimisticRollback);
     expect(&mut store, &asking(u64::MAX), right, "its time to live has expired")?;
-    expect_rows(&mut store, "after the question", &[])?;
+    expect_rows(&mut store, "after the status check", &[])?;
     let right = (0, 0, Action::LockNotExistDoNothing);
     expect(&mut store, &asking(u64::MAX), right, "there is no lock")?;
-    expect_rows(&mut store, "after the question", &[])?;
+    expect_rows(&mut store, "after the status check", &[])?;
     store.load([held])?;
     let right = (0, 0, Action::TtlExpireRollback);
     expect(&mut store, &check(b"k", START, u64::MAX), right, "the caller met a prewritten lock")?;
-    expect_rows(&mut store, "after the question", &[rolled_back(b"k", START)])
+    expect_rows(&mut store, "after the status check", &[rolled_back(b"k", START)])
 }
 
 // graded: 4C after 4C.check_txn_status, chapter-4c.md#status
@@ -265,7 +273,7 @@ fn a_reader_can_push_min_commit_ts(run: &mut World) -> Outcome {
     )?;
     let got = store.call(&get(b"k", reader))?;
     if got.value != b"old"[..] {
-        return Err(wrong("a read after it has pushed the lock", "old", format!("{got:?}")));
+        return Err(wrong("a read after it has pushed the lock", "old", got.brief()));
     }
     let response = store.call(&commit(START, reader, &[b"k"]))?;
     if response.error.is_none_or(|error| error.commit_ts_expired.is_none()) {
@@ -303,7 +311,7 @@ fn a_reader_learns_that_it_may_ignore_the_lock(run: &mut World) -> Outcome {
         let now = ms(1_500);
         let request = CheckTxnStatusRequest { caller_start_ts: caller, ..check(b"k", START, now) };
         expect(&mut store, &request, (0, TTL, action), why)?;
-        expect_rows(&mut store, "after the question", &[there])?;
+        expect_rows(&mut store, "after the status check", &[there])?;
     }
     Ok(())
 }
@@ -328,7 +336,7 @@ fn a_primary_mismatch_is_reported(run: &mut World) -> Outcome {
         let seen = show_error(response.error.as_ref());
         return Err(wrong("a check of s, a secondary", "primary_mismatch", seen));
     }
-    expect_rows(&mut store, "after the question", &[there])
+    expect_rows(&mut store, "after the status check", &[there])
 }
 
 // graded: 4C after 4C.check_txn_status, since 0.1.1, chapter-4c.md#status
@@ -347,12 +355,12 @@ fn an_outdated_pessimistic_lock_decides_nothing(run: &mut World) -> Outcome {
     let committed = committed(b"k", START, START + 7, b"v");
     store.load([outdated.clone(), committed.clone()])?;
     expect(&mut store, &verify, (START + 7, 0, Action::NoAction), "k has its commit record")?;
-    expect_rows(&mut store, "after the question", &[committed])?;
+    expect_rows(&mut store, "after the status check", &[committed])?;
     store.anew()?;
     store.load([outdated.clone()])?;
     let right = (0, 0, Action::LockNotExistRollback);
     expect(&mut store, &verify, right, "k has no lock that counts, and no record")?;
-    expect_rows(&mut store, "after the question", &[rolled_back(b"k", START)])?;
+    expect_rows(&mut store, "after the status check", &[rolled_back(b"k", START)])?;
     store.anew()?;
     store.load([outdated.clone()])?;
     let unsure = CheckTxnStatusRequest { resolving_pessimistic_lock: true, ..verify };
@@ -361,7 +369,7 @@ fn an_outdated_pessimistic_lock_decides_nothing(run: &mut World) -> Outcome {
         let seen = show_error(response.error.as_ref());
         return Err(wrong("a check for a pessimistic lock", "primary_mismatch", seen));
     }
-    expect_rows(&mut store, "after the question", &[outdated])
+    expect_rows(&mut store, "after the status check", &[outdated])
 }
 
 // graded: 4C after 4C.rollback, chapter-4c.md#status

@@ -183,7 +183,7 @@ impl Raced {
 fn stuck(call: &Call) -> Failure {
     Failure::broke(
         format!("a {} never ends", call.method),
-        format!("asked: {}", short(&call.text)),
+        format!("asked: {}", short(&super::asked(call.method, &call.request).text)),
         "it waits, and no other call is left that could wake it",
     )
 }
@@ -191,7 +191,7 @@ fn stuck(call: &Call) -> Failure {
 fn status_instead(call: &Call, status: &Trouble) -> Failure {
     Failure::broke(
         format!("{} returned a gRPC status instead of a response", call.method),
-        format!("asked:  {}", short(&call.text)),
+        format!("asked:  {}", short(&super::asked(call.method, &call.request).text)),
         format!("status: {}", status.text),
     )
 }

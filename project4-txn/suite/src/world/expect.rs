@@ -23,7 +23,7 @@ pub fn show_error(error: Option<&KeyError>) -> String {
     }
     if let Some(conflict) = &error.conflict {
         return format!(
-            "conflict ({:?}): {} started {} and committed {}, against {}",
+            "conflict ({:?}): transaction {} on {}, commit_ts {}, refuses {}",
             conflict.reason(),
             conflict.conflict_ts,
             text(&conflict.key),
@@ -31,9 +31,26 @@ pub fn show_error(error: Option<&KeyError>) -> String {
             conflict.start_ts
         );
     }
-    let mut plain = format!("{error:?}");
-    plain.truncate(300);
-    plain
+    if let Some(expired) = &error.commit_ts_expired {
+        let (key, start) = (text(&expired.key), expired.start_ts);
+        let (at, lowest) = (expired.attempted_commit_ts, expired.min_commit_ts);
+        return format!("commit_ts_expired: {key} of {start} at {at}, min_commit_ts {lowest}");
+    }
+    let name = match error {
+        KeyError { retryable, .. } if !retryable.is_empty() => {
+            return format!("retryable: {retryable:.300}");
+        }
+        KeyError { abort, .. } if !abort.is_empty() => return format!("abort: {abort:.300}"),
+        KeyError { already_exist: Some(_), .. } => "already_exist",
+        KeyError { deadlock: Some(_), .. } => "deadlock",
+        KeyError { txn_not_found: Some(_), .. } => "txn_not_found",
+        KeyError { commit_ts_too_large: Some(_), .. } => "commit_ts_too_large",
+        KeyError { assertion_failed: Some(_), .. } => "assertion_failed",
+        KeyError { primary_mismatch: Some(_), .. } => "primary_mismatch",
+        KeyError { txn_lock_not_found: Some(_), .. } => "txn_lock_not_found",
+        _ => "an empty key error",
+    };
+    name.into()
 }
 
 /// Passes if there is no key error.
@@ -52,7 +69,8 @@ pub fn expect_ok<'e>(what: &str, errors: impl IntoIterator<Item = &'e KeyError>)
 /// Passes if the store holds exactly these rows, in any order.
 ///
 /// # Errors
-/// If the store holds other rows. `what` describes the last operation.
+/// If the store holds other rows. `what` describes the last operation. The failure shows only the
+/// rows that differ.
 pub fn expect_rows(store: &mut Store, what: &str, expected: &[Row]) -> Outcome {
     let seen = store.rows()?;
     let order = |rows: &[Row]| {
@@ -64,9 +82,13 @@ pub fn expect_rows(store: &mut Store, what: &str, expected: &[Row]) -> Outcome {
     if order(expected) == order(&seen) {
         return Ok(());
     }
+    let (mut missing, mut extra) = (without_marks(expected), without_marks(&seen));
+    let correct: Vec<Row> = missing.iter().filter(|row| extra.contains(row)).cloned().collect();
+    missing.retain(|row| !correct.contains(row));
+    extra.retain(|row| !correct.contains(row));
     Err(Failure::broke(
         format!("{what}: the storage holds the wrong rows"),
-        format!("expected: {}", show_rows(expected)),
-        format!("it holds: {}", show_rows(&seen)),
+        format!("missing:    {}", show_rows(&missing)),
+        format!("unexpected: {}", show_rows(&extra)),
     ))
 }

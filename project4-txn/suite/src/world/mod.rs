@@ -3,6 +3,7 @@
 //! The methods of [`Store`] send inputs through the seam and return plain values. If the store
 //! panics, dies or sends an unexpected answer, they return a failure, and `?` ends the test.
 
+mod brief;
 mod calls;
 mod expect;
 mod recorder;
@@ -22,6 +23,7 @@ use sim::rng::Rng;
 use crate::protocol::{Backend, Change, Effect, Fact, Fault, Input, Question, Step, Trouble, Txn};
 use crate::rows::Row;
 
+pub(crate) use brief::{Brief, show_keys};
 pub use calls::{Answers, Call, Pending, Raced, Responds};
 pub use expect::{expect_ok, expect_rows, show_error, wrong};
 use recorder::Recorder;
