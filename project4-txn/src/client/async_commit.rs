@@ -54,18 +54,20 @@ impl Client {
         request
     }
 
-    /// Handles the response to a prewrite. Leaves it to `prewritten` unless it ends an async commit.
+    /// Handles the response to a prewrite. Leaves it to `prewritten` unless it ends an async commit,
+    /// or leaves the outcome of an unanswered async or one-phase commit open.
     pub(super) fn prewrite_answered(&mut self, work: Work, response: &PrewriteResponse) {
-        let (Some(highest), Phase::Prewriting { left, unsure }) = (self.txn.async_ts, &self.phase)
-        else {
-            return self.prewritten(work, response);
-        };
+        let unsure = matches!(self.phase, Phase::Prewriting { unsure: true, .. });
         // A store reports a conflict only for a key that this transaction has neither locked nor
         // committed. Other errors say nothing about an earlier attempt.
         let unclear = response.errors.iter().find(|e| e.locked.is_none() && e.conflict.is_none());
-        if *unsure && let Some(error) = unclear {
+        if unsure && let Some(error) = unclear {
             return self.end(Outcome::Unknown(reason(error)));
         }
+        let (Some(highest), Phase::Prewriting { left, .. }) = (self.txn.async_ts, &self.phase)
+        else {
+            return self.prewritten(work, response);
+        };
         if response.errors.is_empty() && response.one_pc_commit_ts == 0 {
             let chosen = TimeStamp::new(response.min_commit_ts);
             self.txn.async_ts = (!chosen.is_zero()).then_some(chosen.max(highest));
