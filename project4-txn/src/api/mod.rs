@@ -128,6 +128,9 @@ impl<S: Storage> TxnApi<S> {
     /// changes in one batch, in the term of the reader. If there are no changes, do not write.
     /// After the write, wake the requests that wait for the changed locks.
     ///
+    /// `wake` also removes the keys' memory locks, so call it only if the write has succeeded. The
+    /// storage needs the region, epoch and peer of `context`, for the reader and for the write.
+    ///
     /// # Errors
     /// If the command fails, nothing is written. If the storage fails, the write may have happened,
     /// unless the error is definite.
@@ -155,7 +158,7 @@ impl<S: Storage> TxnApi<S> {
     }
 
     /// Wakes the requests that wait for these locks. `locks` has the engine keys of the changed
-    /// locks.
+    /// locks. Also removes their memory locks, because readers now find the change in the storage.
     fn wake(&self, locks: &[Vec<u8>]) {
         for engine_key in locks {
             if let Ok(key) = key::key_of_lock(engine_key) {

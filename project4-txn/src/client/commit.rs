@@ -10,6 +10,8 @@ use crate::TimeStamp;
 impl Client {
     /// Commits the primary at `commit_ts`, and no other key yet. All keys are locked at this point.
     ///
+    /// The previous phase may be [`Phase::Prewriting`], after a one-phase commit without an answer.
+    ///
     /// You will need [`Phase::Committing`], [`Job::CommitPrimary`], `self.start` and
     /// `self.txn.primary`. Keep `unsure` from the previous phase if it is true: an earlier commit
     /// without an answer may still take effect.

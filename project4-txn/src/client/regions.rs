@@ -99,7 +99,7 @@ impl Regions {
     ///
     /// You will need `forget` and the `leader` of the known region. A store may name the leader in
     /// its `not_leader` error. If that is not the known leader, send the next request
-    /// there, at once.
+    /// there, at once. An earlier error may already have removed the region from the cache.
     ///
     /// In every other case, the cached region is out of date: forget it, and retry after a pause.
     /// An immediate retry would not help. An election takes a moment, and so does the scheduler's

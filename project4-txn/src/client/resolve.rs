@@ -16,7 +16,8 @@ use crate::TimeStamp;
 
 impl Client {
     /// Continues a piece of work that is blocked by locks. Handles the first of its locks, or sends
-    /// the work again if no lock is left.
+    /// the work again if no lock is left. Only the primary decides about a lock, even if the lock
+    /// has expired.
     ///
     /// You will need `self.fates`, [`Step::Resolve`], [`Step::Timestamp`] and `self.send`. An
     /// outcome in `self.fates` is final, so do not ask for it again. If the outcome is unknown, get

@@ -200,7 +200,10 @@ impl Prewriting<'_> {
 /// transaction is `Checked::Locked`, even a pessimistic one, which the caller handles.
 ///
 /// For a conflict, only the commit timestamp of the other transaction counts, not its start.
-/// Records of the kind `Lock` count, too, although they change no value.
+/// Records of the kind `Lock` count, too, although they change no value. A commit at exactly
+/// `start_version` is in the snapshot, so it is not a conflict.
+///
+/// If the key has a lock, the lock alone decides, whatever its kind and age are.
 ///
 /// # Errors
 /// - `locked`: another transaction holds a lock on the key.

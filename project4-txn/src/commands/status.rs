@@ -82,12 +82,12 @@ pub fn check_txn_status(
 ///
 /// You will need [`Lock::is_expired`], `remove_lock` and `put_rollback` for a transaction whose
 /// time to live has expired. The action is then `TtlExpireRollback`. For the others, use `alive`
-/// with `NoAction`. There are four special cases:
+/// with `NoAction`. The current time is `current_ts`. There are four special cases:
 ///
 /// - With `verify_is_primary`, the lock must name `primary_key` as its primary. Otherwise, nothing
 ///   is decided here.
 /// - An async-commit transaction may be committed although it still has its locks. Never roll it
-///   back here, unless the request has `force_sync_commit`.
+///   back or push it here, unless the request has `force_sync_commit`.
 /// - With `resolving_pessimistic_lock`, an expired pessimistic lock is removed without a rollback
 ///   record. The action is `TtlExpirePessimisticRollback`.
 /// - A reader may `push` the `min_commit_ts` of a live lock above its own `caller_start_ts`. Write

@@ -135,6 +135,10 @@ pub enum Input {
         leadership: u64,
     },
     /// The timestamp oracle has handed out a timestamp since the leadership began.
+    ///
+    /// If the storage has a term, the store acts as a replica of this region from now on. It
+    /// accepts only the [context of the region](crate::world::region_context), and checks each
+    /// secondary key of an async commit as if it had a region of its own.
     Sync {
         /// The region.
         region: u64,

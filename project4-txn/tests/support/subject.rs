@@ -4,7 +4,6 @@ use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use prost::Message;
-use proto::kvrpcpb::Context;
 use serde_bytes::ByteBuf;
 use sim::disk::RecordingDisk;
 use sim::executor::Executor;
@@ -21,6 +20,7 @@ use txn_suite::protocol::{
     Backend, CFS, Cf, Change, Effect, Fact, Input, Question, Step, Trouble, Txn,
 };
 
+use super::elsewhere::RegionPerKey;
 use super::time::ManualTime;
 use super::tricky::{Inner, Tricky};
 
@@ -110,6 +110,10 @@ impl Open {
             }
             Input::Sync { region, leadership, ts } => {
                 self.concurrency.sync(region, leadership, ts.into());
+                if self.storage.become_replica(region) {
+                    let (api, context) = (self.api.clone(), self.storage.context());
+                    self.api = api.clone().with_elsewhere(Arc::new(RegionPerKey { api, context }));
+                }
                 self.go_on(done())
             }
             Input::Load(changes) => {
@@ -164,7 +168,7 @@ impl Open {
 
     fn reader(&self) -> impl StorageReader {
         let storage = self.storage.clone();
-        alone(async move { storage.reader(&Context::default()).await })
+        alone(async move { storage.reader(&storage.context()).await })
             .expect("the judge reads from a store without faults")
     }
 

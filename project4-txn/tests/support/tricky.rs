@@ -13,6 +13,7 @@ use standalone::keys::KeyRange;
 use standalone::storage::{Cursor, DynCursor, EngineReader, MemReader};
 use standalone::{Error, MemStorage, Modify, Result, StandaloneStorage, Storage, StorageReader};
 use txn_suite::protocol::Fault;
+use txn_suite::world::region_context;
 
 /// The underlying storage.
 pub enum Inner {
@@ -23,6 +24,8 @@ pub enum Inner {
 #[derive(Default)]
 struct Orders {
     fail: Option<Fault>,
+    /// The region, if the storage acts as a replica.
+    region: Option<u64>,
     term: u64,
 }
 
@@ -45,6 +48,34 @@ impl Tricky {
 
     pub fn set_term(&self, term: u64) {
         self.orders(|orders| orders.term = term);
+    }
+
+    /// Makes the storage a replica of `region`. Returns false if it has no term.
+    pub fn become_replica(&self, region: u64) -> bool {
+        self.orders(|orders| {
+            orders.region = (orders.term != 0).then_some(region);
+            orders.region.is_some()
+        })
+    }
+
+    /// Returns a context that the storage accepts.
+    pub fn context(&self) -> Context {
+        self.orders(|orders| orders.region).map(region_context).unwrap_or_default()
+    }
+
+    fn check_context(&self, method: &str, context: &Context) -> Result<()> {
+        let route = |context: &Context| (context.region_id, context.region_epoch, context.peer);
+        let region = self.orders(|orders| orders.region);
+        if region.is_none_or(|region| route(&region_context(region)) == route(context)) {
+            return Ok(());
+        }
+        Err(Error::Region(Box::new(errorpb::Error {
+            message: format!(
+                "`Storage::{method}` did not get the request's region, epoch and peer"
+            ),
+            region_not_found: Some(errorpb::RegionNotFound { region_id: context.region_id }),
+            ..Default::default()
+        })))
     }
 
     pub fn take_operations(&self) -> u64 {
@@ -85,6 +116,7 @@ impl Storage for Tricky {
     async fn write(&self, context: &Context, batch: Vec<Modify>) -> Result<()> {
         yield_now().await;
         self.check_leader()?;
+        self.check_context("write", context)?;
         let (term, fault) = self.orders(|orders| (orders.term, orders.fail.take()));
         if term != 0 && context.term != term {
             return Err(Error::Region(Box::new(errorpb::Error {
@@ -109,6 +141,7 @@ impl Storage for Tricky {
     async fn reader(&self, context: &Context) -> Result<TrickyReader> {
         yield_now().await;
         self.check_leader()?;
+        self.check_context("reader", context)?;
         let term = self.orders(|orders| orders.term);
         let moment = match &*self.inner {
             Inner::Disk(storage) => Moment::Disk(storage.reader(context).await?),

@@ -120,6 +120,8 @@ pub struct ClientUnderTest<'w, 'a> {
     pub kept: Vec<u64>,
     /// True if the test answers the requests for timestamps.
     pub keeps_timestamps: bool,
+    /// The lead of the oracle's clock over the client's, in milliseconds.
+    pub oracle_ahead: u64,
 }
 
 /// The settings of official clients, except for the number of tries.
@@ -177,6 +179,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
             region_asks: 0,
             kept: Vec::new(),
             keeps_timestamps: false,
+            oracle_ahead: 0,
         };
         client.say(What::Open(settings))?;
         Ok(client)
@@ -265,7 +268,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
     }
 
     fn next_ts(&mut self) -> u64 {
-        self.last_ts = (self.now << 18).max(self.last_ts + 1);
+        self.last_ts = ((self.now + self.oracle_ahead) << 18).max(self.last_ts + 1);
         self.last_ts
     }
 
@@ -380,6 +383,15 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
     pub fn committing(&mut self, keys: &[&[u8]]) -> Verdict<(u64, Vec<Sent>)> {
         let start = self.begin()?;
         self.put(keys)?;
+        self.say(What::Commit)?;
+        Ok((start, self.sent()))
+    }
+
+    /// Does the same as `committing`, for a transaction that puts `n`, puts `a` and deletes `z`.
+    pub fn committing_mixed(&mut self) -> Verdict<(u64, Vec<Sent>)> {
+        let start = self.begin()?;
+        self.put(&[b"n", b"a"])?;
+        self.say(What::Delete(b"z".to_vec()))?;
         self.say(What::Commit)?;
         Ok((start, self.sent()))
     }

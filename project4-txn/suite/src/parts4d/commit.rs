@@ -8,6 +8,7 @@ use sim::harness::Test;
 use super::client::{ClientUnderTest, SETTINGS, Sent, StoreRequest, World, show, wrong};
 use super::protocol::{Coordinator, Outcome, What};
 use crate::rows::text;
+use crate::world::show_keys;
 
 pub(super) fn tests() -> Vec<Test<Coordinator>> {
     sim::tests!("commit.rs":
@@ -18,6 +19,7 @@ pub(super) fn tests() -> Vec<Test<Coordinator>> {
         a_commit_without_an_answer_is_sent_again,
         a_commit_that_is_never_answered_is_unknown,
         a_transaction_without_writes_sends_nothing,
+        all_keys_except_the_primary_are_secondaries,
     )
 }
 
@@ -29,7 +31,7 @@ fn as_commit(sent: &Sent) -> Verdict<&CommitRequest> {
 }
 
 /// Prewrites these keys successfully. Returns the start timestamp and the commit of the primary.
-fn all_locked(client: &mut ClientUnderTest, keys: &[&[u8]]) -> Verdict<(u64, Sent)> {
+pub(super) fn all_locked(client: &mut ClientUnderTest, keys: &[&[u8]]) -> Verdict<(u64, Sent)> {
     let (start, sent) = client.committing(keys)?;
     for part in &sent {
         client.answer(part, &PrewriteResponse::default())?;
@@ -177,7 +179,6 @@ fn a_commit_without_an_answer_is_sent_again(run: &mut World) -> Verdict {
     if as_commit(&again)?.keys != first.keys {
         return Err(wrong("the commit is sent again", sent.show(), again.show()));
     }
-    // The response has the timestamp of the first commit, not that of the repeated request.
     client.answer(&again, &yes(&first))?;
     client.expect("the first commit had succeeded", &Outcome::Committed(first.commit_version))
 }
@@ -221,4 +222,23 @@ fn a_transaction_without_writes_sends_nothing(run: &mut World) -> Verdict {
     client.say(What::Commit)?;
     client.silent("a transaction without writes")?;
     client.expect("a transaction without writes", &Outcome::Committed(start))
+}
+
+// graded: 4D after 4D.commit, since 0.1.4, chapter-4d.md#phase-two
+/// After the primary, the client commits all other keys, including smaller and deleted ones.
+fn all_keys_except_the_primary_are_secondaries(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    for part in client.committing_mixed()?.1 {
+        client.answer(&part, &PrewriteResponse::default())?;
+    }
+    let primary = client.one("all keys are locked")?;
+    client.answer(&primary, &yes(as_commit(&primary)?))?;
+    let mut keys = primary.keys();
+    keys.extend(client.sent().iter().flat_map(Sent::keys));
+    keys.sort();
+    if keys == [b"a", b"n", b"z"] {
+        return Ok(());
+    }
+    let what = "the transaction has put n, put a and deleted z, in this order";
+    Err(wrong(what, "commits of [a n z]", format!("commits of {}", show_keys(&keys))))
 }

@@ -12,6 +12,7 @@ pub(super) fn tests() -> Vec<Test<Coordinator>> {
         each_region_is_asked_for_its_own_keys,
         a_request_names_its_region,
         a_region_that_is_known_is_not_asked_for_again,
+        two_regions_of_one_store_get_two_requests,
     )
 }
 
@@ -97,6 +98,24 @@ fn a_region_that_is_known_is_not_asked_for_again(run: &mut World) -> Verdict {
                 "two reads, and two requests to the scheduler in total",
                 format!("{}; {} requests to the scheduler", show(&sent), client.region_asks),
             ));
+        }
+    }
+    Ok(())
+}
+
+// graded: 4D after 4D.group, since 0.1.4, chapter-4d.md#regions
+/// Each region gets its own request, even if one store leads several regions.
+fn two_regions_of_one_store_get_two_requests(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.lead(1, 2);
+    // In the second round, the client knows both regions from the beginning.
+    for _ in 0..2 {
+        client.begin()?;
+        client.get(&[b"a", b"n"])?;
+        let sent = client.sent();
+        if sent.len() != 2 {
+            let what = "a is in region 1, n is in region 2, and store 2 leads both";
+            return Err(wrong(what, "two requests", show(&sent)));
         }
     }
     Ok(())

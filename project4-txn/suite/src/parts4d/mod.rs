@@ -3,6 +3,8 @@
 //!
 //! - [`protocol`]: the messages between judge and client.
 //! - `client`: the client under test, the requests that it has sent, and a map of three regions.
+//! - `brief`: text forms for failure messages.
+//! - `unanswered`: tests of a lost answer, which concerns several holes.
 //! - the other modules: the tests, one module per hole. A test's doc comment is the long form of
 //!   its failure message.
 
@@ -16,6 +18,7 @@ mod read;
 mod refused;
 mod resolve;
 mod rollback;
+mod unanswered;
 
 use sim::harness::Test;
 
@@ -30,6 +33,7 @@ pub fn tests() -> Vec<Test<Coordinator>> {
         resolve::tests(),
         prewrite::tests(),
         commit::tests(),
+        unanswered::tests(),
         rollback::tests(),
     ]
     .into_iter()

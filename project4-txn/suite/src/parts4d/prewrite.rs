@@ -1,7 +1,7 @@
 //! Tests of phase one: prewrites.
 
 use proto::kvrpcpb::{
-    CheckTxnStatusResponse, Op, PrewriteRequest, PrewriteResponse, ResolveLockResponse,
+    CheckTxnStatusResponse, Mutation, Op, PrewriteRequest, PrewriteResponse, ResolveLockResponse,
 };
 use sim::failure::Outcome as Verdict;
 use sim::harness::Test;
@@ -19,6 +19,10 @@ pub(super) fn tests() -> Vec<Test<Coordinator>> {
         the_commit_timestamp_comes_after_all_locks,
         one_phase_commit_needs_all_keys_in_one_request,
         a_one_phase_commit_ends_with_its_prewrite,
+        an_empty_value_is_not_a_deletion,
+        the_ttl_depends_on_the_settings_and_the_clock_of_the_client,
+        phase_two_waits_for_a_blocked_prewrite,
+        a_store_may_decline_a_one_phase_commit,
     )
 }
 
@@ -176,7 +180,7 @@ fn the_commit_timestamp_comes_after_all_locks(run: &mut World) -> Verdict {
     client.silent("the commit timestamp is on its way")
 }
 
-const ONE_PC: Settings = Settings { one_pc: true, ..SETTINGS };
+pub(super) const ONE_PC: Settings = Settings { one_pc: true, ..SETTINGS };
 
 // graded: 4D after 4D.prewrite, chapter-4d.md#phase-one
 /// The client asks for a one-phase commit only if all keys of the transaction are in one request.
@@ -218,4 +222,80 @@ fn a_one_phase_commit_ends_with_its_prewrite(run: &mut World) -> Verdict {
     client.answer(whole, &PrewriteResponse { one_pc_commit_ts: 4_242, ..Default::default() })?;
     client.expect("the store has committed at 4242", &Outcome::Committed(4_242))?;
     client.silent("there is nothing to commit")
+}
+
+// graded: 4D after 4D.prewrite, since 0.1.4, chapter-4d.md#phase-one
+/// An empty value is prewritten as a `Put`, not as a deletion.
+fn an_empty_value_is_not_a_deletion(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
+    client.say(What::Put(b"a".to_vec(), Vec::new()))?;
+    client.say(What::Commit)?;
+    let sent = client.sent();
+    let ops: Vec<Op> =
+        prewrites(&sent).iter().flat_map(|p| &p.mutations).map(Mutation::op).collect();
+    if ops == [Op::Put] {
+        return Ok(());
+    }
+    Err(wrong("a is set to the empty value", "[Put]", format!("{ops:?}")))
+}
+
+// graded: 4D after 4D.prewrite, since 0.1.4, chapter-4d.md#phase-one
+/// The time to live of a lock is the configured one, plus the age by the client's own clock.
+///
+/// Timestamps come from the oracle's clock, which may differ by any amount.
+fn the_ttl_depends_on_the_settings_and_the_clock_of_the_client(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, Settings { lock_ttl: 7_000, ..SETTINGS })?;
+    client.oracle_ahead = 3_600_000;
+    client.pass(60_000)?;
+    client.begin()?;
+    client.pass(500)?;
+    client.put(&[b"a"])?;
+    client.say(What::Commit)?;
+    let ttl = prewrites(&client.sent()).first().map_or(0, |prewrite| prewrite.lock_ttl);
+    if (7_500..=14_500).contains(&ttl) {
+        return Ok(());
+    }
+    let what = "the setting is 7000 ms, the age is 500 ms, and the oracle is an hour ahead";
+    Err(wrong(what, "a lock_ttl of 7500 ms", format!("{ttl} ms")))
+}
+
+// graded: 4D after 4D.prewrite, since 0.1.4, chapter-4d.md#phase-one
+/// The keys of a prewrite that meets a lock do not count as locked.
+///
+/// Hint: when does `prewritten` remove keys from `left`?
+fn phase_two_waits_for_a_blocked_prewrite(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (_, sent) = client.committing(&[b"a", b"n"])?;
+    let [blocked, free] = &sent[..] else {
+        return Err(wrong("a commit in two regions", "two prewrites", show(&sent)));
+    };
+    let errors = vec![locked(b"a", b"z", 77)];
+    client.answer(blocked, &PrewriteResponse { errors, ..Default::default() })?;
+    client.keeps_timestamps = true;
+    client.answer(free, &PrewriteResponse::default())?;
+    if client.kept.is_empty() {
+        return Ok(());
+    }
+    let what = "n is prewritten, but another transaction still holds a";
+    Err(wrong(what, "no request for a commit timestamp", "the oracle was asked"))
+}
+
+// graded: 4D after 4D.prewrite, since 0.1.4, chapter-4d.md#phase-one
+/// Without a `one_pc_commit_ts` in the response, a one-phase commit continues with phase two.
+///
+/// `try_one_pc` is only a request. The store may write ordinary locks instead.
+fn a_store_may_decline_a_one_phase_commit(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, ONE_PC)?;
+    let (_, sent) = client.committing(&[b"a", b"b"])?;
+    client.keeps_timestamps = true;
+    for part in &sent {
+        client.answer(part, &PrewriteResponse::default())?;
+    }
+    let what = "the prewrite has succeeded, but its one_pc_commit_ts is 0";
+    client.expect_open(what)?;
+    if client.kept.is_empty() {
+        return Err(wrong(what, "a request for a commit timestamp", "none"));
+    }
+    Ok(())
 }

@@ -13,6 +13,8 @@ pub(super) fn tests() -> Vec<Test<Coordinator>> {
         without_a_hint_the_scheduler_is_asked_after_a_pause,
         keys_are_regrouped_after_a_split,
         pauses_double_and_tries_are_limited,
+        a_hint_replaces_the_leader_of_its_own_region,
+        a_late_error_for_a_forgotten_region_is_retried,
     )
 }
 
@@ -154,4 +156,54 @@ fn pauses_double_and_tries_are_limited(run: &mut World) -> Verdict {
         pauses.push(client.now() - before);
     }
     Err(wrong("five tries without a leader", "Failed", format!("pauses of {pauses:?} ms")))
+}
+
+// graded: 4D after 4D.refused, since 0.1.4, chapter-4d.md#regions
+/// A `NotLeader` error replaces the whole peer of the leader, in the region that has refused.
+///
+/// A request names the peer's id as well as its store. Other regions keep their leaders.
+fn a_hint_replaces_the_leader_of_its_own_region(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.lead(1, 2);
+    client.begin()?;
+    client.get(&[b"a", b"n"])?;
+    for sent in client.sent().iter().filter(|sent| sent.context().region_id == 2) {
+        let hint = not_leader(&client, 2, Some(3));
+        client.refuse(sent, hint)?;
+    }
+    let what = "peer 12 leads region 1, and region 2 has named peer 23 on store 3 as its leader";
+    let retry = client.one(what)?;
+    client.begin()?;
+    client.get(&[b"a"])?;
+    for (sent, right) in [(retry, (23, 3)), (client.one(what)?, (12, 2))] {
+        let seen = (sent.context().peer.unwrap_or_default().id, sent.store);
+        if seen != right {
+            let to = |(peer, store)| format!("a request to peer {peer} on store {store}");
+            return Err(wrong(what, to(right), to(seen)));
+        }
+    }
+    Ok(())
+}
+
+// graded: 4D after 4D.resolve, since 0.1.4, chapter-4d.md#regions
+/// A region error may arrive after the client has forgotten the region.
+///
+/// Two requests are on their way to one region. The first error removes the region from the cache.
+///
+/// Hint: what does `Regions::refused` do if it does not find the region?
+fn a_late_error_for_a_forgotten_region_is_retried(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
+    client.get(&[b"a", b"n"])?;
+    for (sent, key) in client.sent().iter().zip([b"a", b"n"]) {
+        client.answer(sent, &super::resolve::met(&[key]))?;
+    }
+    for (check, leader) in client.sent().iter().zip([None, Some(1)]) {
+        let error = not_leader(&client, 3, leader);
+        client.refuse(check, error)?;
+    }
+    let what = "region 3 has refused two status checks";
+    client.wait(what)?;
+    let sent = client.sent();
+    if sent.len() == 2 { Ok(()) } else { Err(wrong(what, "two retries", show(&sent))) }
 }

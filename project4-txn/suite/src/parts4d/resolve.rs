@@ -1,7 +1,8 @@
 //! Tests of reads that meet locks.
 
 use proto::kvrpcpb::{
-    BatchGetResponse, CheckTxnStatusResponse, KvPair, LockInfo, ResolveLockResponse,
+    BatchGetResponse, CheckTxnStatusResponse, KeyError, KvPair, LockInfo, ResolveLockResponse,
+    TxnNotFound,
 };
 use sim::failure::Outcome as Verdict;
 use sim::harness::Test;
@@ -19,6 +20,11 @@ pub(super) fn tests() -> Vec<Test<Coordinator>> {
         a_client_waits_for_a_live_lock_owner,
         a_transaction_status_is_checked_once,
         a_lock_error_for_the_whole_request_is_resolved,
+        an_expired_lock_is_checked_at_its_primary,
+        a_failed_status_check_is_not_a_rollback,
+        each_lock_gets_the_status_of_its_own_transaction,
+        a_known_status_is_applied_in_each_region,
+        a_read_waits_for_its_blocked_part,
     )
 }
 
@@ -223,4 +229,124 @@ fn a_lock_error_for_the_whole_request_is_resolved(run: &mut World) -> Verdict {
         StoreRequest::CheckTxnStatus(_) => Ok(()),
         _ => Err(wrong("a lock is in the way", "KvCheckTxnStatus [z]", question.show())),
     }
+}
+
+// graded: 4D after 4D.resolve, since 0.1.4, chapter-4d.md#other-peoples-locks
+/// Only the primary decides a transaction, even if the lock that the client meets has expired.
+///
+/// The owner may have committed before it died. It may also be alive: heartbeats extend only the
+/// lock of the primary.
+fn an_expired_lock_is_checked_at_its_primary(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.pass(60_000)?;
+    let (_, question) = stopped(&mut client)?;
+    if !matches!(question.asked, StoreRequest::CheckTxnStatus(_)) {
+        let what = "an expired lock is in the way, and its owner may have committed";
+        return Err(wrong(what, "KvCheckTxnStatus [z]", question.brief()));
+    }
+    let mut status = CheckTxnStatusResponse { lock_ttl: 90_000, ..alive() };
+    status.lock_info.get_or_insert_default().lock_ttl = status.lock_ttl;
+    client.answer(&question, &status)?;
+    client.silent("the lock has expired, but its primary reports that the owner is alive")
+}
+
+// graded: 4D after 4D.resolve, since 0.1.4, chapter-4d.md#other-peoples-locks
+/// A status check that ends with an error says nothing about the lock's owner.
+///
+/// All other fields of such a response are empty, just as after a rollback.
+fn a_failed_status_check_is_not_a_rollback(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (_, question) = stopped(&mut client)?;
+    let error =
+        Some(KeyError { txn_not_found: Some(TxnNotFound::default()), ..Default::default() });
+    client.answer(&question, &CheckTxnStatusResponse { error, ..Default::default() })?;
+    client.silent("the status check has returned an error")?;
+    client.wait("the status check has returned an error")
+}
+
+// graded: 4D after 4D.resolve, since 0.1.4, chapter-4d.md#other-peoples-locks
+/// Each lock is resolved with the status of its own transaction.
+///
+/// One response may have locks of several transactions, even with the same primary key.
+fn each_lock_gets_the_status_of_its_own_transaction(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
+    client.get(&[b"a", b"b"])?;
+    let what = "a is locked by 77, which committed at 99, and b by 88, which was rolled back";
+    let status = |owner| if owner == OWNER { 99 } else { 0 };
+    let mut left = vec![(b"a", OWNER), (b"b", 88)];
+    for _ in 0..10 {
+        let sent = client.one(what)?;
+        match &sent.asked {
+            StoreRequest::CheckTxnStatus(check) => {
+                let commit_version = status(check.lock_ts);
+                client.answer(
+                    &sent,
+                    &CheckTxnStatusResponse { commit_version, ..Default::default() },
+                )?;
+            }
+            StoreRequest::ResolveLock(resolve) => {
+                let owner = resolve.start_version;
+                if resolve.commit_version != status(owner) {
+                    return Err(wrong(what, format!("{owner} -> {}", status(owner)), sent.brief()));
+                }
+                left.retain(|(_, start)| *start != owner);
+                client.answer(&sent, &ResolveLockResponse::default())?;
+            }
+            _ if left.is_empty() => return Ok(()),
+            _ => {
+                let pairs = left.iter().map(|(key, owner)| KvPair {
+                    key: key.to_vec().into(),
+                    error: Some(locked(*key, b"z", *owner)),
+                    ..Default::default()
+                });
+                client.answer(
+                    &sent,
+                    &BatchGetResponse { pairs: pairs.collect(), ..Default::default() },
+                )?;
+            }
+        }
+    }
+    Err(wrong(what, "both locks are resolved", "the client continues after ten requests"))
+}
+
+// graded: 4D after 4D.resolve, since 0.1.4, chapter-4d.md#other-peoples-locks
+/// A client that already knows the status of a lock's owner still resolves the lock.
+///
+/// An earlier `KvResolveLock` has removed the owner's locks in only one region.
+fn a_known_status_is_applied_in_each_region(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
+    client.get(&[b"a", b"n"])?;
+    let what = "77 has committed at 99, and has left locks in two regions";
+    for (part, key) in client.sent().iter().zip([b"a", b"n"]) {
+        client.answer(part, &met(&[key]))?;
+        let mut next = client.one(what)?;
+        if matches!(next.asked, StoreRequest::CheckTxnStatus(_)) {
+            client.answer(
+                &next,
+                &CheckTxnStatusResponse { commit_version: 99, ..Default::default() },
+            )?;
+            next = client.one(what)?;
+        }
+        let right = format!("KvResolveLock [] to store {}, 77 -> 99", part.store);
+        if next.brief() != right {
+            return Err(wrong(what, right, next.brief()));
+        }
+    }
+    Ok(())
+}
+
+// graded: 4D after 4D.resolve, since 0.1.4, chapter-4d.md#reads
+/// A read does not end while one of its parts is blocked by a lock.
+///
+/// Hint: when does `have_read` remove keys from `left`?
+fn a_read_waits_for_its_blocked_part(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    client.begin()?;
+    client.get(&[b"a", b"n"])?;
+    for (sent, response) in client.sent().iter().zip([met(&[b"a"]), pairs(&[(b"n", b"1")])]) {
+        client.answer(sent, &response)?;
+    }
+    client.expect_open("n is read, but a is still locked")
 }

@@ -18,6 +18,10 @@ pub(super) fn tests() -> Vec<Test<Coordinator>> {
         a_transaction_that_others_have_rolled_back_is_aborted,
         a_rollback_continues_during_the_next_transaction,
         prewrites_that_cannot_be_sent_end_the_transaction,
+        deleted_keys_are_rolled_back_too,
+        a_refused_commit_is_rolled_back,
+        a_commit_that_gets_only_region_errors_is_aborted,
+        an_abort_keeps_the_work_of_earlier_transactions,
     )
 }
 
@@ -170,4 +174,70 @@ fn prewrites_that_cannot_be_sent_end_the_transaction(run: &mut World) -> Verdict
         part = client.one("a prewrite has no answer")?;
     }
     Err(wrong("a prewrite has no answer", "five tries, then Aborted", "no result"))
+}
+
+// graded: 4D after 4D.rollback, since 0.1.4, chapter-4d.md#giving-up
+/// A rollback includes the deleted keys, because they are locked like all others.
+fn deleted_keys_are_rolled_back_too(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (start, sent) = client.committing_mixed()?;
+    if let Some(first) = sent.first() {
+        client.answer(first, &conflict(b"a"))?;
+    }
+    all_rolled_back(&client.sent(), start, &[b"a", b"n", b"z"])
+}
+
+// graded: 4D after 4D.rollback, since 0.1.4, chapter-4d.md#giving-up
+/// If the commit of the primary is refused, the client rolls back its keys.
+///
+/// Another client has rolled back the primary, but the secondaries may still be locked.
+///
+/// Hint: does `primary_committed` call `abort`?
+fn a_refused_commit_is_rolled_back(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (start, commit) = super::commit::all_locked(&mut client, &[b"a", b"n"])?;
+    let error = Some(KeyError { retryable: "no lock".into(), ..Default::default() });
+    client.answer(&commit, &CommitResponse { error, ..Default::default() })?;
+    // The primary is already rolled back, so a client may leave it out.
+    let mut sent = client.sent();
+    sent.retain(|part| part.keys() != commit.keys());
+    let secondary = if commit.keys() == [b"a"] { b"n" } else { b"a" };
+    all_rolled_back(&sent, start, &[secondary])
+}
+
+// graded: 4D after 4D.rollback, since 0.1.4, chapter-4d.md#giving-up
+/// The client is unsure about a commit only if a request got no answer.
+///
+/// A region error proves that the store has done nothing.
+///
+/// Hint: which value does `commit_at` give to `unsure`?
+fn a_commit_that_gets_only_region_errors_is_aborted(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let (start, sent) = client.committing(&[b"a", b"n"])?;
+    for part in &sent {
+        client.answer(part, &PrewriteResponse::default())?;
+    }
+    match super::unanswered::refuse_all(&mut client)? {
+        Outcome::Aborted(_) => all_rolled_back(&client.sent(), start, &[b"a", b"n"]),
+        other => Err(wrong("each KvCommit got a region error", "Aborted", other.brief())),
+    }
+}
+
+// graded: 4D after 4D.rollback, since 0.1.4, chapter-4d.md#giving-up
+/// An abort does not cancel the background work of earlier transactions.
+fn an_abort_keeps_the_work_of_earlier_transactions(run: &mut World) -> Verdict {
+    let mut client = ClientUnderTest::new(run, SETTINGS)?;
+    let mut rollbacks = Vec::new();
+    for key in [b"a", b"n"] {
+        let (start, sent) = client.committing(&[key])?;
+        for part in &sent {
+            client.answer(part, &conflict(key))?;
+        }
+        is_aborted(&mut client, "the key was written by another transaction")?;
+        rollbacks.push((start, client.one("the transaction has failed")?));
+    }
+    let (start, first) = &rollbacks[0];
+    client.lose(first)?;
+    client.wait("two transactions were aborted, and the rollback of the first got no answer")?;
+    all_rolled_back(&client.sent(), *start, &[b"a"])
 }

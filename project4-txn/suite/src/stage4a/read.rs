@@ -21,6 +21,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         a_lock_record_hides_nothing,
         an_empty_value_is_a_value,
         a_long_value_is_found_under_its_start_timestamp,
+        only_the_kind_of_a_record_decides_what_a_reader_sees,
     )
 }
 
@@ -240,4 +241,21 @@ fn a_long_value_is_found_under_its_start_timestamp(run: &mut World) -> Outcome {
     ])?;
     expect(&mut store, b"k", Question::Value(29), &value(&old), "it was written at 10")?;
     expect(&mut store, b"k", Question::Value(30), &value(&new), "it was written at 25")
+}
+
+// graded: 4A after 4A.get_value, since 0.1.4, chapter-4a.md#values
+/// Only the kind of a record decides whether it changes the key.
+///
+/// A protected rollback has a mark in `short_value`, but it is not a value. A commit with
+/// `has_overlapped_rollback` is still a commit.
+fn only_the_kind_of_a_record_decides_what_a_reader_sees(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let flagged = Write { overlapped: true, ..Write::put(5, b"v") };
+    store.load([Row::Write(b"k".to_vec(), 10, flagged)])?;
+    let why = "the record at 10 is a Put, with the flag for an overlapped rollback";
+    expect(&mut store, b"k", Question::Value(30), &value(b"v"), why)?;
+    let protected = Write { value: Some(b"p".to_vec()), ..Write::new(Kind::Rollback, 20) };
+    store.load([Row::Write(b"k".to_vec(), 20, protected)])?;
+    let why = "the record at 20 is a Rollback, with a mark in its short value";
+    expect(&mut store, b"k", Question::Value(30), &value(b"v"), why)
 }

@@ -15,6 +15,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         an_overlapped_rollback_is_found,
         the_newest_commit_is_found_from_any_start_timestamp,
         the_newest_commit_is_not_a_rollback,
+        an_overlapped_rollback_belongs_to_one_transaction,
     )
 }
 
@@ -123,4 +124,18 @@ fn the_newest_commit_is_not_a_rollback(run: &mut World) -> Outcome {
     store.load([committed(b"k", 50, 52, b"b")])?;
     let right = record(52, &Write::put(50, b"b"));
     expect(&mut store, b"k", question, &right, "above it, there are only rollbacks")
+}
+
+// graded: 4A after 4A.find_record, since 0.1.4, chapter-4a.md#what-is-on-record
+/// The flag for an overlapped rollback applies only to the transaction that started at the record's
+/// commit timestamp.
+fn an_overlapped_rollback_belongs_to_one_transaction(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let flagged = Write { overlapped: true, ..Write::put(10, b"v") };
+    store.load([Row::Write(b"k".to_vec(), 50, flagged.clone())])?;
+    let why = "10 committed at 50, and only 50 was rolled back";
+    for start in [49, 51] {
+        expect(&mut store, b"k", Question::Record(start), &Fact::Nothing, why)?;
+    }
+    expect(&mut store, b"k", Question::NewestCommit, &record(50, &flagged), why)
 }

@@ -5,12 +5,14 @@
 
 mod bank;
 mod commit;
+mod execute;
 mod gc;
 mod get;
 mod order;
 mod own_commit;
 mod pessimistic;
 mod prewrite;
+mod shared_keys;
 
 use sim::harness::Test;
 
@@ -22,7 +24,9 @@ pub fn tests() -> Vec<Test<Txn>> {
         get::tests(),
         prewrite::tests(),
         commit::tests(),
+        shared_keys::tests(),
         order::tests(),
+        execute::tests(),
         bank::tests(),
         pessimistic::tests(),
         own_commit::tests(),

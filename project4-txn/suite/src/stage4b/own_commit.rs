@@ -26,7 +26,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
     )
 }
 
-fn asynchronous(start: u64, mutations: &[Mutation]) -> PrewriteRequest {
+pub(super) fn asynchronous(start: u64, mutations: &[Mutation]) -> PrewriteRequest {
     let secondaries = mutations.iter().skip(1).map(|m| m.key.clone()).collect();
     PrewriteRequest { use_async_commit: true, secondaries, ..prewrite(start, mutations) }
 }

@@ -23,6 +23,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         a_cleanup_finishes_an_async_transaction,
         an_async_status_agrees_with_the_answer_to_its_client,
         an_async_transaction_is_rolled_back_from_its_primary,
+        the_answers_of_all_regions_decide_an_async_transaction,
     )
 }
 
@@ -270,6 +271,26 @@ fn an_async_transaction_is_rolled_back_from_its_primary(run: &mut World) -> Outc
                 format!("{half}: {}", show_rows(&rows)),
             ));
         }
+    }
+    Ok(())
+}
+
+// graded: 4C after 4C.async_fate, since 0.1.4, chapter-4c.md#async-commit
+/// The outcome of an async-commit transaction depends on the answers of all regions.
+///
+/// Here `s` and `t` are in different regions, so `async_fate` gets two answers.
+fn the_answers_of_all_regions_decide_an_async_transaction(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    for (t, right, why) in [
+        (secondary(b"t", START + 9), at(START + 9), "has the largest min_commit_ts"),
+        (secondary(b"t", START + 2), at(START + 5), "has a smaller min_commit_ts than the first"),
+        (committed(b"t", START, START + 9, b"v"), at(START + 9), "has a commit"),
+        (rolled_back(b"t", START), DEAD, "has no lock"),
+    ] {
+        store.reload(&[primary(START + 1), secondary(b"s", START + 5), t])?;
+        let mut request = check(b"k", START, LATE);
+        request.context = Some(store.become_replica()?);
+        expect(&mut store, &request, right, &format!("the second region's answer {why}"))?;
     }
     Ok(())
 }

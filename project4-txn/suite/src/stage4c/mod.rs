@@ -6,7 +6,9 @@ pub(crate) mod model;
 mod resolve;
 mod rollback;
 mod scan;
+mod shared_keys;
 mod status;
+mod status_fields;
 
 use sim::harness::Test;
 
@@ -17,8 +19,10 @@ pub fn tests() -> Vec<Test<Txn>> {
     [
         scan::tests(),
         rollback::tests(),
+        status_fields::tests(),
         status::tests(),
         resolve::tests(),
+        shared_keys::tests(),
         model::tests(),
         bank::tests(),
         async_commit::tests(),

@@ -20,6 +20,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         many_transactions_are_resolved_at_once,
         racing_resolvers_and_owners_reach_the_same_outcome,
         old_locks_are_listed_in_order,
+        every_prewritten_lock_gets_a_commit_record,
     )
 }
 
@@ -219,4 +220,21 @@ fn old_locks_are_listed_in_order(run: &mut World) -> Outcome {
         5 => Ok(()),
         seen => Err(wrong("KvScanLock, after 11 is resolved", 5, seen)),
     }
+}
+
+// graded: 4C after 4C.resolve_lock, since 0.1.4, chapter-4c.md#resolving
+/// A resolve writes a commit record for every lock whose kind is not `Pessimistic`.
+///
+/// The prewritten locks of a pessimistic transaction keep their `for_update_ts`. A lock of kind
+/// `Lock` changes no value, but later writers need its record for their conflict check.
+fn every_prewritten_lock_gets_a_commit_record(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    for (kind, for_update) in [(Kind::Lock, 0), (Kind::Delete, 12)] {
+        let lock = Row::Lock(b"k".to_vec(), Lock { for_update, ..Lock::new(kind, b"p", 10, TTL) });
+        let what = format!("a resolve of 10 at 15 finds {}", lock.show());
+        store.reload(&[lock])?;
+        succeed(&mut store, &resolve(10, 15))?;
+        expect_rows(&mut store, &what, &[Row::Write(b"k".to_vec(), 15, Write::new(kind, 10))])?;
+    }
+    Ok(())
 }

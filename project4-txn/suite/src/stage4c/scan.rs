@@ -17,12 +17,15 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         the_start_is_in_and_the_end_is_out,
         a_deleted_key_is_left_out,
         a_scan_skips_rollback_and_lock_records,
+        a_locked_key_is_returned_once,
+        a_scan_continues_after_a_key_without_records,
         a_scan_reports_the_locks_that_it_meets,
         a_scan_reads_the_locks_of_committed_transactions,
         a_reverse_scan_goes_down_from_its_upper_bound,
         keys_only_leaves_the_values_out,
         a_scan_does_not_read_skipped_versions,
         a_scan_matches_the_model,
+        a_scan_ignores_the_same_locks_as_a_read,
     )
 }
 
@@ -170,6 +173,26 @@ fn a_scan_skips_rollback_and_lock_records(run: &mut World) -> Outcome {
     ])?;
     let why = "above 10, there are only records of kind Rollback and Lock";
     expect(&mut store, &scan(b"", 9, 30), &["a=1", "b=2", "d=4"], why)
+}
+
+// graded: 4C after 4C.scan, since 0.1.4, chapter-4c.md#scans
+/// A scan returns a locked key once: both cursors leave the key.
+fn a_locked_key_is_returned_once(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([committed(b"k", 5, 10, b"old"), locked(b"k", b"p", 20, b"new")])?;
+    for reverse in [false, true] {
+        let request = ScanRequest { reverse, ..scan(b"", 9, 30) };
+        expect(&mut store, &request, &["locked: k by 20"], "k has both a lock and a record")?;
+    }
+    Ok(())
+}
+
+// graded: 4C after 4C.scan, since 0.1.4, chapter-4c.md#scans
+/// A scan continues after a key that has no record, and whose lock does not block it.
+fn a_scan_continues_after_a_key_without_records(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([locked(b"a", b"p", 40, b"new"), committed(b"b", 5, 10, b"v")])?;
+    expect(&mut store, &scan(b"", 9, 30), &["b=v"], "a has only a lock of 40")
 }
 
 // graded: 4C after 4C.scan, chapter-4c.md#scans
@@ -332,4 +355,22 @@ fn visible(rows: &[Row], key: &[u8], at: u64) -> Option<String> {
     })?;
     let value = change.value.as_ref()?;
     Some(format!("{}={}", text(key), value.escape_ascii()))
+}
+
+// graded: 4C after 4C.scan, since 0.1.4, chapter-4c.md#scans
+/// A scan ignores the same locks as a read of a single key.
+///
+/// These include locks with a later `min_commit_ts`, and those in the client's `resolved_locks`.
+///
+/// Hint: pass the scanner's whole `Reading` to `Lock::blocks`.
+fn a_scan_ignores_the_same_locks_as_a_read(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let lock = Lock { min_commit: 31, ..Lock::put(b"p", 20, TTL, b"new") };
+    store.load([committed(b"k", 5, 10, b"old"), Row::Lock(b"k".to_vec(), lock)])?;
+    let why = "the lock of 20 has the min_commit_ts 31";
+    expect(&mut store, &scan(b"", 9, 30), &["k=old"], why)?;
+    expect(&mut store, &scan(b"", 9, 31), &["locked: k by 20"], why)?;
+    let context = Some(Context { resolved_locks: vec![20], ..Default::default() });
+    let request = ScanRequest { context, ..scan(b"", 9, 31) };
+    expect(&mut store, &request, &["k=old"], "20 is in the client's resolved_locks")
 }

@@ -6,7 +6,7 @@ use sim::cluster::dialect::Dialect;
 use sim::cluster::faults::Chaos;
 use sim::cluster::plan::Mix;
 use sim::cluster::protocol::Cluster;
-use sim::cluster::setup::SECOND;
+use sim::cluster::setup::{MS, SECOND};
 use sim::failure::Outcome;
 use sim::harness::{Run, Test};
 use sim::scenario::Scenario;
@@ -21,6 +21,7 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
         list_appends_while_regions_split_and_move,
         list_appends_while_coordinators_and_stores_crash,
         list_appends_in_one_phase_while_leaders_change,
+        list_appends_while_stores_handle_events_in_batches,
         a_power_cut_at_any_point_of_a_transaction,
         the_same_seed_gives_the_same_transactions,
     )
@@ -98,6 +99,17 @@ fn list_appends_in_one_phase_while_leaders_change(run: &mut Run<'_, Cluster>) ->
     let mut cluster = ClusterConfig::small();
     cluster.coordinators.one_pc = true;
     scenario(&cluster, handing_over).chaos(dense(Chaos::NETWORK)).run(run)
+}
+
+// graded: 4D after 4D.rollback, seeds 2, since 0.1.4, chapter-4d.md#in-a-world
+/// Transactions keep snapshot isolation if a store handles several events in one round.
+///
+/// A busy store finds requests, Raft messages and ticks waiting together. So commands overlap with
+/// each other, and with splits and changes of the leader.
+fn list_appends_while_stores_handle_events_in_batches(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut cluster = ClusterConfig::small();
+    cluster.coordinators.one_pc = true;
+    scenario(&cluster, handing_over).gather_events(30 * MS).chaos(dense(Chaos::ALL)).run(run)
 }
 
 // graded: 4D after 4D.rollback, chapter-4d.md#in-a-world

@@ -12,6 +12,7 @@ mod requests;
 use std::collections::BTreeMap;
 
 use prost::Message;
+use proto::kvrpcpb::Context;
 use serde_bytes::ByteBuf;
 use sim::coverage::Coverage;
 use sim::disk::DiskImage;
@@ -95,6 +96,20 @@ impl<'w, 'a> Store<'w, 'a> {
         self.disk = DiskImage::default();
         self.recorder.begins();
         self.open(Vec::new())
+    }
+
+    /// Replaces the store with one that holds these rows.
+    pub fn reload(&mut self, rows: &[Row]) -> Outcome {
+        self.anew()?;
+        self.load(rows.iter().cloned())
+    }
+
+    /// Makes the store act as the leader of one of many regions (see [`Input::Sync`]). Returns the
+    /// context that requests need from now on.
+    pub fn become_replica(&mut self) -> Outcome<Context> {
+        self.set_term(5)?;
+        self.sync(7, 1, 1)?;
+        Ok(region_context(7))
     }
 
     /// Cuts the power and restarts the store. Any part of the unsynced data may be lost.

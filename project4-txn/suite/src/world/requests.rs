@@ -1,9 +1,10 @@
 //! Builders for requests and rows.
 
 use proto::kvrpcpb::{
-    BatchRollbackRequest, CheckTxnStatusRequest, CommitRequest, GetRequest, Mutation, Op,
+    BatchRollbackRequest, CheckTxnStatusRequest, CommitRequest, Context, GetRequest, Mutation, Op,
     PessimisticLockRequest, PrewriteRequest, ResolveLockRequest, ScanRequest,
 };
+use proto::metapb::{Peer, RegionEpoch};
 
 use crate::rows::{Kind, Lock, Row, Ts, Write};
 
@@ -13,6 +14,16 @@ pub const TTL: u64 = 3_000;
 /// Returns the timestamp of a millisecond.
 pub const fn ms(millis: u64) -> Ts {
     millis << 18
+}
+
+/// The context of a request to the leader of a region.
+pub fn region_context(region_id: u64) -> Context {
+    Context {
+        region_id,
+        region_epoch: Some(RegionEpoch { conf_ver: 2, version: 3 }),
+        peer: Some(Peer { id: 71, store_id: 1, ..Default::default() }),
+        ..Default::default()
+    }
 }
 
 /// A mutation that sets a value.

@@ -1,0 +1,150 @@
+//! The timestamps and flags of a status check. Each one has its own, limited effect.
+
+use proto::kvrpcpb::{Action, CheckTxnStatusRequest};
+use sim::failure::Outcome;
+use sim::harness::Test;
+
+use super::status::expect;
+use crate::protocol::Txn;
+use crate::rows::{Lock, Row};
+use crate::world::{Store, TTL, World, check, committed, expect_rows, locked, ms, rolled_back};
+
+pub(super) fn tests() -> Vec<Test<Txn>> {
+    sim::tests!("status_fields.rs":
+        a_lock_expires_by_its_ttl_and_the_current_time,
+        a_lock_is_pushed_above_the_start_of_the_caller,
+        an_expired_lock_is_not_pushed,
+        an_async_lock_is_not_pushed,
+        force_sync_commit_leaves_a_live_lock,
+        a_prewritten_primary_always_gets_a_rollback_record,
+        rollback_if_not_exist_does_not_wait,
+        a_record_decides_whatever_the_flags_are,
+    )
+}
+
+const EXPIRED: (u64, u64, Action) = (0, 0, Action::TtlExpireRollback);
+
+/// Returns a check of transaction 10 by transaction 20, `millis` after the start of both.
+fn check_after(millis: u64) -> CheckTxnStatusRequest {
+    CheckTxnStatusRequest { caller_start_ts: 20, ..check(b"k", 10, ms(millis)) }
+}
+
+/// Returns the primary's lock of transaction 10.
+fn primary(min_commit: u64, is_async: bool) -> Row {
+    let secondaries = is_async.then(Vec::new);
+    Row::Lock(b"k".to_vec(), Lock { min_commit, secondaries, ..Lock::put(b"k", 10, TTL, b"v") })
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+/// A lock expires when its own time to live has passed at `current_ts`.
+///
+/// `caller_start_ts` is the same in all retries of a reader. Measured there, a lock would never
+/// grow older.
+fn a_lock_expires_by_its_ttl_and_the_current_time(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    for ttl in [100, 9_000] {
+        store.reload(&[Row::Lock(b"k".to_vec(), Lock::put(b"k", 10, ttl, b"v"))])?;
+        for (age, right) in [(ttl, (0, ttl, Action::NoAction)), (ttl + 1, EXPIRED)] {
+            let why = format!(
+                "the lock has a ttl of {ttl} ms; it is {age} ms old at current_ts, and 0 ms at \
+                 caller_start_ts"
+            );
+            expect(&mut store, &check_after(age), right, &why)?;
+        }
+    }
+    Ok(())
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+/// A status check pushes `min_commit_ts` just above `caller_start_ts`, not above `current_ts`.
+///
+/// The caller reads at its start. A higher bound would refuse commits without a reason.
+fn a_lock_is_pushed_above_the_start_of_the_caller(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([primary(11, false)])?;
+    let right = (0, TTL, Action::MinCommitTsPushed);
+    expect(&mut store, &check_after(1), right, "the lock can be pushed")?;
+    expect_rows(&mut store, "after a check by a reader at 20", &[primary(21, false)])
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+/// An expired lock is rolled back, even if the caller could push it.
+fn an_expired_lock_is_not_pushed(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([primary(11, false)])?;
+    expect(&mut store, &check_after(TTL + 1), EXPIRED, "a lock with a min_commit_ts has expired")?;
+    expect_rows(&mut store, "after the status check", &[rolled_back(b"k", 10)])
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+/// A status check does not push an async-commit lock.
+///
+/// Its client may already have computed the commit timestamp from the old `min_commit_ts`.
+fn an_async_lock_is_not_pushed(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([primary(11, true)])?;
+    let right = (0, TTL, Action::NoAction);
+    expect(&mut store, &check_after(1), right, "the lock uses async commit")?;
+    expect_rows(&mut store, "after a check by a reader at 20", &[primary(11, true)])
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+/// Even with `force_sync_commit`, a lock is rolled back only after its time to live.
+fn force_sync_commit_leaves_a_live_lock(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([primary(11, true)])?;
+    let request =
+        CheckTxnStatusRequest { force_sync_commit: true, caller_start_ts: 0, ..check_after(1) };
+    expect(&mut store, &request, (0, TTL, Action::NoAction), "the lock is 1 ms old")?;
+    expect_rows(&mut store, "after the status check", &[primary(11, true)])
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+/// An expired lock that is prewritten gets a rollback record, even with
+/// `resolving_pessimistic_lock`.
+///
+/// The flag describes the lock that the caller has found. The primary may have another kind.
+fn a_prewritten_primary_always_gets_a_rollback_record(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let lock = Lock { for_update: 12, ..Lock::put(b"k", 10, TTL, b"v") };
+    store.load([Row::Lock(b"k".to_vec(), lock)])?;
+    let request =
+        CheckTxnStatusRequest { resolving_pessimistic_lock: true, ..check_after(TTL + 1) };
+    expect(&mut store, &request, EXPIRED, "the primary's lock has the kind Put")?;
+    expect_rows(&mut store, "after the status check", &[rolled_back(b"k", 10)])
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+/// With `rollback_if_not_exist`, even a young transaction without a lock is rolled back.
+fn rollback_if_not_exist_does_not_wait(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let right = (0, 0, Action::LockNotExistRollback);
+    expect(&mut store, &check_after(1), right, "rollback_if_not_exist is set")?;
+    expect_rows(&mut store, "after the status check", &[rolled_back(b"k", 10)])
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+/// The record of a transaction decides its status, whatever its age and the request's flags are.
+///
+/// Hint: the flags apply to the transaction's own lock, or to a transaction without a record.
+fn a_record_decides_whatever_the_flags_are(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let mut requests = [
+        ("without rollback_if_not_exist", check_after(1)),
+        ("with resolving_pessimistic_lock", check_after(1)),
+        ("with verify_is_primary", check_after(1)),
+    ];
+    requests[0].1.rollback_if_not_exist = false;
+    requests[1].1.resolving_pessimistic_lock = true;
+    requests[2].1.verify_is_primary = true;
+    for (record, at) in [(committed(b"k", 10, 15, b"v"), 15), (rolled_back(b"k", 10), 0)] {
+        let there = [record, committed(b"k", 30, 35, b"w"), locked(b"k", b"q", 40, b"next")];
+        store.reload(&there)?;
+        for (flag, request) in &requests {
+            let why = format!("a check {flag} finds a record of 10 (1 ms old) and a lock of 40");
+            expect(&mut store, request, (at, 0, Action::NoAction), &why)?;
+            expect_rows(&mut store, &why, &there)?;
+        }
+    }
+    Ok(())
+}

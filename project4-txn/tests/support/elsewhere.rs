@@ -1,0 +1,40 @@
+//! Makes one storage look like many regions, for transactions that use async commit.
+
+use proto::kvrpcpb::{
+    BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse, Context,
+};
+use txn::TxnApi;
+use txn::api::{Asking, Elsewhere};
+
+use super::tricky::Tricky;
+
+/// Sends a separate request for each key to the same handlers.
+pub struct RegionPerKey {
+    pub api: TxnApi<Tricky>,
+    pub context: Context,
+}
+
+impl Elsewhere for RegionPerKey {
+    fn check_secondary_locks(
+        &self,
+        start_version: u64,
+        keys: Vec<Vec<u8>>,
+    ) -> Asking<Vec<CheckSecondaryLocksResponse>> {
+        let (api, context) = (self.api.clone(), self.context.clone());
+        Box::pin(async move {
+            let mut answers = Vec::new();
+            for key in keys {
+                let (context, keys) = (Some(context.clone()), vec![key.into()]);
+                let request = CheckSecondaryLocksRequest { context, keys, start_version };
+                answers.push(api.kv_check_secondary_locks(request).await?);
+            }
+            Ok(answers)
+        })
+    }
+
+    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> Asking<()> {
+        let (api, context) = (self.api.clone(), Some(self.context.clone()));
+        let request = BatchRollbackRequest { context, start_version, keys: vec![key.into()] };
+        Box::pin(async move { api.kv_batch_rollback(request).await.map(drop) })
+    }
+}
