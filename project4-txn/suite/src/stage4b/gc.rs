@@ -175,7 +175,7 @@ fn a_read_below_the_safe_point_is_refused(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4B after 4B.get, chapter-4b.md#garbage
+// graded: 4B after 4A.get_value, chapter-4b.md#garbage
 /// A new leader serves no reads until it has heard from the scheduler.
 ///
 /// The previous leader may have collected garbage up to a safe point that the new one does not
@@ -207,7 +207,7 @@ fn a_new_leader_reads_after_it_has_caught_up(run: &mut World) -> Outcome {
     }
 }
 
-// graded: 4B after 4B.get, chapter-4b.md#garbage
+// graded: 4B after 4A.get_value, chapter-4b.md#garbage
 /// A deleted range loses all locks, records and values of its keys, and no others.
 ///
 /// An empty end means that the range has no upper bound.

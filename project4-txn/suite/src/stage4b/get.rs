@@ -53,7 +53,7 @@ fn show(response: &GetResponse) -> String {
     }
 }
 
-// graded: 4B after 4B.get, chapter-4b.md#reading
+// graded: 4B after 4A.get_value, chapter-4b.md#reading
 /// A read returns the newest version that was committed at or before its timestamp.
 fn a_read_sees_earlier_commits(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
@@ -73,7 +73,7 @@ fn a_read_sees_earlier_commits(run: &mut World) -> Outcome {
     expect(&mut store, &get(b"k", u64::MAX), &Right::Value(&long), "122 is the newest")
 }
 
-// graded: 4B after 4B.get, chapter-4b.md#reading
+// graded: 4B after 4A.get_value, chapter-4b.md#reading
 /// A read of a key without a version at or before its timestamp returns `not_found`.
 fn an_absent_key_is_not_found(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
@@ -83,7 +83,7 @@ fn an_absent_key_is_not_found(run: &mut World) -> Outcome {
     expect(&mut store, &get(b"j", 53), &Right::NotFound, "it was committed at 54")
 }
 
-// graded: 4B after 4B.get, chapter-4b.md#reading
+// graded: 4B after 4A.get_value, chapter-4b.md#reading
 /// A read of a deleted key returns `not_found` until the next version.
 fn a_deleted_key_is_not_found(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
@@ -104,7 +104,7 @@ fn a_deleted_key_is_not_found(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4B after 4B.get, chapter-4b.md#reading
+// graded: 4B after 4A.get_value, chapter-4b.md#reading
 /// A read of an empty value does not return `not_found`.
 ///
 /// Only this field distinguishes an empty value from an absent key.
@@ -114,7 +114,7 @@ fn an_empty_value_is_found(run: &mut World) -> Outcome {
     expect(&mut store, &get(b"k", 30), &Right::Value(b""), "it has an empty value")
 }
 
-// graded: 4B after 4B.get, chapter-4b.md#reading
+// graded: 4B after 4A.get_value, chapter-4b.md#reading
 /// A read does not ignore a lock that may become a version in its snapshot.
 ///
 /// If the lock's owner started at or before the read, it may still commit in that snapshot. A
@@ -122,8 +122,7 @@ fn an_empty_value_is_found(run: &mut World) -> Outcome {
 /// after it. The answer is `locked`, with the information that the client needs to find out the
 /// owner's status.
 ///
-/// Hint: compare the lock's `start_ts` with the read's timestamp. An owner that started later will
-/// also commit later.
+/// Hint: `commands::get` is given. It uses your `load_lock` and `get_value`.
 fn an_earlier_lock_blocks_a_read(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 50, 54, b"v"), locked(b"k", b"primary", 200, b"w")])?;
@@ -146,7 +145,7 @@ fn an_earlier_lock_blocks_a_read(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4B after 4B.get, chapter-4b.md#reading
+// graded: 4B after 4A.get_value, chapter-4b.md#reading
 /// A read ignores a lock that cannot become a version in its snapshot.
 ///
 /// There are three cases. Some locks change nothing (kind Lock, and pessimistic ones). Some will
@@ -173,13 +172,13 @@ fn an_irrelevant_lock_does_not_block_a_read(run: &mut World) -> Outcome {
     expect(&mut store, &knowing, &Right::Value(b"v"), "the client has already checked 60")
 }
 
-// graded: 4B after 4B.get, since 0.1.1, chapter-4b.md#reading
+// graded: 4B after 4A.get_value, since 0.1.1, chapter-4b.md#reading
 /// A read returns the value in a lock if the client knows that its owner is committed.
 ///
 /// The client has checked the status at the primary, and names the owner in `committed_locks`. So
 /// the read need not wait until the lock has become a version.
 ///
-/// Hint: `commands::read` handles this, before it calls your function.
+/// Hint: `commands::read` handles this, before it calls `get`.
 fn a_lock_of_a_committed_transaction_has_the_value(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let long = vec![b'l'; 300];
@@ -206,14 +205,14 @@ fn a_lock_of_a_committed_transaction_has_the_value(run: &mut World) -> Outcome {
     expect(&mut store, &knowing(b"k", 59, 60), &Right::Value(b"old"), why)
 }
 
-// graded: 4B after 4B.get, since 0.1.1, chapter-4b.md#reading
+// graded: 4B after 4A.get_value, since 0.1.1, chapter-4b.md#reading
 /// A `KvGet` at the largest timestamp ignores the lock on a primary.
 ///
 /// Such a read asks for the newest committed version. As long as the primary is locked, its
 /// transaction is not committed. An async-commit transaction may be committed earlier, so its lock
 /// still blocks.
 ///
-/// Hint: `commands::point_get` handles this, before it calls your function.
+/// Hint: `commands::point_get` handles this, before it calls `get`.
 fn a_read_of_the_newest_version_ignores_a_primary_lock(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 50, 54, b"old"), locked(b"k", b"k", 60, b"new")])?;
@@ -226,7 +225,7 @@ fn a_read_of_the_newest_version_ignores_a_primary_lock(run: &mut World) -> Outco
     expect(&mut store, &get(b"k", u64::MAX), &Right::LockedBy(60), why)
 }
 
-// graded: 4B after 4B.get, chapter-4b.md#reading
+// graded: 4B after 4A.get_value, chapter-4b.md#reading
 /// `KvBatchGet` omits absent keys, and returns an error in the pair of a locked key.
 fn a_batch_get_leaves_absent_keys_out(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
