@@ -94,7 +94,7 @@ impl<S: Service, N: Shown> Subject<Cluster> for Life<S, N> {
             }
             _ if self.stopped.is_some() => return Vec::new(),
             event => match &mut self.running {
-                Some(running) => running.handle(event, input.now),
+                Some(running) => running.handle(event, input.now, input.look.is_some()),
                 None => panic!("the world must open the store first"),
             },
         };
@@ -152,7 +152,7 @@ impl<S: Service, N: Shown> Running<S, N> {
         Ok(Running { store, kv, calls, jobs, recorder })
     }
 
-    fn handle(&mut self, event: Event, now: Micros) -> Result<()> {
+    fn handle(&mut self, event: Event, now: Micros, ends_round: bool) -> Result<()> {
         self.calls.set_now(now);
         self.store.set_now(now);
         match event {
@@ -170,6 +170,9 @@ impl<S: Service, N: Shown> Running<S, N> {
             }
             Event::RunJob { id } => self.job(id)?,
             Event::FailDisk { file, call, nth } => self.recorder.fail(&file, call, nth),
+        }
+        if !ends_round {
+            return self.pass_requests(now);
         }
         self.go_on(now)?;
         for effect in self.calls.take_overdue(now) {
@@ -225,14 +228,20 @@ impl<S: Service, N: Shown> Running<S, N> {
         }
     }
 
+    /// Runs the handlers, and passes their requests to the store.
+    fn pass_requests(&mut self, now: Micros) -> Result<()> {
+        self.calls.run();
+        self.reply();
+        for (request, deadline) in self.calls.take_asked() {
+            self.store.request(request, now, deadline)?;
+        }
+        Ok(())
+    }
+
     /// Runs the handlers, then the store, then the store's effects, until nothing is left to do.
     fn go_on(&mut self, now: Micros) -> Result<()> {
         loop {
-            self.calls.run();
-            self.reply();
-            for (request, deadline) in self.calls.take_asked() {
-                self.store.request(request, now, deadline)?;
-            }
+            self.pass_requests(now)?;
             let effects = self.store.poll()?;
             if effects.is_empty() && !self.store.has_work() {
                 return Ok(());
