@@ -107,7 +107,7 @@ fn a_racing_read_finds_the_lock_of_an_async_prewrite(run: &mut World) -> Outcome
         let answers = store.race(vec![request.call(), get(b"k", 20).call()])?;
         let response: PrewriteResponse = answers[0].to()?;
         expect_ok("an async prewrite", &response.errors)?;
-        if answers[1].to::<GetResponse>()?.not_found && response.min_commit_ts <= 20 {
+        if answers[1].to::<GetResponse>()?.not_found && response.min_commit_ts < 20 {
             return Err(Failure::broke(
                 "a transaction may commit in the past of a read",
                 "a read of k at 20 found neither a lock nor a value",

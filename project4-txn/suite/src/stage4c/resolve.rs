@@ -18,6 +18,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         all_locks_of_a_dead_transaction_are_rolled_back,
         a_resolve_changes_only_locks_of_its_transaction,
         many_transactions_are_resolved_at_once,
+        a_resolve_skips_keys_that_have_changed,
         racing_resolvers_and_owners_reach_the_same_outcome,
         old_locks_are_listed_in_order,
         every_prewritten_lock_gets_a_commit_record,
@@ -134,6 +135,26 @@ fn many_transactions_are_resolved_at_once(run: &mut World) -> Outcome {
         })
         .collect();
     expect_rows(&mut store, "a resolve of 10 to 29, but not of 30 to 39", &right)
+}
+
+// graded: 4C after 4C.resolve_lock, since 0.1.4, chapter-4c.md#resolving
+/// A resolve skips keys that its transaction no longer holds, and continues with the others.
+///
+/// The keys were collected earlier. A lock may be gone, or belong to another transaction by now.
+fn a_resolve_skips_keys_that_have_changed(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    for at in [15, 0] {
+        let ended = |key| if at == 0 { rolled_back(key, 10) } else { committed(key, 10, at, b"v") };
+        let mut right = vec![ended(b"a"), ended(b"b"), locked(b"b", b"p", 20, b"next")];
+        store.reload(&right)?;
+        store.load([locked(b"c", b"p", 10, b"v")])?;
+        let keys = vec!["a".into(), "b".into(), "c".into()];
+        let what = "a resolve of 10 on a (no lock), b (locked by 20) and c (locked by 10)";
+        expect_ok(what, &store.call(&ResolveLockRequest { keys, ..resolve(10, at) })?.error)?;
+        right.push(ended(b"c"));
+        expect_rows(&mut store, what, &right)?;
+    }
+    Ok(())
 }
 
 // graded: 4C after 4C.resolve_lock, seeds 4, chapter-4c.md#resolving

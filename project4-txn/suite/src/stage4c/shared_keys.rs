@@ -1,6 +1,5 @@
 //! Rollbacks, status checks and resolves of keys that other transactions use, too.
 
-use proto::kvrpcpb::ResolveLockRequest;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
@@ -19,7 +18,6 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         a_rollback_outlasts_the_async_lock_of_another_transaction,
         a_status_check_keeps_an_overlapped_commit,
         a_resolve_keeps_overlapped_records,
-        a_resolve_skips_keys_that_have_changed,
     )
 }
 
@@ -118,24 +116,4 @@ fn a_resolve_keeps_overlapped_records(run: &mut World) -> Outcome {
     let flagged = Row::Write(b"k".to_vec(), 20, Write { overlapped: true, ..Write::put(10, b"v") });
     expect_rows(&mut store, "20 was rolled back, then a resolve committed 10 at 20", &[flagged])?;
     keeps_the_commit(&mut store, &resolve(20, 0).call(), true)
-}
-
-// graded: 4C after 4C.resolve_lock, since 0.1.4, chapter-4c.md#resolving
-/// A resolve skips keys that its transaction no longer holds, and continues with the others.
-///
-/// The keys were collected earlier. A lock may be gone, or belong to another transaction by now.
-fn a_resolve_skips_keys_that_have_changed(run: &mut World) -> Outcome {
-    let mut store = Store::in_memory(run)?;
-    for at in [15, 0] {
-        let ended = |key| if at == 0 { rolled_back(key, 10) } else { committed(key, 10, at, b"v") };
-        let mut right = vec![ended(b"a"), ended(b"b"), locked(b"b", b"p", 20, b"next")];
-        store.reload(&right)?;
-        store.load([locked(b"c", b"p", 10, b"v")])?;
-        let keys = vec!["a".into(), "b".into(), "c".into()];
-        let what = "a resolve of 10 on a (no lock), b (locked by 20) and c (locked by 10)";
-        expect_ok(what, &store.call(&ResolveLockRequest { keys, ..resolve(10, at) })?.error)?;
-        right.push(ended(b"c"));
-        expect_rows(&mut store, what, &right)?;
-    }
-    Ok(())
 }
