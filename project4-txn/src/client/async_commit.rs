@@ -54,8 +54,8 @@ impl Client {
         request
     }
 
-    /// Handles the response to a prewrite. Leaves it to `prewritten` unless it ends an async commit,
-    /// or leaves the outcome of an unanswered async or one-phase commit open.
+    /// Handles the response to a prewrite. Leaves it to `prewritten` unless it ends an async
+    /// commit, or leaves the outcome of an unanswered async or one-phase commit open.
     pub(super) fn prewrite_answered(&mut self, work: Work, response: &PrewriteResponse) {
         let unsure = matches!(self.phase, Phase::Prewriting { unsure: true, .. });
         // A store reports a conflict only for a key that this transaction has neither locked nor
