@@ -51,12 +51,10 @@ impl Regions {
     /// Regions are ranges of *positions*. The position of a key is its encoding ([`encode`]). The
     /// `start_key` is included and the `end_key` is excluded; an empty `end_key` means no end.
     pub fn find(&self, key: &[u8]) -> Option<&Known> {
-        // BEGIN SOLUTION 4D.group
         let position = encode(key);
         let (_, known) = self.by_start.range(..=position.clone()).next_back()?;
         let end = &known.region.end_key[..];
         (end.is_empty() || &position[..] < end).then_some(known)
-        // END SOLUTION
     }
 
     /// Groups keys by region. Returns one part for each region that contains any of the keys, and
@@ -99,7 +97,7 @@ impl Regions {
     ///
     /// You will need `forget` and the `leader` of the known region. A store may name the leader in
     /// its `not_leader` error. If that is not the known leader, send the next request
-    /// there, at once.
+    /// there, at once. An earlier error may already have removed the region from the cache.
     ///
     /// In every other case, the cached region is out of date: forget it, and retry after a pause.
     /// An immediate retry would not help. An election takes a moment, and so does the scheduler's

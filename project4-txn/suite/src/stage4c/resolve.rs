@@ -8,7 +8,7 @@ use crate::protocol::Txn;
 use crate::rows::{Kind, Lock, Row, Write, show_rows, text};
 use crate::world::{
     Responds, Store, TTL, World, commit, committed, expect_ok, expect_rows, locked, prewrite, put,
-    resolve, rollback, rolled_back, wrong,
+    resolve, rollback, rolled_back, show_keys, wrong,
 };
 
 pub(super) fn tests() -> Vec<Test<Txn>> {
@@ -18,8 +18,10 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         all_locks_of_a_dead_transaction_are_rolled_back,
         a_resolve_changes_only_locks_of_its_transaction,
         many_transactions_are_resolved_at_once,
+        a_resolve_skips_keys_that_have_changed,
         racing_resolvers_and_owners_reach_the_same_outcome,
         old_locks_are_listed_in_order,
+        every_prewritten_lock_gets_a_commit_record,
     )
 }
 
@@ -135,6 +137,26 @@ fn many_transactions_are_resolved_at_once(run: &mut World) -> Outcome {
     expect_rows(&mut store, "a resolve of 10 to 29, but not of 30 to 39", &right)
 }
 
+// graded: 4C after 4C.resolve_lock, since 0.1.4, chapter-4c.md#resolving
+/// A resolve skips keys that its transaction no longer holds, and continues with the others.
+///
+/// The keys were collected earlier. A lock may be gone, or belong to another transaction by now.
+fn a_resolve_skips_keys_that_have_changed(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    for at in [15, 0] {
+        let ended = |key| if at == 0 { rolled_back(key, 10) } else { committed(key, 10, at, b"v") };
+        let mut right = vec![ended(b"a"), ended(b"b"), locked(b"b", b"p", 20, b"next")];
+        store.reload(&right)?;
+        store.load([locked(b"c", b"p", 10, b"v")])?;
+        let keys = vec!["a".into(), "b".into(), "c".into()];
+        let what = "a resolve of 10 on a (no lock), b (locked by 20) and c (locked by 10)";
+        expect_ok(what, &store.call(&ResolveLockRequest { keys, ..resolve(10, at) })?.error)?;
+        right.push(ended(b"c"));
+        expect_rows(&mut store, what, &right)?;
+    }
+    Ok(())
+}
+
 // graded: 4C after 4C.resolve_lock, seeds 4, chapter-4c.md#resolving
 /// Every key ends with the decision that was made at the transaction's primary.
 ///
@@ -209,7 +231,7 @@ fn old_locks_are_listed_in_order(run: &mut World) -> Outcome {
         let seen: Vec<&[u8]> = response.locks.iter().map(|lock| &lock.key[..]).collect();
         if seen != right {
             let what = format!("KvScanLock up to {max}, limit {limit}");
-            return Err(wrong(what, format!("{right:?}"), format!("{seen:?}")));
+            return Err(wrong(what, show_keys(right), show_keys(&seen)));
         }
     }
     // The course provides KvScanLock. This resolve makes the test depend on the stage's own code.
@@ -219,4 +241,21 @@ fn old_locks_are_listed_in_order(run: &mut World) -> Outcome {
         5 => Ok(()),
         seen => Err(wrong("KvScanLock, after 11 is resolved", 5, seen)),
     }
+}
+
+// graded: 4C after 4C.resolve_lock, since 0.1.4, chapter-4c.md#resolving
+/// A resolve writes a commit record for every lock whose kind is not `Pessimistic`.
+///
+/// The prewritten locks of a pessimistic transaction keep their `for_update_ts`. A lock of kind
+/// `Lock` changes no value, but later writers need its record for their conflict check.
+fn every_prewritten_lock_gets_a_commit_record(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    for (kind, for_update) in [(Kind::Lock, 0), (Kind::Delete, 12)] {
+        let lock = Row::Lock(b"k".to_vec(), Lock { for_update, ..Lock::new(kind, b"p", 10, TTL) });
+        let what = format!("a resolve of 10 at 15 finds {}", lock.show());
+        store.reload(&[lock])?;
+        succeed(&mut store, &resolve(10, 15))?;
+        expect_rows(&mut store, &what, &[Row::Write(b"k".to_vec(), 15, Write::new(kind, 10))])?;
+    }
+    Ok(())
 }

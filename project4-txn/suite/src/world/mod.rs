@@ -3,6 +3,7 @@
 //! The methods of [`Store`] send inputs through the seam and return plain values. If the store
 //! panics, dies or sends an unexpected answer, they return a failure, and `?` ends the test.
 
+mod brief;
 mod calls;
 mod expect;
 mod recorder;
@@ -11,6 +12,7 @@ mod requests;
 use std::collections::BTreeMap;
 
 use prost::Message;
+use proto::kvrpcpb::Context;
 use serde_bytes::ByteBuf;
 use sim::coverage::Coverage;
 use sim::disk::DiskImage;
@@ -22,6 +24,7 @@ use sim::rng::Rng;
 use crate::protocol::{Backend, Change, Effect, Fact, Fault, Input, Question, Step, Trouble, Txn};
 use crate::rows::Row;
 
+pub(crate) use brief::{Brief, show_keys};
 pub use calls::{Answers, Call, Pending, Raced, Responds};
 pub use expect::{expect_ok, expect_rows, show_error, wrong};
 use recorder::Recorder;
@@ -93,6 +96,20 @@ impl<'w, 'a> Store<'w, 'a> {
         self.disk = DiskImage::default();
         self.recorder.begins();
         self.open(Vec::new())
+    }
+
+    /// Replaces the store with one that holds these rows.
+    pub fn reload(&mut self, rows: &[Row]) -> Outcome {
+        self.anew()?;
+        self.load(rows.iter().cloned())
+    }
+
+    /// Makes the store act as the leader of one of many regions (see [`Input::Sync`]). Returns the
+    /// context that requests need from now on.
+    pub fn become_replica(&mut self) -> Outcome<Context> {
+        self.set_term(5)?;
+        self.sync(7, 1, 1)?;
+        Ok(region_context(7))
     }
 
     /// Cuts the power and restarts the store. Any part of the unsynced data may be lost.
