@@ -28,7 +28,7 @@ const TRIES: usize = 8;
 /// The options of a hunt.
 #[derive(Debug)]
 pub struct Hunt {
-    /// The stage, as typed (default: any).
+    /// The stage or the id of a bug, as typed (default: any).
     pub stage: Option<String>,
     /// The seed that selects the bug.
     pub seed: u64,
@@ -43,9 +43,16 @@ pub struct Hunt {
 /// There is no bug to plant, the folder is not empty, or a program does not build.
 pub fn plant(source: &Workspace, hunt: &Hunt, progress: &Progress) -> Result<(PathBuf, String)> {
     let course = source.course()?;
-    let asked: Vec<String> = hunt.stage.iter().cloned().collect();
-    let stages = course.select(&asked)?;
-    let bugs = bugs(source, &course, &stages, hunt.seed)?;
+    // The id of a bug is its stage, a hyphen and a number.
+    let asked = hunt.stage.iter().filter_map(|name| name.split('-').next());
+    let stages = course.select(&asked.map(str::to_owned).collect::<Vec<_>>())?;
+    let mut bugs = bugs(source, &course, &stages, hunt.seed)?;
+    if let Some(id) = hunt.stage.as_ref().filter(|name| name.contains('-')) {
+        bugs.retain(|bug| bug.id.eq_ignore_ascii_case(id));
+        if bugs.is_empty() {
+            bail!("there is no bug `{id}`; name only a stage to get a random bug");
+        }
+    }
     let mut files = tree::read_course(&source.root)?;
     leave_out_authors_parts(&mut files)?;
     files.remove(BASE);
@@ -102,7 +109,7 @@ fn bugs(source: &Workspace, course: &Course, stages: &[&Stage], seed: u64) -> Re
     Ok(bugs)
 }
 
-/// Removes the markers, because they show where students write code, and all bugs are in that code.
+/// Removes the markers, because they show where students write code, and most bugs are in that code.
 fn without_markers(source: &Workspace, course: &Course, files: &mut Files) -> Result<()> {
     for folder in source.student_folders(course)?.values() {
         let folder = format!("{folder}/src/");

@@ -134,7 +134,7 @@ impl Tidy {
 pub struct Bughunt {
     #[command(subcommand)]
     check: Option<BughuntCheck>,
-    /// The stage to plant the bug in (default: any)
+    /// The stage to plant the bug in, or the id of a bug (default: any)
     stage: Option<String>,
     /// The seed that selects the bug (default: random)
     #[arg(long, value_name = "N")]

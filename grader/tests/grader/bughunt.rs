@@ -114,3 +114,14 @@ fn a_starter_hunts_in_a_checkpoint_and_says_so_when_there_is_none() {
         .ends(2)
         .complains("is not empty");
 }
+
+#[test]
+fn a_bug_can_be_chosen_by_its_id() {
+    let course = with_bugs("hunt-by-id");
+    let other = "        stored_under_this_key.cloned().and(None)";
+    patch(&course, "1-04", "1", GET, other);
+    for (id, code) in [("1-01", NO_GET), ("1-04", other)] {
+        assert!(hunt(&course, "hunt-by-id-1", &[id, "--seed", "7"]).read(LIB).contains(code));
+    }
+    course.grade(&["bughunt", "1-99"]).ends(2).complains("there is no bug `1-99`");
+}
