@@ -93,11 +93,10 @@ where
     if !text.is_empty() && words.iter().all(|word| text.contains(word)) {
         return Ok(());
     }
-    let answer = format!("{response:?}");
     Err(Failure::broke(
         format!("{} does not refuse {why} as the error contract says", C::METHOD),
         format!("its error text must name {}", words.join(" and ")),
-        format!("it answered {}", answer.chars().take(300).collect::<String>()),
+        format!("its error text is {:?}", text.chars().take(300).collect::<String>()),
     ))
 }
 

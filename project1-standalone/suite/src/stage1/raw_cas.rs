@@ -6,7 +6,7 @@ use sim::failure::{Failure, Outcome, show};
 use sim::harness::Test;
 
 use crate::protocol::{Cf, Effect, Input, Standalone};
-use crate::world::{Call, Kv, World, raw_key, raw_pair};
+use crate::world::{Call, Kv, World, cf_name, raw_key, raw_pair};
 
 pub(super) fn tests() -> Vec<Test<Standalone>> {
     sim::tests!("raw_cas.rs":
@@ -16,6 +16,8 @@ pub(super) fn tests() -> Vec<Test<Standalone>> {
         an_atomic_put_does_not_interleave_with_a_swap,
         an_atomic_delete_does_not_interleave_with_a_swap,
         a_swap_computed_in_an_older_term_is_refused,
+        an_atomic_put_latches_its_own_column_family,
+        an_atomic_delete_latches_its_own_column_family,
     )
 }
 
@@ -119,16 +121,14 @@ fn only_one_concurrent_swap_wins(run: &mut World) -> Outcome {
 
 /// Runs one swap and another write together, in many orders. Fails if the other write is answered
 /// but lost: the swap expected the old value and overwrote the new one.
-fn race<C: Call>(run: &mut World, name: &str, other: &C) -> Outcome {
+fn race<C: Call>(run: &mut World, cf: Cf, name: &str, other: &C) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
     for _ in 0..20 {
-        kv.write(vec![raw_pair(Cf::Default, b"k", b"old")])?;
+        kv.write(vec![raw_pair(cf, b"k", b"old")])?;
         let seed = kv.rng().next_u64();
+        let swap = RawCasRequest { cf: cf_name(cf).into(), ..cas(b"k", Some(b"old"), b"swapped") };
         let calls = vec![
-            (
-                "RawCompareAndSwap".to_owned(),
-                cas(b"k", Some(b"old"), b"swapped").encode_to_vec().into(),
-            ),
+            ("RawCompareAndSwap".to_owned(), swap.encode_to_vec().into()),
             (C::METHOD.to_owned(), other.encode_to_vec().into()),
         ];
         let mut swapped = false;
@@ -138,7 +138,7 @@ fn race<C: Call>(run: &mut World, name: &str, other: &C) -> Outcome {
                 swapped = answer.succeed;
             }
         }
-        let left = kv.get_now(Cf::Default, &raw_key(b"k"))?;
+        let left = kv.get_now(cf, &raw_key(b"k"))?;
         let is_swap = left.as_ref().is_some_and(|value| value.starts_with(b"swapped"));
         // Both orders are correct. If the swap is first, the other write is the last one. If the
         // other write is first, the swap finds another value and fails.
@@ -149,8 +149,9 @@ fn race<C: Call>(run: &mut World, name: &str, other: &C) -> Outcome {
                 ),
                 format!("the swap found \"old\", so it happened before the {name}; both succeeded"),
                 format!(
-                    "but the {name} is lost: the key holds {}",
-                    left.map_or_else(|| "nothing".into(), |value| show(&value))
+                    "but the {name} is lost: it did not hold the latch of the user's key {} in {}",
+                    show(b"k"),
+                    show(cf_name(cf).as_bytes())
                 ),
             ));
         }
@@ -173,7 +174,7 @@ fn an_atomic_put_does_not_interleave_with_a_swap(run: &mut World) -> Outcome {
         for_cas: true,
         ..Default::default()
     };
-    race(run, "RawPut", &put)
+    race(run, Cf::Default, "RawPut", &put)
 }
 
 // graded: 1 after 1.raw_delete, seeds 4, chapter-1.md#compare-and-swap
@@ -185,7 +186,7 @@ fn an_atomic_put_does_not_interleave_with_a_swap(run: &mut World) -> Outcome {
 fn an_atomic_delete_does_not_interleave_with_a_swap(run: &mut World) -> Outcome {
     let delete =
         RawDeleteRequest { key: b"k".to_vec().into(), for_cas: true, ..Default::default() };
-    race(run, "RawDelete", &delete)
+    race(run, Cf::Default, "RawDelete", &delete)
 }
 
 // graded: 1 after 1.write, chapter-1.md#compare-and-swap
@@ -210,4 +211,32 @@ fn a_swap_computed_in_an_older_term_is_refused(run: &mut World) -> Outcome {
         "the storage is in term 7 and refuses writes that were computed in another",
         format!("the swap was answered {answer:?}, then {wrong:?}"),
     ))
+}
+
+// graded: 1 after 1.raw_put, seeds 4, chapter-1.md#compare-and-swap, since 0.1.4
+/// A put with `for_cas` holds the latch of its key in the request's column family.
+///
+/// Hint: pass the parsed column family to `latch_for_cas`.
+fn an_atomic_put_latches_its_own_column_family(run: &mut World) -> Outcome {
+    let put = RawPutRequest {
+        key: b"k".to_vec().into(),
+        cf: "write".into(),
+        for_cas: true,
+        ..Default::default()
+    };
+    race(run, Cf::Write, "RawPut", &put)
+}
+
+// graded: 1 after 1.raw_delete, seeds 4, chapter-1.md#compare-and-swap, since 0.1.4
+/// A delete with `for_cas` holds the latch of its key in the request's column family.
+///
+/// Hint: pass the parsed column family to `latch_for_cas`.
+fn an_atomic_delete_latches_its_own_column_family(run: &mut World) -> Outcome {
+    let delete = RawDeleteRequest {
+        key: b"k".to_vec().into(),
+        cf: "write".into(),
+        for_cas: true,
+        ..Default::default()
+    };
+    race(run, Cf::Write, "RawDelete", &delete)
 }

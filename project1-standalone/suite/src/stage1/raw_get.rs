@@ -15,6 +15,7 @@ pub(super) fn tests() -> Vec<Test<Standalone>> {
         an_empty_value_is_found,
         the_column_family_is_the_one_asked_for,
         an_expired_value_is_not_found,
+        a_get_reports_a_damaged_value,
     )
 }
 
@@ -32,10 +33,15 @@ fn expect(kv: &mut Kv, cf: &str, key: &[u8], expected: Option<&[u8]>, why: &str)
     if seen == right {
         return Ok(());
     }
+    let text = |answer: &RawGetResponse| match &answer.region_error {
+        Some(error) => format!("the region error {:?}", error.message),
+        None if !answer.error.is_empty() => format!("the error {:?}", answer.error),
+        None => format!("value={} not_found={}", show(&answer.value), answer.not_found),
+    };
     Err(Failure::broke(
         format!("RawGet of {} in column family {cf:?} is wrong: {why}", show(key)),
-        format!("expected: {right:?}"),
-        format!("answered: {seen:?}"),
+        format!("expected: {}", text(&right)),
+        format!("answered: {}", text(&seen)),
     ))
 }
 
@@ -103,4 +109,24 @@ fn an_expired_value_is_not_found(run: &mut World) -> Outcome {
     expect(&mut kv, "default", b"k", Some(b"v"), "it expires in a second")?;
     kv.set_clock(1000)?;
     expect(&mut kv, "default", b"k", None, "it expires now")
+}
+
+// graded: 1 after 1.raw_get, chapter-1.md#the-error-contract, since 0.1.4
+/// A get that finds a damaged value fails.
+///
+/// A client would take a missing pair for a deleted one.
+///
+/// Hint: pass errors on with `?`.
+fn a_get_reports_a_damaged_value(run: &mut World) -> Outcome {
+    let mut kv = Kv::in_memory(run)?;
+    kv.write(vec![Change::Put(Cf::Default, raw_key(b"k"), b"cut".to_vec())])?;
+    let request = RawGetRequest { key: b"k".to_vec().into(), ..Default::default() };
+    if kv.try_call(request)?.is_ok_and(|answer| answer.error.is_empty()) {
+        return Err(Failure::broke(
+            "a get hides the error of a damaged value",
+            "the stored value of \"k\" is too short to be decoded",
+            "the answer has no error",
+        ));
+    }
+    Ok(())
 }

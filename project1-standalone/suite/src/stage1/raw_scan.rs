@@ -19,6 +19,9 @@ pub(super) fn tests() -> Vec<Test<Standalone>> {
         keys_only_leaves_the_values_out,
         an_expired_pair_is_neither_returned_nor_counted,
         a_scan_sees_the_latest_writes,
+        a_scan_of_keys_skips_expired_pairs,
+        a_scan_returns_empty_values,
+        a_scan_reports_a_damaged_value,
     )
 }
 
@@ -63,8 +66,10 @@ fn check(kv: &mut Kv, map: &Map, request: RawScanRequest) -> Outcome {
         (show(&request.start_key), show(&request.end_key), "upwards")
     };
     let what = format!(
-        "RawScan of [{low}, {high}) {way} in {:?}, at most {} pairs",
-        request.cf, request.limit
+        "RawScan of [{low}, {high}) {way} in {:?}, limit {}{}",
+        request.cf,
+        request.limit,
+        if request.key_only { ", keys only" } else { "" }
     );
     let response = kv.call(request)?;
     let error = response.kvs.iter().find_map(|pair| pair.error.as_ref());
@@ -229,4 +234,47 @@ fn a_scan_sees_the_latest_writes(run: &mut World) -> Outcome {
     kv.call(delete)?;
     map.remove(&b"aa"[..]);
     check(&mut kv, &map, ask(b"", b"", 100))
+}
+
+// graded: 1 after 1.raw_scan, chapter-1.md#scans, since 0.1.4
+/// A scan with `key_only` skips expired pairs and continues after them.
+///
+/// Hint: the expiry time is part of the stored value, so decode it in every scan.
+fn a_scan_of_keys_skips_expired_pairs(run: &mut World) -> Outcome {
+    let mut kv = Kv::in_memory(run)?;
+    let map = fill(&mut kv, &[b"live"])?;
+    kv.write(vec![Change::Put(Cf::Default, raw_key(b"expired"), raw_value(b"v", 5))])?;
+    kv.set_clock(9)?;
+    check(&mut kv, &map, RawScanRequest { key_only: true, ..ask(b"", b"", 9) })
+}
+
+// graded: 1 after 1.raw_scan, chapter-1.md#scans, since 0.1.4
+/// A scan returns a pair whose value is empty.
+///
+/// Hint: only an expired value counts as absent.
+fn a_scan_returns_empty_values(run: &mut World) -> Outcome {
+    let mut kv = Kv::in_memory(run)?;
+    kv.write(vec![raw_pair(Cf::Default, b"empty", b"")])?;
+    check(&mut kv, &Map::from([(b"empty".to_vec(), Vec::new())]), ask(b"", b"", 9))
+}
+
+// graded: 1 after 1.raw_scan, chapter-1.md#the-error-contract, since 0.1.4
+/// A scan that finds a damaged value fails.
+///
+/// A client would take a missing pair for a deleted one.
+///
+/// Hint: pass errors on with `?`.
+fn a_scan_reports_a_damaged_value(run: &mut World) -> Outcome {
+    let mut kv = Kv::in_memory(run)?;
+    kv.write(vec![Change::Put(Cf::Default, raw_key(b"k"), b"cut".to_vec())])?;
+    let request = ask(b"", b"", 9);
+    if kv.try_call(request)?.is_ok_and(|answer| answer.kvs.iter().all(|pair| pair.error.is_none()))
+    {
+        return Err(Failure::broke(
+            "a scan hides the error of a damaged value",
+            "the stored value of \"k\" is too short to be decoded",
+            "the answer has no error",
+        ));
+    }
+    Ok(())
 }
