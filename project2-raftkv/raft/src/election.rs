@@ -56,6 +56,9 @@ impl<S: Storage> Raft<S> {
     /// Handles a tick on a node that is not the leader: counts it, and campaigns when the election
     /// timeout is reached.
     ///
+    /// Restart the timer at each timeout, even if `hup` then declines. Only `hup` checks whether a
+    /// campaign is allowed, so do not call `campaign` directly.
+    ///
     /// You will need `election_elapsed`, `randomized_election_timeout`, `usual_campaign` and `hup`.
     /// A node that is not `promotable` never campaigns.
     pub(crate) fn tick_election(&mut self) -> Result<()> {
@@ -70,6 +73,8 @@ impl<S: Storage> Raft<S> {
     }
 
     /// Handles a tick on a leader: sends heartbeats every `heartbeat_tick` ticks.
+    ///
+    /// Each timer restarts when it expires. A node that has stepped down sends no heartbeats.
     ///
     /// You will need `heartbeat_elapsed` and `bcast_heartbeat`. If `Config::check_quorum` is set,
     /// the leader also calls `hears_a_quorum` once per election timeout, and becomes a follower if
@@ -142,6 +147,10 @@ impl<S: Storage> Raft<S> {
         if self.role == Role::Leader || !self.promotable || self.term >= LIMIT {
             return Ok(());
         }
+        if self.election_elapsed >= self.randomized_election_timeout {
+            // A pre-campaign does not call `reset`. An expired timer would repeat it at each tick.
+            self.election_elapsed = 0;
+        }
         match kind {
             CampaignKind::Pre => self.pre_campaign(),
             CampaignKind::Real => self.ask_for_votes(Bytes::new()),
@@ -165,6 +174,8 @@ impl<S: Storage> Raft<S> {
     }
 
     /// Becomes a candidate, votes for itself, and asks all other voters.
+    ///
+    /// The requests carry `context`. Learners have no vote, so a single voter wins without them.
     ///
     /// You will need `become_candidate`, `record_vote`, `become_leader` and `request_votes`. In a
     /// group of one, the node's own vote is enough.
@@ -227,6 +238,9 @@ impl<S: Storage> Raft<S> {
     /// Answers a candidate that asks for this node's vote. `step` has applied the term rules, so
     /// both nodes are in the same term. Send exactly one answer.
     ///
+    /// A candidate may ask twice, because an answer can be lost. A refusal leaves the election
+    /// timer running.
+    ///
     /// You will need `vote`, `leader_id`, `is_up_to_date` and `send`. A node that knows the leader
     /// of this term grants no new vote in it. Which fields of the message describe the end of the
     /// candidate's log? A node that grants its vote restarts its election timer.
@@ -248,6 +262,8 @@ impl<S: Storage> Raft<S> {
     }
 
     /// Handles a voter's answer, in this node's term.
+    ///
+    /// A `PreCandidate` uses `votes` for pre-votes, which must not be mixed with real votes.
     ///
     /// You will need `record_vote`. Answers may arrive after the campaign is over. What does the
     /// node do when it has won, and when it can no longer win?

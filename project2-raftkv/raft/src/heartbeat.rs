@@ -28,6 +28,8 @@ impl<S: Storage> Raft<S> {
 
     /// Sends a heartbeat with this context to every other member.
     ///
+    /// Learners are members, too. A heartbeat never commits more than this leader has committed.
+    ///
     /// You will need `peers`, `progress`, `log.committed` and `send`. The commit index in the
     /// heartbeat must not exceed the last index that the member certainly has. Which field holds
     /// that index?
@@ -47,6 +49,8 @@ impl<S: Storage> Raft<S> {
 
     /// Records a message from the leader of this term. Returns whether this node follows that
     /// leader.
+    ///
+    /// Treat a `PreCandidate` like a candidate.
     ///
     /// You will need `role`, `become_follower`, `leader_id` and `election_elapsed`. What does a
     /// candidate learn from the message? Can a leader receive one in its own term?

@@ -112,6 +112,8 @@ impl<S: Storage> Raft<S> {
 
     /// Returns whether the lease allows a read without a round of heartbeats.
     ///
+    /// Measure with the lease's `now`. Its `ticks` fall behind when the process is paused.
+    ///
     /// You will need `reads.lease`, `log.matches` and `log.applied`. The leader must also have
     /// applied an entry of its own term.
     pub(crate) fn lease_holds(&self) -> Result<bool> {
@@ -141,6 +143,11 @@ impl<S: Storage> Raft<S> {
         lease.suspended = true;
         lease.until = 0;
         lease.sent.clear();
+    }
+
+    /// Returns whether [`suspend_lease`](Self::suspend_lease) is in effect.
+    pub fn lease_is_suspended(&self) -> bool {
+        self.reads.lease.suspended
     }
 
     /// *Seam.* Allows new leases, from rounds that start after this call. Do not call it while a

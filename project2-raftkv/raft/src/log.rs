@@ -339,6 +339,8 @@ impl<S: Storage> RaftLog<S> {
 
     /// Replaces the whole log with a snapshot (paper, section 7).
     ///
+    /// The snapshot is not applied until the driver reports that.
+    ///
     /// You will need [`place_of`] and [`Unstable::restore`]. What is committed now? Until the
     /// snapshot is durable, which entries on this disk certainly agree with the leader's log?
     pub(crate) fn restore(&mut self, snapshot: Snapshot) {
@@ -367,12 +369,18 @@ impl<S: Storage> RaftLog<S> {
     pub fn check_invariants(&self) {
         let (first, last) = (self.first_index().unwrap_or(u64::MAX), self.last_index());
         let (committed, persisted, applied) = (self.committed, self.persisted, self.applied);
-        assert!(first <= committed + 1, "compacted to {first}, but only {committed} is committed");
-        assert!(committed <= last, "committed {committed}, but the log ends at {last}");
-        assert!(applied <= committed, "applied {applied}, but only {committed} is committed");
+        assert!(
+            first <= committed + 1,
+            "the log starts at {first}, but `committed` is only {committed}"
+        );
+        assert!(committed <= last, "`committed` is {committed}, but the log ends at {last}");
+        assert!(
+            applied <= committed,
+            "`applied` is {applied}, but `committed` is only {committed}"
+        );
         assert!(
             persisted < self.unstable.offset,
-            "{persisted} counts as durable, but {} was not yet handed out to be written",
+            "`persisted` is {persisted}, but the log from {} on is replaced or not written yet",
             self.unstable.offset
         );
         let (mut index, mut term) = (self.unstable.offset, self.unstable.base_term);

@@ -53,6 +53,8 @@ impl<S: Storage> Raft<S> {
     /// Appends proposals to this leader's log: all of them or none. Takes the entries out of the
     /// slice.
     ///
+    /// Each entry keeps its type and its context.
+    ///
     /// You will need `append_own`, `size_of` and `uncommitted_size`, which counts the proposed
     /// bytes. A leader that is not a member of its group accepts no proposal. If no bytes are
     /// waiting, accept a proposal of any size; otherwise, a large one would never be accepted.

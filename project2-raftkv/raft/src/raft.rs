@@ -174,6 +174,8 @@ impl<S: Storage> Raft<S> {
 
     /// Enters `term` and clears all state of an earlier campaign or leadership.
     ///
+    /// Use `reads.reset`: a new `Reads` would also restart the clock that measures leases.
+    ///
     /// Set these fields: the term and the vote (when does an old vote stay valid?), the leader,
     /// both timers, the votes, `opening`, `reads` and `uncommitted_size`. Draw a new election
     /// timeout with `draw_election_timeout`. Call [`Progress::reset`] for each member; its next
@@ -370,13 +372,16 @@ impl<S: Storage> Raft<S> {
                 let (matched, next) = (p.match_index, p.next_index);
                 assert!(
                     matched < next,
-                    "member {member}: match {matched} is not before next {next}"
+                    "member {member}: `match_index` {matched} is not before `next_index` {next}"
                 );
                 assert!(
                     matched <= last,
-                    "member {member}: match {matched} is beyond our end {last}"
+                    "member {member}: `match_index` {matched} is beyond our end {last}"
                 );
-                assert!(next <= last + 1, "member {member}: next {next} is beyond our end {last}");
+                assert!(
+                    next <= last + 1,
+                    "member {member}: `next_index` {next} is beyond our end {last}"
+                );
                 let (sent, window) = (p.inflights.len(), p.inflights.window());
                 assert!(
                     sent <= window,

@@ -303,6 +303,8 @@ impl<S: Storage> RawNode<S> {
 
     /// Records that all Readys up to this number are durable.
     ///
+    /// One call may cover several Readys. The node may have voted since they were taken.
+    ///
     /// You will need the records in flight, `durable`, the log's `persist_snapshot`, and
     /// `raft.on_persist_entries`, once for each record with entries.
     ///

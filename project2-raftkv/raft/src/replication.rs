@@ -270,6 +270,9 @@ impl Progress {
     /// logs agree up to `hint`. Returns whether this was new information. If so, another append is
     /// owed.
     ///
+    /// In `Replicate`, a refusal at or below `match_index` is late. Any other refusal means that an
+    /// append was lost, and the leader probes again.
+    ///
     /// `next_index` always stays above `match_index`, because the member certainly has the entry at
     /// `match_index`. Ignore a refusal that does not answer the latest probe: it is late. Also
     /// ignore every refusal while a snapshot is on its way to the member.

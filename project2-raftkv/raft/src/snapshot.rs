@@ -76,7 +76,7 @@ impl<S: Storage> Raft<S> {
     }
 
     /// Replaces the log with a snapshot, if the snapshot is useful. Returns whether the log was
-    /// replaced.
+    /// replaced. The snapshot's members are its `voters`, `learners` and `voters_outgoing`.
     ///
     /// You will need [`place_of`], `log.matches`, `log.restore` and `set_conf`. Three kinds of
     /// snapshots are not useful. The first is one whose entries are all committed here. The second

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use proto::eraftpb::HardState;
+use proto::eraftpb::{HardState, MessageType};
 
 use crate::progress::Progress;
 use crate::raft::{Raft, Role, SoftState};
@@ -37,6 +37,27 @@ impl<'a> Status<'a> {
             last_index: raft.log.last_index(),
             last_term: raft.log.last_term(),
             progress: (raft.role() == Role::Leader).then(|| raft.progress()),
+        }
+    }
+}
+
+impl<S: Storage> Raft<S> {
+    /// Checks the state that elections leave for replication and reads. Only for tests of stage
+    /// 2AA, in which [`settle`](Self::settle) never runs.
+    ///
+    /// # Panics
+    /// With the name of the field that is wrong.
+    pub fn check_election_state(&self) {
+        if self.role == Role::Leader {
+            let (inherited, last) = (self.inherited, self.log.last_index());
+            assert!(self.opening, "`opening` is not set on a new leader");
+            assert!(inherited == last, "`inherited` is {inherited}, but the log ends at {last}");
+        } else {
+            assert!(!self.opening, "`opening` is still set after the end of a leadership");
+            assert!(self.reads.round() == 0, "`reads` was not reset at the end of a leadership");
+        }
+        for m in self.messages.iter().filter(|m| m.msg_type() == MessageType::MsgHeartbeat) {
+            assert!(!m.context.is_empty(), "a heartbeat lacks the `context` that names its round");
         }
     }
 }

@@ -12,6 +12,8 @@ use super::node::MemberNode;
 impl<S: Storage> MemberNode<S> {
     /// Proposes to change one member; see [`MembershipNode`](super::MembershipNode).
     ///
+    /// The core may drop the proposal. A dropped change is not pending.
+    ///
     /// The data of the entry is the encoded change (`encode_to_vec`). A leader first checks that it
     /// may append the change, and whether it must hand over leadership instead. In that case it
     /// starts the transfer and returns [`Error::HandsOver`]. After an append it remembers the index

@@ -52,6 +52,8 @@ impl<S: Storage> MemberNode<S> {
     /// Resets the state that belongs to one leadership, if a leadership has begun or ended. Called
     /// after every input to the core.
     ///
+    /// That state is `led`, `pending_conf_index`, the transfer and `let_go`.
+    ///
     /// A new leader does not know whether the tail of its log contains an unapplied change. It also
     /// must not propose a change before it has applied an entry of its own term. The first such
     /// entry is already in its log. Which `pending_conf_index` covers both?
@@ -187,16 +189,21 @@ impl<S: Storage> MemberNode<S> {
         self.raw.check_invariants();
         let raft = self.raw.raft();
         let leads = if raft.role() == Role::Leader { raft.term() } else { 0 };
-        assert!(
-            self.led == leads,
-            "it leads term {leads}, and remembers that it leads {}",
-            self.led
-        );
+        assert!(self.led == leads, "it leads term {leads}, but `led` is {}", self.led);
         assert!(
             self.leads() || self.transferee == NOBODY,
-            "it hands over to {}, and does not lead",
+            "`transferee` is {} on a node that does not lead",
             self.transferee
         );
+        if self.leads() && raft.config().lease_read {
+            let transferee = raft.progress().get(&self.transferee);
+            let behind = transferee.is_none_or(|p| p.match_index != raft.log.last_index());
+            assert!(behind || self.let_go, "the transferee may campaign, but `let_go` is not set");
+            assert!(
+                !self.let_go || raft.lease_is_suspended(),
+                "`let_go` is set, but the lease was not suspended in this leadership"
+            );
+        }
     }
 }
 

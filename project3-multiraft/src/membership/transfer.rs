@@ -29,7 +29,7 @@ impl<S: Storage> MemberNode<S> {
     /// Begins a transfer on the leader.
     ///
     /// - Repeating a request changes nothing: the timeout continues.
-    /// - A request for another node replaces the first one.
+    /// - A request for another node replaces the first one, and gets a new timeout.
     /// - A request for this node, which leads already, only cancels a transfer.
     /// - A request that fails changes nothing: a transfer that is under way continues.
     /// - The transferee may have the whole log already.
@@ -81,6 +81,8 @@ impl<S: Storage> MemberNode<S> {
 
     /// Tells the transferee to campaign, once it has the whole log.
     ///
+    /// The transfer continues afterwards, until this leader is deposed or gives up.
+    ///
     /// You will need `transferee`, the core's `progress` and `log.last_index`, and `raw.send`,
     /// which fills in the sender and the term. First give up the lease: call `raw.suspend_lease`,
     /// and set `let_go`, which keeps the lease from being resumed. Voters accept a campaign that
@@ -112,6 +114,8 @@ impl<S: Storage> MemberNode<S> {
 
     /// Counts one tick of a transfer, and gives up after an election timeout. Otherwise a
     /// transferee that has crashed would make this leader refuse proposals forever.
+    ///
+    /// The lease stays suspended, because a `MsgTimeoutNow` may still be on its way.
     ///
     /// You will need `transfer_elapsed`, `abort_transfer` and
     /// `self.raw.raft().config().election_tick`.
