@@ -79,7 +79,12 @@ pub fn propose<S: Storage>(raw: &mut RawNode<S>, change: ConfChange) -> Result<(
             return Err(WhyNot::HandsOver(other));
         }
     }
-    raw.propose_conf_change(Vec::new(), change).map_err(WhyNot::Raft)
+    // raft-rs marks a change as pending even if it then drops the proposal for its size.
+    let pending = raw.raft.pending_conf_index;
+    raw.propose_conf_change(Vec::new(), change).map_err(|error| {
+        raw.raft.pending_conf_index = pending;
+        WhyNot::Raft(error)
+    })
 }
 
 /// Proposes a change of several members, after checking the rules of stage 3X. raft-rs itself

@@ -183,6 +183,19 @@ fn each_injected_fault_is_named() {
 }
 
 #[test]
+fn a_failed_storm_ends_with_the_message_that_caused_it() {
+    // Both answers wait for the disk, so other messages may arrive before the rule is broken.
+    for (fault, kind) in [
+        (InjectedFault::AcknowledgesMore, " Append base="),
+        (InjectedFault::VotesForAll, " Vote last="),
+    ] {
+        let text = grade(Some(fault), STORM, 5).text;
+        let ending = text.rsplit("; ").next().unwrap();
+        assert!(ending.contains("led to this") && ending.contains(kind), "{text}");
+    }
+}
+
+#[test]
 fn every_injected_fault_is_in_the_table() {
     for fault in InjectedFault::ALL {
         assert!(

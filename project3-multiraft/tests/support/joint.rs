@@ -5,6 +5,7 @@ use multiraft::membership::joint::{JointNode, conf};
 use prost::Message as _;
 use proto::eraftpb::{ConfChange, ConfChangeV2, Message};
 use raft_suite::protocol::{Effect, Input, RaftNode};
+use raft_suite::world::self_check;
 use raftcore::{MemStorage, Ready};
 use sim::seam::Subject;
 
@@ -30,7 +31,7 @@ impl Subject<RaftNode> for Member {
             (_, None) => panic!("the judge must start the node first"),
         };
         if let Some(node) = &self.node {
-            node.member().check_invariants();
+            self_check(|| node.member().check_invariants());
         }
         vec![effect]
     }

@@ -8,6 +8,7 @@ use multiraft::membership::MemberNode;
 use prost::Message as _;
 use proto::eraftpb::{ConfChange, ConfState, Message};
 use raft_suite::protocol::{self, Durable, Effect, Input, RaftNode, ReadyOut};
+use raft_suite::world::self_check;
 use raftcore::{MemStorage, RaftState, Ready, Role};
 use serde_bytes::ByteBuf;
 use sim::seam::Subject;
@@ -34,7 +35,7 @@ impl Subject<RaftNode> for Member {
             (_, None) => panic!("the judge must start the node first"),
         };
         if let Some(node) = &self.node {
-            node.check_invariants();
+            self_check(|| node.check_invariants());
         }
         vec![effect]
     }

@@ -130,3 +130,18 @@ pub fn role(role: Role) -> &'static str {
         Role::Leader => "leader",
     }
 }
+
+/// Formats a node's answer to a request.
+pub fn answer(answer: &Result<(), String>) -> String {
+    match answer {
+        Ok(()) => "it accepts".into(),
+        Err(why) => format!("it answers: {why}"),
+    }
+}
+
+/// Formats the outcome of a read, given the index at which it was released.
+pub fn released(index: Option<u64>) -> String {
+    index.map_or("the read was not released".into(), |i| {
+        format!("the read was released at index {i}")
+    })
+}

@@ -37,6 +37,10 @@ impl ByHand {
 
     pub fn check_invariants(&self) {
         self.raft.check_invariants();
+        // Only the tests about this state turn leases on, so a mistake in it fails no other test.
+        if self.level == Level::Election && self.raft.config().lease_read {
+            self.raft.check_election_state();
+        }
     }
 
     pub fn handle(&mut self, input: Input) -> Effect {

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use proto::eraftpb::{Entry, Message};
 use raft_suite::protocol::{self, Durable, Effect, Input, Level, RaftNode, ReadyOut};
+use raft_suite::world::self_check;
 use raftcore::{Error, MemStorage, Raft, RaftState, RawNode, Ready, Role};
 use serde_bytes::ByteBuf;
 use sim::seam::Subject;
@@ -38,11 +39,11 @@ impl Subject<RaftNode> for Node {
             (input, Node::Whole(whole)) => handle(whole, input),
             (_, Node::Absent) => panic!("the judge sent an input before it started the node"),
         };
-        match self {
+        self_check(|| match self {
             Node::Absent => {}
             Node::ByHand(node) => node.check_invariants(),
             Node::Whole(whole) => whole.node.check_invariants(),
-        }
+        });
         vec![effect]
     }
 }
@@ -101,8 +102,9 @@ fn handle(Whole { node, taken }: &mut Whole, input: Input) -> Effect {
             "leadership transfer and membership changes belong to project 3".into(),
         )),
         Input::Ready => {
-            *taken =
-                node.has_ready().then(|| node.ready().expect("a storage in memory does not fail"));
+            *taken = node.has_ready().then(|| {
+                node.ready().expect("`ready` asked the storage for entries that it lacks")
+            });
             taken.as_ref().map_or(Effect::Idle, show)
         }
         Input::Advance => {

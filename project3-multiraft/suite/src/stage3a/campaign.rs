@@ -139,7 +139,8 @@ fn a_node_with_an_unapplied_change_does_not_campaign(run: &mut World) -> Outcome
     for _ in 0..60 {
         let _ = node.order(Input::Tick)?;
         let sent = take_all(&mut node)?;
-        expect::none(&sent, MessageType::MsgRequestVote, why)?;
+        let why = format!("{why}; `tick_election` (stage 2AA) must ask `hup`, which checks that");
+        expect::none(&sent, MessageType::MsgRequestVote, &why)?;
     }
     let _ = node.order(Input::Campaign)?;
     let sent = take_all(&mut node)?;

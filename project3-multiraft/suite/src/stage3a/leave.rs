@@ -56,7 +56,8 @@ fn a_leader_of_three_can_remove_itself(run: &mut World) -> Outcome {
 ///
 /// The leader will be destroyed soon, perhaps before these entries are committed.
 ///
-/// Hint: the core refuses proposals without your help, once its members are updated.
+/// Hint: the core refuses proposals without your help, once its members are updated. See
+/// `append_proposals` (stage 2AB).
 fn a_removed_leader_takes_no_proposals(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = led_group(&lab, 3)?;

@@ -11,10 +11,12 @@ mod forwarded;
 mod give_up;
 mod leave;
 mod pass_on;
+mod pending;
 mod propose;
 pub(crate) mod scene;
 mod storm;
 mod transfer;
+mod under_way;
 
 use raft_suite::protocol::RaftNode;
 use sim::harness::Test;
@@ -31,6 +33,8 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         give_up::tests(),
         pass_on::tests(),
         leave::tests(),
+        pending::tests(),
+        under_way::tests(),
         storm::tests(),
     ]
     .into_iter()

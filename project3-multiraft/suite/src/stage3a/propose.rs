@@ -3,6 +3,7 @@
 use proto::eraftpb::MessageType;
 use raft_suite::members::{add, add_learner, remove};
 use raft_suite::messages::{accepted, entry, vote};
+use raft_suite::notation;
 use raft_suite::protocol::{RaftNode, Role};
 use raft_suite::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
@@ -36,7 +37,7 @@ fn a_proposed_change_is_a_log_entry(run: &mut World) -> Outcome {
     let (mut node, _) = lead(&lab, Setup::of(1, &[1]), &[])?;
     let taken = node.propose_change(&add(2))?;
     let why = "n1 is the only voter, has applied an entry of its term, and was asked to add n2";
-    expect::that(taken.is_ok(), "a valid change is refused", why, format!("{taken:?}"))?;
+    expect::that(taken.is_ok(), "a valid change is refused", why, notation::answer(&taken))?;
     expect_changes(&mut node, &[add(2)], why)?;
     node.settle()?;
     let members = node.conf().voters.clone();
@@ -132,7 +133,7 @@ fn a_new_leader_waits_for_its_own_first_entry(run: &mut World) -> Outcome {
     node.tell(accepted(2, 1, 2, last))?;
     let taken = node.propose_change(&add(4))?;
     let why = "n1 leads term 2, and has applied its first entry";
-    expect::that(taken.is_ok(), "a valid change is refused", why, format!("{taken:?}"))?;
+    expect::that(taken.is_ok(), "a valid change is refused", why, notation::answer(&taken))?;
     expect_changes(&mut node, &[add(4)], why)
 }
 

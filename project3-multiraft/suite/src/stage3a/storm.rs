@@ -18,6 +18,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
         leaders_hand_over_in_a_storm,
         members_change_while_leaders_hand_over,
         members_join_by_snapshot_in_a_storm,
+        changes_with_many_events_per_ready,
     )
 }
 
@@ -82,5 +83,16 @@ fn members_join_by_snapshot_in_a_storm(run: &mut World) -> Outcome {
         proposals: 2,
         ..Plan::stormy(3, 400)
     };
+    chaos::run(run, plan).map(drop)
+}
+
+// graded: 3A after 3A.go, seeds 8, chapter-3a.md#storms, since 0.1.4
+/// Members and leaders change safely, even if many events gather before each Ready.
+///
+/// A busy driver handles all waiting messages, ticks and requests first.
+///
+/// Hint: does your code assume that a Ready was taken since the last input?
+fn changes_with_many_events_per_ready(run: &mut World) -> Outcome {
+    let plan = Plan { changes: 10, transfers: 15, ..Plan::gathering(3, 300) };
     chaos::run(run, plan).map(drop)
 }

@@ -3,6 +3,7 @@
 use proto::eraftpb::MessageType;
 use raft_suite::members::{add, remove};
 use raft_suite::messages::refused;
+use raft_suite::notation;
 use raft_suite::protocol::{Input, RaftNode};
 use raft_suite::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
@@ -138,7 +139,7 @@ fn a_member_that_lacks_the_last_change_cannot_take_over(run: &mut World) -> Outc
     let (mut node, mut peers) = leader(&lab, &[2, 3])?;
     peers.only(&[2]);
     let taken = node.propose_change(&add(4))?;
-    expect::that(taken.is_ok(), "a valid change is refused", "n1 leads", format!("{taken:?}"))?;
+    expect::that(taken.is_ok(), "a valid change is refused", "n1 leads", notation::answer(&taken))?;
     let sent = node.settle()?;
     peers.talk(&mut node, sent)?;
     let sent = node.transfer(3)?;

@@ -2,8 +2,9 @@
 
 use proto::eraftpb::ConfChangeTransition;
 use raft_suite::members::{self, Change, add, add_learner, joint, remove};
+use raft_suite::messages::{install, snapshot};
 use raft_suite::protocol::RaftNode;
-use raft_suite::world::{Lab, World, expect};
+use raft_suite::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
 use sim::harness::Test;
 
@@ -14,6 +15,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("apply.rs":
         a_single_change_needs_no_joint_configuration,
         a_transfer_ends_if_the_transferee_loses_its_vote,
+        an_outgoing_voter_installs_a_snapshot,
     )
 }
 
@@ -70,4 +72,20 @@ fn a_transfer_ends_if_the_transferee_loses_its_vote(run: &mut World) -> Outcome 
         expect_open(&mut node, "n1 was handing over to n2, which no longer has a vote")?;
     }
     Ok(())
+}
+
+// graded: 3X after 3X.quorum, chapter-3a.md#joint-consensus, since 0.1.4
+/// A voter of the old half installs the snapshots of its group.
+///
+/// The group may need its acknowledgements to leave the joint configuration.
+///
+/// Hint: `restore` (stage 2CA) also looks in `voters_outgoing`.
+fn an_outgoing_voter_installs_a_snapshot(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3))?;
+    let mut snapshot = snapshot(9, 4, &[2, 4, 5], b"state");
+    snapshot.metadata.get_or_insert_default().conf_state.get_or_insert_default().voters_outgoing =
+        vec![1, 2, 3];
+    node.tell(install(2, 1, 5, snapshot))?;
+    expect::commit(&mut node, 9, "`restore` got a snapshot at 9 that lists n1 as an outgoing voter")
 }

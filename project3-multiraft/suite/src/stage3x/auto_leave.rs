@@ -138,6 +138,11 @@ fn a_leader_of_the_old_half_hands_over_before_the_end(run: &mut World) -> Outcom
     net.destroy(1);
     expect_works(&mut net, leader, &format!("{why}; now n1 is gone"))?;
     let conf = net.node(leader)?.conf().clone();
-    expect::that(!is_joint(&conf), "the old half still counts", why, format!("{conf:?}"))?;
+    expect::that(
+        !is_joint(&conf),
+        "the old half still counts",
+        why,
+        raft_suite::members::show(&conf),
+    )?;
     net.expect_role(leader, Role::Leader, why)
 }

@@ -2,6 +2,7 @@
 
 use proto::eraftpb::MessageType;
 use raft_suite::members::{Change, add, at_once, conf_state, leave, remove};
+use raft_suite::notation;
 use raft_suite::protocol::RaftNode;
 use raft_suite::world::{Lab, World, expect};
 use sim::failure::Outcome;
@@ -29,7 +30,7 @@ fn several_changes_share_one_entry(run: &mut World) -> Outcome {
     let (mut node, _) = leader(&lab, &[2, 3])?;
     let taken = node.propose_change(&the_move())?;
     let why = "n1 leads {n1 n2 n3}, has applied its log, and was asked to change to {n1 n4 n5}";
-    expect::that(taken.is_ok(), "a valid change is refused", why, format!("{taken:?}"))?;
+    expect::that(taken.is_ok(), "a valid change is refused", why, notation::answer(&taken))?;
     expect_changes(&mut node, &[Change::Many(the_move())], why)
 }
 

@@ -189,7 +189,12 @@ impl Logs {
         let disk = node.disk.durable();
         let sent = format!("{when}sent: {}", packet.show());
         let there = disk.term(m.index);
-        if m.index > disk.last().0 {
+        // If the disk has entries of a higher term, a missing entry is harmless. The node had it
+        // when it accepted it, in the term of the message. A later leader has replaced it since,
+        // perhaps before either was written, and the waiting message still leaves. The node had
+        // that entry when it voted in the later term, so it voted for no candidate that lacks it.
+        let replaced = disk.last().1 > m.term;
+        if m.index > disk.last().0 && !replaced {
             return Err(Failure::broke(
                 "a node acknowledged entries that are not durable there",
                 sent,
@@ -199,12 +204,7 @@ impl Logs {
         if let (Some((leader, view)), Some(there)) = (self.leaders.get(&m.term), there)
             && let Some(meant) = view.term(m.index)
             && meant != there
-            // If the entry on disk has a higher term, this is harmless. The node had the right
-            // entry when it accepted it, in the term of the message. A later leader has replaced it
-            // since, perhaps before either was written, and the waiting message still leaves. The
-            // node had that entry when it voted in the later term, so it voted for no candidate
-            // that lacks it.
-            && there <= m.term
+            && !replaced
         {
             return Err(Failure::broke(
                 "an acknowledgement does not match the entries on the disk",

@@ -1,6 +1,7 @@
 //! Stage 2AA: leader election (sections 5.1, 5.2 and 5.4.1 of the paper).
 
 mod campaign;
+mod duties;
 mod group;
 mod heartbeat;
 mod late;
@@ -29,6 +30,7 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         late::tests(),
         heartbeat::tests(),
         group::tests(),
+        duties::tests(),
         storm::tests(),
     ]
     .into_iter()

@@ -11,6 +11,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("storm.rs":
         no_term_has_two_leaders_although_messages_come_late,
         no_term_has_two_leaders_although_nodes_crash,
+        elections_with_many_events_per_ready,
     )
 }
 
@@ -44,5 +45,16 @@ fn no_term_has_two_leaders_although_nodes_crash(run: &mut World) -> Outcome {
         straggle: 20,
         ..Plan::stormy(3, 800)
     };
+    chaos::run(run, plan).map(drop)
+}
+
+// graded: 2AA after 2AA.heartbeat, seeds 8, chapter-2aa.md#storms, since 0.1.4
+/// A term never has two leaders, even if many events gather before each Ready.
+///
+/// A busy driver handles all waiting messages, ticks and requests first.
+///
+/// Hint: does your code assume that a Ready was taken since the last input?
+fn elections_with_many_events_per_ready(run: &mut World) -> Outcome {
+    let plan = Plan { proposals: 0, faults: 12, ..Plan::gathering(3, 300) };
     chaos::run(run, plan).map(drop)
 }

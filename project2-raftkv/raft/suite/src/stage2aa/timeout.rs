@@ -168,7 +168,9 @@ fn a_granted_vote_resets_the_election_timer(run: &mut World) -> Outcome {
         expect::role(&mut node, Role::Follower, term, &why)?;
         node.ticks(et(&node) - 1)?;
         node.tell(request_vote(2, 1, term, (1, 1)))?;
-        let why = format!("n2 asked in term {term}, in which it had not voted yet");
+        let why = format!(
+            "n2 asked less than a timeout after `reset` restarted its timer for term {term}"
+        );
         expect::status(&mut node, "voting for n2", &why, |s| s.vote == 2)?;
         let sent = node.ticks(et(&node) - 1)?;
         let why =

@@ -244,8 +244,8 @@ fn a_follower_applies_committed_entries(run: &mut World) -> Outcome {
 }
 
 // graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log
-/// An append moves a follower's commit index at most to the last entry of the message (figure 2,
-/// rule 5).
+/// Every accepted append, even an empty one, commits up to the leader's commit index or the end of
+/// the append, whichever is smaller (figure 2, rule 5).
 ///
 /// Later entries in the follower's log may be another leader's.
 ///

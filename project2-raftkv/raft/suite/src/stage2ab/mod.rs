@@ -5,11 +5,13 @@ mod crash;
 mod figures;
 mod flow;
 mod group;
+mod late;
 mod progress;
 mod read;
 mod replicate;
 mod steps;
 mod storm;
+mod unwritten;
 mod uptodate;
 
 use sim::harness::Test;
@@ -29,6 +31,8 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         crash::tests(),
         flow::tests(),
         read::tests(),
+        unwritten::tests(),
+        late::tests(),
         storm::tests(),
     ]
     .into_iter()

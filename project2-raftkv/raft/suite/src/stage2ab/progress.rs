@@ -130,7 +130,8 @@ fn a_new_leader_resets_every_match_index(run: &mut World) -> Outcome {
 /// They are about a log that may have been overwritten since. This matters when a deposed leader is
 /// elected again.
 ///
-/// Hint: ignore answers of older terms in the same way as requests of older terms.
+/// Hint: ignore answers of older terms in the same way as requests of older terms. Does `reset`
+/// (stage 2AA) clear the progress of each member?
 fn an_answer_of_an_older_term_is_not_counted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 3, 1)?;

@@ -86,7 +86,7 @@ fn an_append_of_existing_entries_changes_nothing(run: &mut World) -> Outcome {
 ///
 /// The next Ready hands them out to be written.
 ///
-/// Hint: put them into the unstable part of the log.
+/// Hint: put them into the unstable part of the log. Replaced entries are no longer durable.
 fn entries_are_in_the_log_before_they_are_written(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [Row; 3] = [
@@ -100,7 +100,7 @@ fn entries_are_in_the_log_before_they_are_written(run: &mut World) -> Outcome {
         let why =
             format!("its log was {}, and it got {}", notation::log(log), notation::message(&m));
         only_say(&mut node, Input::Step(Message::encode_to_vec(&m).into()))?;
-        let text = format!("ending its log with {}", notation::at(last.0, last.1));
+        let text = format!("at last entry {}", notation::at(last.0, last.1));
         expect::status(&mut node, &text, &why, |s| (s.last_index, s.last_term) == last)?;
     }
     Ok(())
@@ -148,9 +148,7 @@ fn a_leader_has_an_entry_of_its_own_at_once(run: &mut World) -> Outcome {
     let mut node = lab.node(Setup::new(1, 1).log(&[1, 1]).term(4))?;
     only_say(&mut node, Input::Campaign)?;
     let why = "the only voter, with the log [1..2@1], was elected in term 5";
-    expect::status(&mut node, "ending its log with 3@5", why, |s| {
-        (s.last_index, s.last_term) == (3, 5)
-    })
+    expect::status(&mut node, "at last entry 3@5", why, |s| (s.last_index, s.last_term) == (3, 5))
 }
 
 // graded: 2AB after 2AB.propose, chapter-2ab.md#replication
@@ -167,13 +165,11 @@ fn a_proposal_is_in_the_log_at_once(run: &mut World) -> Outcome {
             taken.is_ok(),
             "a leader refuses a proposal",
             "the only voter was elected in term 1",
-            format!("{taken:?}"),
+            notation::answer(&taken),
         )?;
     }
     let why = "the only voter was elected in term 1, and two entries were proposed";
-    expect::status(&mut node, "ending its log with 3@1", why, |s| {
-        (s.last_index, s.last_term) == (3, 1)
-    })
+    expect::status(&mut node, "at last entry 3@1", why, |s| (s.last_index, s.last_term) == (3, 1))
 }
 
 // graded: 2AB after 2AB.send_append, chapter-2ab.md#replication

@@ -15,6 +15,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
         five_replicas_agree_in_a_storm,
         replicas_agree_although_leaders_keep_failing,
         reads_in_a_storm_are_never_stale,
+        replication_with_many_events_per_ready,
     )
 }
 
@@ -82,4 +83,15 @@ fn replicas_agree_although_leaders_keep_failing(run: &mut World) -> Outcome {
 /// request. The leader must also have committed an entry of its own term.
 fn reads_in_a_storm_are_never_stale(run: &mut World) -> Outcome {
     chaos::run(run, Plan { reads: 3, ..Plan::stormy(3, 500) }).map(drop)
+}
+
+// graded: 2AB after 2AB.read_index, seeds 8, chapter-2aa.md#storms, since 0.1.4
+/// All logs agree and no read is stale, even if many events gather before each Ready.
+///
+/// A busy driver handles all waiting messages, ticks and requests first.
+///
+/// Hint: does your code assume that a Ready was taken since the last input?
+fn replication_with_many_events_per_ready(run: &mut World) -> Outcome {
+    let plan = Plan { reads: 3, ..Plan::gathering(3, 300) };
+    chaos::run(run, plan).map(drop)
 }

@@ -220,7 +220,7 @@ fn only_durable_entries_are_applied(run: &mut World) -> Outcome {
 }
 
 // graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
-/// A Ready that stores only a new commit index does not set `must_sync`.
+/// A Ready sets `must_sync` for entries, a term or a vote, but not for a commit index alone.
 ///
 /// The commit index may be lost in a crash, because the leader sends it again. So such a Ready
 /// needs no fsync.
@@ -237,10 +237,7 @@ fn a_commit_alone_needs_no_sync(run: &mut World) -> Outcome {
                 !taken.must_sync,
                 "a Ready that needs no fsync has `must_sync` set",
                 format!("n2 sent it the commit index {commit}; its entries are durable"),
-                format!(
-                    "Ready {} has `must_sync` set and contains {:?}",
-                    taken.number, taken.hard_state
-                ),
+                taken.show(),
             )?;
             node.persisted(taken.number)?;
         }

@@ -7,6 +7,7 @@
 
 mod compacted;
 mod contract;
+mod gathered;
 mod inflight;
 mod replaced;
 mod start;
@@ -26,6 +27,7 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         contract::tests(),
         inflight::tests(),
         replaced::tests(),
+        gathered::tests(),
         storm::tests(),
     ]
     .into_iter()

@@ -25,7 +25,7 @@ fn is_quiet(node: &mut Node, why: &str) -> Outcome {
         ready.is_none(),
         "a node that has nothing to do still has a Ready",
         why,
-        format!("n{} returned {ready:?}", node.id),
+        ready.map(|ready| ready.show()).unwrap_or_default(),
     )
 }
 

@@ -32,7 +32,7 @@ fn a_newly_started_node_has_no_ready(run: &mut World) -> Outcome {
             ready.is_none(),
             "a node that has nothing to do has a Ready",
             "it has just started, all committed entries were applied, and there was no input",
-            format!("it returned {ready:?}"),
+            ready.map(|ready| ready.show()).unwrap_or_default(),
         )?;
     }
     Ok(())

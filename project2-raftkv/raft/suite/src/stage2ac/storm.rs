@@ -11,6 +11,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("storm.rs":
         slow_disks_and_late_drivers_lose_nothing,
         crashes_between_ready_disk_and_network_lose_nothing,
+        slow_disks_with_many_events_per_ready,
     )
 }
 
@@ -43,5 +44,17 @@ fn crashes_between_ready_disk_and_network_lose_nothing(run: &mut World) -> Outco
         proposals: 1,
         ..Plan::stormy(3, 600)
     };
+    chaos::run(run, plan).map(drop)
+}
+
+// graded: 2AC after 2AC.on_persist, seeds 8, chapter-2aa.md#storms, since 0.1.4
+/// Votes and acknowledgements are durable when they leave, even if many events gather before each
+/// Ready.
+///
+/// A busy driver handles all waiting messages, ticks and requests first.
+///
+/// Hint: does your code assume that a Ready was taken since the last input?
+fn slow_disks_with_many_events_per_ready(run: &mut World) -> Outcome {
+    let plan = Plan { disk: 300, reads: 4, ..Plan::gathering(3, 300) };
     chaos::run(run, plan).map(drop)
 }

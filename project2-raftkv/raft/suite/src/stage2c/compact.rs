@@ -58,7 +58,10 @@ fn compaction_removes_only_entries_up_to_its_index(run: &mut World) -> Outcome {
                 there,
                 "an entry after the compacted part is gone",
                 &why,
-                format!("asked for entry {index}, it returns {seen:?}"),
+                format!(
+                    "asked for entry {index}, it returns {}",
+                    seen.map_or_else(|why| why, |e| crate::notation::entries(&e))
+                ),
             )?;
         }
         expect::status(&mut node, "at 20@1, all committed", &why, |s| {

@@ -183,7 +183,10 @@ fn a_snapshot_that_matches_the_log_keeps_later_entries(run: &mut World) -> Outco
         kept.as_ref().is_ok_and(|kept| kept.iter().map(|e| e.term).eq([2, 2])),
         "entries after a snapshot are lost",
         &why,
-        format!("asked for entries 4 to 5, it returns {kept:?}"),
+        format!(
+            "asked for entries 4 to 5, it returns {}",
+            kept.map_or_else(|why| why, |e| notation::entries(&e))
+        ),
     )?;
     let answer = expect::one(&sent, MessageType::MsgAppendResponse, &why)?;
     expect::that(

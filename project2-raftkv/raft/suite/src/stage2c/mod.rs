@@ -2,6 +2,7 @@
 
 mod compact;
 pub(crate) mod install;
+mod pending;
 mod send;
 mod storm;
 
@@ -11,7 +12,7 @@ use crate::protocol::RaftNode;
 
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<RaftNode>> {
-    [install::tests(), send::tests(), compact::tests(), storm::tests()]
+    [install::tests(), send::tests(), compact::tests(), pending::tests(), storm::tests()]
         .into_iter()
         .flatten()
         .collect()

@@ -11,6 +11,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("storm.rs":
         snapshots_over_an_unreliable_network,
         snapshots_in_a_storm,
+        snapshots_with_many_events_per_ready,
     )
 }
 
@@ -35,4 +36,15 @@ fn snapshots_over_an_unreliable_network(run: &mut World) -> Outcome {
 /// Hint: the failure names a property of figure 3 and two facts that contradict each other.
 fn snapshots_in_a_storm(run: &mut World) -> Outcome {
     chaos::run(run, compacting(Plan::stormy(3, 600))).map(drop)
+}
+
+// graded: 2CA after 2CA.log_restore, seeds 8, chapter-2aa.md#storms, since 0.1.4
+/// Logs that are compacted all the time agree, even if many events gather before each Ready.
+///
+/// A busy driver handles all waiting messages, ticks and requests first.
+///
+/// Hint: does your code assume that a Ready was taken since the last input?
+fn snapshots_with_many_events_per_ready(run: &mut World) -> Outcome {
+    let plan = Plan { loss: 20, ..compacting(Plan::gathering(3, 300)) };
+    chaos::run(run, plan).map(drop)
 }

@@ -41,7 +41,7 @@ fn a_leader_without_a_quorum_steps_down(run: &mut World) -> Outcome {
         peers.beats(&mut node, 30)?;
         let why =
             format!("it led n2 to n5, and only {answering:?} answered for three election timeouts");
-        expect::status(&mut node, "without leadership", &why, |s| s.role != Role::Leader)?;
+        expect::status(&mut node, "deposed by `tick_leader`", &why, |s| s.role != Role::Leader)?;
     }
     Ok(())
 }
@@ -51,7 +51,8 @@ fn a_leader_without_a_quorum_steps_down(run: &mut World) -> Outcome {
 ///
 /// It may be a different majority each time.
 ///
-/// Hint: an answer of any kind counts.
+/// Hint: an answer of any kind counts. Does `tick_leader` (stage 2AA) restart its timer after each
+/// check?
 fn a_leader_with_a_quorum_stays_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut peers = ScriptedPeers::new(&[2, 3, 4, 5]);

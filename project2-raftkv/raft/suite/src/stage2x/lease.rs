@@ -6,6 +6,7 @@ use sim::failure::Outcome;
 use sim::harness::Test;
 
 use crate::messages::{self, message, vote};
+use crate::notation;
 use crate::protocol::{Input, RaftNode, Role};
 use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
@@ -58,7 +59,7 @@ fn a_lease_read_needs_no_messages(run: &mut World) -> Outcome {
             format!(
                 "it leads, all followers have just answered its heartbeats, and the commit index is {commit}"
             ),
-            format!("the read was released at {seen:?}"),
+            notation::released(seen),
         )?;
     }
     Ok(())
@@ -87,7 +88,7 @@ fn a_lease_needs_an_entry_of_the_leaders_own_term(run: &mut World) -> Outcome {
         seen.is_none(),
         "a read under a lease was released too early",
         "it leads, no entry of its term is committed, and it knows only that the first of three earlier entries is",
-        format!("the read was released at {seen:?}"),
+        notation::released(seen),
     )
 }
 
@@ -111,7 +112,7 @@ fn a_lease_ends_without_a_quorum(run: &mut World) -> Outcome {
         seen.is_none(),
         "a read was released after the end of the lease",
         "no follower has answered it for three election timeouts",
-        format!("the read was released at {seen:?}"),
+        notation::released(seen),
     )
 }
 

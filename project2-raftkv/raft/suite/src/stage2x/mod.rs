@@ -2,6 +2,7 @@
 //! (thesis 6.4.1). All three are off in every other stage.
 
 mod check_quorum;
+mod late;
 mod lease;
 mod pre_vote;
 mod storm;
@@ -12,7 +13,7 @@ use crate::protocol::RaftNode;
 
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<RaftNode>> {
-    [pre_vote::tests(), check_quorum::tests(), lease::tests(), storm::tests()]
+    [pre_vote::tests(), check_quorum::tests(), lease::tests(), late::tests(), storm::tests()]
         .into_iter()
         .flatten()
         .collect()

@@ -70,7 +70,8 @@ fn a_pre_candidate_changes_no_term(run: &mut World) -> Outcome {
 // graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
 /// A pre-candidate starts a real election in the next term only if a majority would vote for it.
 ///
-/// Hint: count pre-votes like votes, then call `ask_for_votes`.
+/// Hint: count pre-votes like votes, then call `ask_for_votes`. `meet_term` (stage 2AA) adopts the
+/// term of a no, but not of a yes.
 fn a_majority_of_pre_votes_starts_the_election(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(with_pre_vote(Setup::new(1, 5).term(2)))?;
@@ -81,7 +82,7 @@ fn a_majority_of_pre_votes_starts_the_election(run: &mut World) -> Outcome {
         &mut node,
         Role::PreCandidate,
         2,
-        "only n2 of five nodes would vote for it; its answer came twice",
+        "only n2 of five nodes said yes, twice; `meet_term` does not adopt the term of a yes",
     )?;
     let sent = node.tell(pre_vote(3, 1, 3, true))?;
     let why = "n2 and n3 of five nodes would vote for it";
@@ -99,7 +100,7 @@ fn a_majority_of_pre_votes_starts_the_election(run: &mut World) -> Outcome {
     let mut node = lab.node(with_pre_vote(Setup::new(1, 5).term(2)))?;
     node.campaign()?;
     node.tell(pre_vote(2, 1, 7, false))?;
-    expect::role(&mut node, Role::Follower, 7, "n2 is in term 7 and would not vote for it")
+    expect::role(&mut node, Role::Follower, 7, "n2 said no in term 7, which `meet_term` adopts")
 }
 
 // graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
@@ -108,7 +109,8 @@ fn a_majority_of_pre_votes_starts_the_election(run: &mut World) -> Outcome {
 ///
 /// It does not restart its election timer either.
 ///
-/// Hint: a pre-vote changes nothing on the voter.
+/// Hint: a pre-vote changes nothing on the voter. Check the exceptions in `meet_term` (stage 2AA),
+/// too.
 fn granting_a_pre_vote_changes_neither_term_nor_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(with_pre_vote(Setup::new(1, 5).log(&[1]).term(2)))?;

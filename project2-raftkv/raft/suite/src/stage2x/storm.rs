@@ -11,6 +11,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("storm.rs":
         pre_vote_in_a_storm,
         pre_vote_and_check_quorum_in_a_storm,
+        pre_votes_with_many_events_per_ready,
     )
 }
 
@@ -35,5 +36,16 @@ fn pre_vote_in_a_storm(run: &mut World) -> Outcome {
 /// way.
 fn pre_vote_and_check_quorum_in_a_storm(run: &mut World) -> Outcome {
     let plan = Plan { pre_vote: true, check_quorum: true, reads: 4, ..Plan::stormy(3, 600) };
+    chaos::run(run, plan).map(drop)
+}
+
+// graded: 2X after 2X.check_quorum, seeds 8, chapter-2aa.md#storms, since 0.1.4
+/// With PreVote and CheckQuorum, all logs agree, even if many events gather before each Ready.
+///
+/// A busy driver handles all waiting messages, ticks and requests first.
+///
+/// Hint: does your code assume that a Ready was taken since the last input?
+fn pre_votes_with_many_events_per_ready(run: &mut World) -> Outcome {
+    let plan = Plan { pre_vote: true, check_quorum: true, ..Plan::gathering(3, 300) };
     chaos::run(run, plan).map(drop)
 }

@@ -11,6 +11,7 @@
 //!
 //! [`Coverage`] counts the events of a run: a run without any fault proves nothing.
 
+mod blame;
 mod clients;
 mod coverage;
 mod ending;
@@ -25,6 +26,7 @@ use proto::eraftpb::MessageType;
 use sim::failure::{Failure, Outcome, show};
 use sim::rng::Rng;
 
+use blame::Blame;
 pub use coverage::Coverage;
 pub use plan::Plan;
 use shorter::Disturbance;
@@ -90,6 +92,7 @@ pub struct Chaos<'l> {
     proposed: u64,
     statuses: BTreeMap<u64, Status>,
     coverage: Coverage,
+    blame: Blame,
     // The number of disturbances so far, and those to leave out (see `shorter`).
     disturbances: u64,
     skip: BTreeSet<u64>,
@@ -103,18 +106,19 @@ pub struct Chaos<'l> {
 /// # Errors
 /// A rule is broken, during the run or at the end.
 pub fn run(world: &mut World, plan: Plan) -> Outcome<Coverage> {
-    let (outcome, ended, restless) = {
+    let (outcome, ended, restless, blame) = {
         let lab = Lab::new(world);
         let mut chaos = Chaos::new(&lab, plan.clone())?;
-        (chaos.run(), chaos.now, chaos.sequence > EVENTS)
+        (chaos.run(), chaos.now, chaos.sequence > EVENTS, chaos.blame)
     };
     match outcome {
         Err(failure @ (Failure::Broke { .. } | Failure::Panicked { .. }))
             if world.shrinking() && !restless =>
         {
-            Err(shorter::shorter(world, &plan, failure, ended))
+            Err(shorter::shorter(world, &plan, &failure, ended)
+                .unwrap_or_else(|| blame.explain(failure)))
         }
-        outcome => outcome,
+        outcome => outcome.map_err(|failure| blame.explain(failure)),
     }
 }
 
@@ -172,6 +176,7 @@ impl<'l> Chaos<'l> {
             proposed: 0,
             statuses: BTreeMap::new(),
             coverage: Coverage::default(),
+            blame: Blame::default(),
             disturbances: 0,
             skip: BTreeSet::new(),
             told: Vec::new(),
@@ -254,6 +259,7 @@ impl<'l> Chaos<'l> {
             }
             Event::Applied { node, life, index } => {
                 if self.lives[&node] == life {
+                    self.blame.turn_to(Some(node));
                     self.applied(node, index)?;
                 }
             }
@@ -315,6 +321,7 @@ impl<'l> Chaos<'l> {
                 }
             }
         }
+        self.blame.turn_to(None);
         Ok(())
     }
 
@@ -354,6 +361,7 @@ impl<'l> Chaos<'l> {
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.is_up()) else {
             return Ok(None);
         };
+        self.blame.turn_to(Some(id));
         let result = node.order(input)?;
         self.after(id)?;
         Ok(Some(result))
@@ -372,6 +380,7 @@ impl<'l> Chaos<'l> {
             self.at(delay, Event::Report { node: from, life, to, arrived: through });
         }
         if through && let Some(node) = self.nodes.get_mut(&to) {
+            self.blame.deliver(packet);
             node.deliver(packet)?;
             self.after(to)?;
         } else {
@@ -388,8 +397,12 @@ impl<'l> Chaos<'l> {
         let Some(node) = self.nodes.get_mut(&id) else { return Ok(()) };
         let status = node.status()?;
         self.monitors.on_status(when, id, &status)?;
+        if self.statuses.get(&id) != Some(&status) {
+            self.blame.changed();
+        }
         let lazy = !self.healed && self.rng.chance(self.plan.lazy);
         if !lazy {
+            self.blame.gather(id);
             let mut rounds = 0;
             while self.take(id, &status)? {
                 rounds += 1;
@@ -400,12 +413,14 @@ impl<'l> Chaos<'l> {
             self.monitors.on_rest(when, &self.nodes, id, &status)?;
         }
         self.statuses.insert(id, status);
+        self.blame.turn_to(None);
         Ok(())
     }
 
     fn take(&mut self, id: u64, status: &Status) -> Outcome<bool> {
         let Some(node) = self.nodes.get_mut(&id) else { return Ok(false) };
         let Some(taken) = node.ready()? else { return Ok(false) };
+        self.blame.taken(id, taken.number);
         self.monitors.on_ready(self.lab.when(), &self.nodes, id, status, &taken)?;
         let life = self.lives[&id];
         let free = self.disk_free.get(&id).copied().unwrap_or(0);
@@ -440,6 +455,7 @@ impl<'l> Chaos<'l> {
 
     fn persisted(&mut self, id: u64, number: u64) -> Outcome {
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.is_up()) else { return Ok(()) };
+        self.blame.persisted(id, number);
         let packets = node.persisted(number)?;
         self.flushed_by_snapshot(id);
         if !self.healed && !packets.is_empty() && self.rng.chance(self.plan.crash_at_persist) {
@@ -453,6 +469,7 @@ impl<'l> Chaos<'l> {
             return Ok(());
         }
         self.post(packets)?;
+        self.blame.turn_to(Some(id));
         self.after(id)
     }
 

@@ -1,7 +1,7 @@
 //! Checks for tests of single nodes, and the text of their failures.
 
 use proto::eraftpb::{Message, MessageType};
-use sim::failure::{Failure, Outcome};
+use sim::failure::{Failure, Outcome, show};
 
 use crate::messages::{self, Packet};
 use crate::notation;
@@ -34,7 +34,7 @@ pub fn status(
     let seen = node.status()?;
     let text = notation::status(node.id, &seen);
     let text = format!("it reports: {text}, vote {}", notation::node(seen.vote));
-    that(ok(&seen), format!("n{} is not {expected}", node.id), why, text)
+    that(ok(&seen), format!("n{} should be {expected}", node.id), why, text)
 }
 
 /// Checks that the node has this role and this term.
@@ -133,4 +133,34 @@ pub fn some<'m>(
         let sent = format!("sent: {}", messages::show_all(packets));
         Failure::broke(format!("{expected} should have been sent"), why, sent)
     })
+}
+
+/// Checks that the node has handed out exactly the entries up to `index` to be applied.
+///
+/// # Errors
+/// It has handed out more or fewer.
+pub fn handed_out(node: &Node<'_>, index: u64, why: &str) -> Outcome {
+    let seen = node.discipline.applied();
+    that(
+        seen == index,
+        format!(
+            "exactly the entries up to {index} are committed and durable, and should be applied"
+        ),
+        why,
+        format!("n{} has handed out the entries up to {seen}", node.id),
+    )
+}
+
+/// Checks that the node has released this read at index `least` or later.
+///
+/// # Errors
+/// The read is not released, or its index is too small.
+pub fn read(node: &Node<'_>, context: &[u8], least: u64, why: &str) -> Outcome {
+    let seen = node.reads.iter().find(|(_, name)| name == context).map(|(index, _)| *index);
+    that(
+        seen >= Some(least),
+        format!("the read {} should be released at the commit index {least}", show(context)),
+        why,
+        notation::released(seen),
+    )
 }

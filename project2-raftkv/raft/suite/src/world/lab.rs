@@ -15,7 +15,7 @@ use sim::trace::Trace;
 use crate::messages::Packet;
 use crate::protocol::{Level, RaftNode, Status};
 use crate::world::recorder::Recorder;
-use crate::world::{Disk, Net, Node, Setup};
+use crate::world::{Disk, Net, Node, ScriptedPeers, Setup};
 
 /// One run of a test, as the harness sees it.
 pub type World<'a> = Run<'a, RaftNode>;
@@ -79,6 +79,22 @@ impl<'w> Lab<'w> {
     /// The node does not start.
     pub fn node(&self, setup: Setup) -> Outcome<Node<'_>> {
         Node::start(self, setup)
+    }
+
+    /// Starts a node and lets scripted peers elect it. They play all other members.
+    ///
+    /// # Errors
+    /// The node does not start, or is not elected.
+    pub fn leader(&self, setup: Setup) -> Outcome<(Node<'_>, ScriptedPeers)> {
+        let conf = &setup.image.conf;
+        let mut peers = ScriptedPeers::like(&setup, &[&conf.voters[..], &conf.learners].concat());
+        let mut node = self.node(setup)?;
+        if node.config().lease_read {
+            // With leases, a node does not campaign right after its start.
+            node.ticks(node.config().election_tick)?;
+        }
+        peers.elect(&mut node)?;
+        Ok((node, peers))
     }
 
     /// Starts a group of `size` new nodes.

@@ -23,6 +23,6 @@ pub mod setup;
 pub use disk::Disk;
 pub use lab::{Lab, When, World};
 pub use net::Net;
-pub use node::{Node, Taken};
+pub use node::{Node, Taken, self_check};
 pub use scripted_peers::ScriptedPeers;
 pub use setup::Setup;

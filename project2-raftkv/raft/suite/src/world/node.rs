@@ -7,7 +7,9 @@
 //!
 //! Every answer is checked against the rules for a single node; see [`Discipline`].
 
+mod describe;
 mod discipline;
+mod steps;
 
 use std::collections::VecDeque;
 
@@ -16,6 +18,7 @@ use serde_bytes::ByteBuf;
 use sim::failure::{Failure, Outcome};
 use sim::link::Link;
 
+pub use describe::self_check;
 pub use discipline::Discipline;
 
 use crate::members::{self, Change};
@@ -184,7 +187,9 @@ impl<'l> Node<'l> {
         let link = self.link.as_mut().ok_or_else(|| Failure::Undecided {
             why: "the test sent an input to a node that is down".into(),
         })?;
-        let mut effects = link.exchange(input)?;
+        let mut effects = link
+            .exchange(input.clone())
+            .map_err(|failure| describe::failed_check(failure, self.id, &input))?;
         match (effects.pop(), effects.is_empty()) {
             (Some(effect), true) => Ok(effect),
             (effect, _) => Err(nonsense(effect.as_ref())),
@@ -442,6 +447,7 @@ impl<'l> Node<'l> {
                 self.applied(index)?;
             }
         }
+        self.take()?;
         Err(self.restless())
     }
 
@@ -450,7 +456,10 @@ impl<'l> Node<'l> {
         Failure::broke(
             "a node never runs out of Readys",
             format!("after one input, {ROUNDS} Readys were taken from n{}", self.id),
-            "each was made durable and applied, and there is still another one",
+            format!(
+                "each was advanced, made durable and applied, but there is still {}",
+                self.taken.as_ref().map_or("another one".into(), Taken::show)
+            ),
         )
     }
 

@@ -48,7 +48,7 @@ impl Chaos<'_> {
             let id = self.nodes.keys().max().map_or(1, |id| id + 1);
             if self.rng.chance(40) { members::add_learner(id) } else { members::add(id) }
         };
-        self.say(format!("n{leader} is asked for {change:?}"));
+        self.say(format!("n{leader} is asked to {}", members::show_change(&change)));
         let proposal = Change::from(&change).proposed();
         if self.order(leader, proposal)? == Some(Ok(()))
             && !self.nodes.contains_key(&change.node_id)

@@ -96,6 +96,11 @@ impl Plan {
         }
     }
 
+    /// Returns a plan like `stormy`, in which four events on average gather before a Ready.
+    pub fn gathering(nodes: u64, ticks: u64) -> Self {
+        Plan { lazy: 75, duplicate: 20, proposals: 2, ..Self::stormy(nodes, ticks) }
+    }
+
     pub(super) fn configure(&self, config: &mut Config) {
         config.heartbeat_tick = 2;
         config.pre_vote = self.pre_vote;

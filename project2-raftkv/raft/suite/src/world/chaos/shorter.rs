@@ -12,7 +12,7 @@ use std::fmt::Write;
 use sim::failure::{Failure, Outcome};
 use sim::shrink::{class, minimise};
 
-use super::{Chaos, Coverage, Plan, TICK};
+use super::{Blame, Chaos, Coverage, Plan, TICK};
 use crate::world::{Lab, World};
 
 /// The maximum number of runs for one failure.
@@ -31,6 +31,7 @@ struct Run {
     outcome: Outcome<Coverage>,
     told: Vec<Disturbance>,
     ended: u64,
+    blame: Blame,
 }
 
 /// Executes a plan without the disturbances of these numbers, at most until `stop`.
@@ -40,15 +41,22 @@ fn play(world: &mut World, plan: &Plan, skip: &BTreeSet<u64>, stop: u64) -> Run 
         Ok(mut chaos) => {
             chaos.skip.clone_from(skip);
             chaos.stop = stop;
-            Run { outcome: chaos.run(), told: chaos.told, ended: chaos.now }
+            Run { outcome: chaos.run(), told: chaos.told, ended: chaos.now, blame: chaos.blame }
         }
-        Err(failure) => Run { outcome: Err(failure), told: Vec::new(), ended: 0 },
+        Err(failure) => {
+            Run { outcome: Err(failure), told: Vec::new(), ended: 0, blame: Blame::default() }
+        }
     }
 }
 
-/// Returns the failure of the shortest run that was found. Its plan and its trace are added to the
-/// findings. `ended` is the time at which the rule was broken.
-pub(super) fn shorter(world: &mut World, plan: &Plan, failure: Failure, ended: u64) -> Failure {
+/// Returns the failure of the shortest run, if one was found. Its plan and its trace are added to
+/// the findings. `ended` is the time at which the rule was broken.
+pub(super) fn shorter(
+    world: &mut World,
+    plan: &Plan,
+    failure: &Failure,
+    ended: u64,
+) -> Option<Failure> {
     let name = class(&failure.what());
     let same = |failed: &Failure| class(&failed.what()) == name;
     let (mut runs, mut ended) = (0, ended);
@@ -83,7 +91,7 @@ pub(super) fn shorter(world: &mut World, plan: &Plan, failure: Failure, ended: u
             plan = candidate;
         }
     }
-    let Some((true, told)) = fails(world, &plan, &none) else { return failure };
+    let Some((true, told)) = fails(world, &plan, &none) else { return None };
     let all: BTreeSet<u64> = told.iter().map(|one| one.number).collect();
     let without = |kept: &[u64]| -> BTreeSet<u64> {
         all.iter().copied().filter(|number| !kept.contains(number)).collect()
@@ -95,9 +103,9 @@ pub(super) fn shorter(world: &mut World, plan: &Plan, failure: Failure, ended: u
     match run.outcome {
         Err(shown) if same(&shown) => {
             world.shrunk(text(&plan, &run.told), found);
-            shown
+            Some(run.blame.explain(shown))
         }
-        _ => failure,
+        _ => None,
     }
 }
 
