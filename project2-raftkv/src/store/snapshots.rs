@@ -44,7 +44,9 @@ impl Store {
         let Some((metadata, data)) = snapshot.and_then(label) else { return Ok(()) };
         let region = data.region.unwrap_or_default();
         let for_us = message.to_peer.is_some_and(|to| to.id == self.peer.me().id);
-        if kind != Some(MessageType::MsgSnapshot) || !for_us || self.peer.is_installing() {
+        // An accepted snapshot owns the staged parts, even before the next round takes its Ready.
+        let busy = self.peer.is_installing() || self.peer.node().has_snapshot();
+        if kind != Some(MessageType::MsgSnapshot) || !for_us || busy {
             return Ok(());
         }
         if metadata.index <= self.peer.status().committed {
