@@ -13,5 +13,6 @@ fn main() -> ExitCode {
     sim::harness::run_suites(vec![
         suite(raftkv_suite::tests(), support::subject::Life::default),
         suite(raftkv_suite::part_tests(), support::parts::Bench::default),
+        suite(raftkv_suite::handoff_tests(), support::handoff::Subjects::default),
     ])
 }

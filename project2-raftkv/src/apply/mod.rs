@@ -116,6 +116,9 @@ impl<A: AdminExec> Apply<A> {
     /// counts like every other. The same is true for a refused entry: the refusal is its result,
     /// and the next entries are applied.
     ///
+    /// An admin command reads `applied_index`, and must find the index of the entry before it. The
+    /// result has the outcomes and the written bytes of all entries.
+    ///
     /// # Errors
     /// [`Error::Corrupt`] if an entry does not follow the last applied one. This store has then
     /// lost a part of its state and must stop.

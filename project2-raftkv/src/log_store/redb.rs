@@ -49,18 +49,14 @@ impl RedbLog {
     /// Puts `entries` under one key, and removes the entries that they replace. Without entries, it
     /// changes nothing.
     ///
-    /// You will need [`keys::log_key`], [`keys::log_range`] and [`encode`]. Afterwards the log ends
-    /// with the last new entry, and no replaced entry may ever appear again, even if the log grows
-    /// later. Readers clip a value at the next key, so some of the old keys can stay. Decide which
-    /// ones must go. The logs of other regions are in the same table and must not change.
+    /// Afterwards the log ends with the last new entry. No replaced entry ever appears again, even
+    /// if the log grows later.
     fn append(batch: &mut WriteBatch, region: u64, entries: &[Entry]) {
-        // BEGIN SOLUTION 2B.log_append
         let Some(first) = entries.first() else { return };
         // Every round that starts at or after the first new entry is replaced entirely. A round
         // that starts before it may also contain replaced entries, but the new key clips them.
         batch.delete_range(CF_DEFAULT, keys::log_range(region, first.index, None));
         batch.put(CF_DEFAULT, keys::log_key(region, first.index), encode(entries));
-        // END SOLUTION
     }
 
     /// Removes the rounds that have no entry after `index`.

@@ -9,7 +9,8 @@ use crate::node::RaftNode;
 
 impl<N: RaftNode> Peer<N> {
     /// Handles the report that all Readys up to `number` are durable. Their persisted messages can
-    /// now be sent. The same is true for the Readys directly after them that need no sync.
+    /// now be sent. The same is true for the Readys directly after them that need no sync. A
+    /// repeated report changes nothing.
     ///
     /// You will need `self.unpersisted`, `round.messages`, `node.on_persist_ready` and
     /// `storage_mut().persisted`. Update `self.persisted`, the last durable index of the log. A

@@ -63,6 +63,7 @@ impl<N: RaftNode> Peer<N> {
     }
 
     /// Returns the command that truncates a long log, or `None` if no entry can be removed.
+    /// The command has the index and the term of the last entry to remove.
     ///
     /// You will need `status().slowest_match`, `storage().truncated()`, `self.log_bytes` and
     /// `storage().term_of`. Remove the entries up to the slowest member's match index. If the log

@@ -19,7 +19,7 @@ impl<N: RaftNode> Peer<N> {
     /// You will need `check`, [`cmd::fit`] (are the keys in the region?), [`cmd::encode`],
     /// `node.propose` and `self.proposals`. The callback waits under the index and term of the new
     /// entry. If `MAX_PROPOSALS` writes wait, or if the node refuses the proposal, the refusal is
-    /// [`Refusal::Later`].
+    /// [`Refusal::Later`]. `fit` may shorten a range, and the entry must have the shortened one.
     ///
     /// # Errors
     /// Every refusal here is definite, so check everything before you call `node.propose`.
@@ -63,12 +63,13 @@ impl<N: RaftNode> Peer<N> {
     /// Check in this order, and return the first error:
     ///
     /// 1. The region must be on this store. The empty tail region counts, too; see
-    ///    [`region::tail_of`].
-    /// 2. If the header names a peer on this store, it must be this peer.
+    ///    [`region::tail_of`]. Only the first region has a tail.
+    /// 2. If the header names a peer on this store, it must be this peer. A peer's id may differ
+    ///    from its store's.
     /// 3. This peer must be the leader. The error names the leader only if `certain_leader` knows
     ///    it.
     /// 4. If the header has a term (not 0), it must be the current term.
-    /// 5. If the header has an epoch, it must match the region's.
+    /// 5. If the header has an epoch, it must match the region's; see [`region::check_epoch`].
     ///
     /// # Errors
     /// In the same order: `RegionNotFound`, `MismatchPeerId`, `NotLeader`, `StaleCommand`,

@@ -101,6 +101,8 @@ impl<N: RaftNode> Peer<N> {
 
     /// Asks consensus for one index on behalf of all fresh reads. There is at least one.
     ///
+    /// Never use a request's number twice: its answer may arrive after its reads have expired.
+    ///
     /// You will need `node.read_index` and `reads.asked`. The context of the request must identify
     /// this group of reads, because `reads_answered` gets it back. Consensus refuses the request if
     /// the leader has not committed an entry of its own term yet. The reads then stay fresh, and

@@ -69,7 +69,8 @@ impl<N: RaftNode> Peer<N> {
     ///   wait in `self.unpersisted` until the Ready is durable.
     /// - `storage_mut().append` for entries and hard state. They go into `round.log`. If the Ready
     ///   has `must_sync`, set `round.log.sync`, and put its number into `round.ready`. Both may
-    ///   already be set by an earlier Ready of the round, and must stay set.
+    ///   already be set by an earlier Ready of the round, and must stay set. The later number
+    ///   replaces the earlier one.
     /// - `self.persisted`, the last durable index. New entries replace the old ones at their
     ///   indexes, durable or not.
     /// - `reads_answered` for read states.
@@ -80,7 +81,7 @@ impl<N: RaftNode> Peer<N> {
     ///
     /// If there is a snapshot, pass it to `restore` instead of calling `append`. `restore` also
     /// writes the entries and the hard state, and this Ready is not part of the round's write of
-    /// the log. (Snapshots come with stage 2C.)
+    /// the log. Its other parts are handled as usual. (Real snapshots come with stage 2C.)
     ///
     /// # Errors
     /// The storage failed.

@@ -57,7 +57,8 @@ impl Install {
     /// in the loop.
     ///
     /// You will need [`Install::finish`], `is_small`, `pieces`, `load_part` and [`put_region`]. All
-    /// parts are staged. There are two cases:
+    /// parts are staged. The region is the one on the [`label`], and its data is in its
+    /// [`data_spans`]. There are two cases:
     ///
     /// - At most `at_once` bytes are staged, and the old data is small. Then a single durable
     ///   [`Engine::write`] replaces all data of the region, in every column family.

@@ -9,7 +9,7 @@
 //!
 //! ```text
 //!   WriteLog       the removal of old entries, if a synced WriteKv has completed (R4)
-//!   Send*, Stream* messages that do not depend on this store's disk, mainly a leader's appends
+//!   Stream*, Send* messages that do not depend on this store's disk, mainly a leader's appends
 //!   WriteLog       entries and hard states; `log_written` releases the messages that wait for it
 //!   WriteKv        data and apply state of entries that are already durable (R1)
 //!   Answer*        writers whose entries a majority has, and readers whose data is committed

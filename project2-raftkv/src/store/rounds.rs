@@ -35,10 +35,22 @@ impl Store {
         self.resting.needed |= self.peer.has_readers() || self.round.restore.is_some();
         // Snapshots are built and installed after all other work of the round.
         let (restore, build) = (self.round.restore.take(), mem::take(&mut self.round.build));
+        self.stream_snapshots();
         self.seal();
         self.begin_transfers(restore, build);
         self.tell_observers();
         Ok(mem::take(&mut self.outbox))
+    }
+
+    /// Sends the snapshots among the round's messages. No test of stage 2B can have one, so `seal`
+    /// is not responsible for them.
+    fn stream_snapshots(&mut self) {
+        let snapshots = self.round.messages.extract_if(.., |envelope| {
+            envelope.message.as_ref().is_some_and(|m| m.msg_type() == MessageType::MsgSnapshot)
+        });
+        for message in snapshots.collect::<Vec<_>>() {
+            self.stream(message);
+        }
     }
 
     /// Returns true if so much data waits for the disk that the store should take no more Readys.
@@ -107,12 +119,7 @@ impl Store {
     }
 
     fn send(&mut self, message: proto::raft_serverpb::RaftMessage) {
-        let kind = message.message.as_ref().map(proto::eraftpb::Message::msg_type);
-        if kind == Some(MessageType::MsgSnapshot) {
-            self.stream(message);
-        } else {
-            self.outbox.push(Effect::Send(Box::new(message)));
-        }
+        self.outbox.push(Effect::Send(Box::new(message)));
     }
 
     /// Requests a commit of the log that makes this Ready durable.

@@ -137,6 +137,11 @@ impl Dialect for RawDialect {
     }
 }
 
+/// Formats the end of a call for failure texts, with keys and values as text.
+pub(crate) fn show_end(end: &sim::world::CallEnd) -> String {
+    end.result().map_or_else(|| format!("{end:?}"), ToString::to_string)
+}
+
 /// Interprets a response as a client does.
 fn judge(error: Option<errorpb::Error>, text: &str, result: OpResult) -> Answer {
     let Some(error) = error else {

@@ -7,6 +7,8 @@
 //!
 //! - [`parts`]: the protocol and the tools of the part tests; [`parts2b`], [`parts2c`]: those
 //!   tests.
+//! - [`handoff`]: the protocol of the part tests that play a part's neighbours; [`handoff2b`],
+//!   [`handoff2c`]: those tests.
 //! - [`config`]: the settings with which a test starts a store; opaque to the world.
 //! - [`dialect`]: the raw API and Raft's messages, for the world, which knows neither.
 //! - [`stage2b`], [`stage2c`]: the tests of whole stores.
@@ -15,6 +17,9 @@
 
 pub mod config;
 pub mod dialect;
+pub mod handoff;
+pub mod handoff2b;
+pub mod handoff2c;
 pub mod parts;
 pub mod parts2b;
 pub mod parts2c;
@@ -28,6 +33,11 @@ use sim::harness::Test;
 /// Returns the graded tests of single parts.
 pub fn part_tests() -> Vec<Test<Parts>> {
     [parts2b::tests(), parts2c::tests()].into_iter().flatten().collect()
+}
+
+/// Returns the graded tests of the work that one part passes to another.
+pub fn handoff_tests() -> Vec<Test<handoff::Handoff>> {
+    [handoff2b::tests(), handoff2c::tests()].into_iter().flatten().collect()
 }
 
 /// Returns true if the tests include the extra credit of stage 2X. All stores then use PreVote and

@@ -2,6 +2,7 @@
 
 mod calls;
 mod files;
+pub mod handoff;
 mod jobs;
 mod look;
 pub mod parts;

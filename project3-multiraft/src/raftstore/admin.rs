@@ -102,7 +102,7 @@ pub fn check_conf_ver(region: &Region, named: Option<&RegionEpoch>) -> Result<()
 /// The change must name a peer and its store, and neither id may be 0.
 ///
 /// - Adding a voter or a learner: the store must not have a peer of the region yet. The one
-///   exception is adding an existing learner as a voter, which promotes it.
+///   exception is adding an existing learner as a voter, with the same id, which promotes it.
 /// - Removing a peer: the region must have it, with the same id on the same store. At least one
 ///   voter must be left.
 /// - Everything else is refused. So a change that would change nothing does not raise `conf_ver`.
@@ -195,8 +195,8 @@ pub fn check_split(region: &Region, splits: &BatchSplitRequest) -> Result<(), Re
 /// The boundaries are the old start, the keys and the old end. One part keeps the old id and the
 /// old peers: the last part if `right_derive` is set, otherwise the first. The other parts take
 /// their region ids and peer ids from the requests, in order. Their peers are on the same stores
-/// and have the same roles. All parts have the same new version: the old one plus the number of
-/// splits.
+/// and have the same roles: the n-th peer id belongs to the n-th of `region.peers`. All parts have
+/// the same new version: the old one plus the number of splits.
 pub fn parts(region: &Region, splits: &BatchSplitRequest) -> Vec<Region> {
     // BEGIN SOLUTION 3B.split_apply
     let mut epoch = region.region_epoch.unwrap_or_default();
@@ -321,7 +321,7 @@ impl AdminExec for RegionAdmin {
     /// Write the changed region to the batch, and make it the scope's region. If this entry removes
     /// the store's own peer, write a tombstone instead, made by `remembered`. It names the removed
     /// peer: the power may fail before `destroy` writes its own tombstone. If the peer was removed
-    /// before, execute nothing.
+    /// before, execute nothing. The response contains the changed region (`change_peer`).
     ///
     /// You will need [`check_conf_ver`], [`with_change`], `put_region`, `self.own` and
     /// `remembered`.

@@ -65,6 +65,7 @@ impl<N: MembershipNode> MultiStore<N> {
     /// - The sender was removed if a local peer or tombstone has a newer `conf_ver` than the
     ///   message and does not list the sender as a member. The peer must be initialized, and the
     ///   tombstone must know its members (`knows_members`).
+    /// - The message of a removed sender does not reach our peer.
     /// - If a newer peer has replaced ours, destroy ours with the epoch of the message, and drop
     ///   the message.
     /// - A message for our peer passes only if `has_room` allows it.
@@ -128,15 +129,10 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Creates an uninitialized peer for a region that this store does not know. Returns false if
     /// the message must not create one.
     ///
-    /// Only a first message to a peer with an id may do so, and only if there is room. A destroyed
-    /// peer must not return: what would happen to its group if it voted with an empty log? While
-    /// the data of an earlier peer is still being removed, no peer may be created either. The new
-    /// peer stores the message's range in `claimed`.
-    ///
-    /// You will need `is_first_word`, `died_here`, `self.burying`, `has_room` and
-    /// `self.create_uninitialized`.
+    /// A destroyed peer must not return, because it would vote with an empty log. And while the
+    /// data of an earlier peer is still being removed, the removal would delete the new peer's
+    /// state.
     fn maybe_born(&mut self, message: &RaftMessage) -> Result<bool> {
-        // BEGIN SOLUTION 3B.birth
         let Some(to) = message.to_peer else { return Ok(false) };
         let region = message.region_id;
         if to.id == 0 || !is_first_word(message) {
@@ -153,7 +149,6 @@ impl<N: MembershipNode> MultiStore<N> {
             replica.claimed = (message.start_key.to_vec(), message.end_key.to_vec());
         }
         Ok(true)
-        // END SOLUTION
     }
 
     /// Returns true if a message to an uninitialized peer may pass.

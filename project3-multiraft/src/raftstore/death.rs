@@ -26,7 +26,8 @@ impl<N: MembershipNode> MultiStore<N> {
     /// First close the peer (`self.close_peer`): that answers all waiting requests. Record a
     /// tombstone on the disk and in `self.tombstones`, and the region in `self.burying`. Then
     /// follow the three steps of this module. Work that waits for the data's next commit goes into
-    /// `self.resting`: log operations, jobs, and the flag `synced`.
+    /// `self.resting`: log operations, jobs, and the flag `synced`. That flag syncs only the data;
+    /// the batch of log operations has its own.
     ///
     /// Two kinds of peer cannot be destroyed yet; set `doomed` for them:
     ///

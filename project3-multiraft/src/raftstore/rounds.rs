@@ -79,31 +79,29 @@ impl<N: MembershipNode> MultiStore<N> {
         self.committing.is_some() && self.data.bytes() >= GATHERED_BYTES
     }
 
-    /// Turns the output of a round into effects.
-    ///
-    /// The diagram of this module shows the order of the effects. Messages to the scheduler come
-    /// last. Complete each answer (`self.complete`) before you push it.
-    ///
-    /// You will need `send`, `write_log`, `commit_data`, `self.complete` and `self.to_scheduler`.
+    /// Turns the output of a round into effects, in the order of this module's diagram.
     fn seal(&mut self) {
-        // BEGIN SOLUTION 3B.seal
-        let round = mem::take(&mut self.round);
-        for message in round.messages {
+        self.replicate();
+        self.commit_data();
+        self.respond();
+    }
+
+    /// Passes the new entries of all regions to the other stores and to the log writer.
+    fn replicate(&mut self) {
+        for message in mem::take(&mut self.round.messages) {
             self.send(message);
         }
-        let readys = mem::take(&mut self.readys);
-        self.write_log(round.log, readys);
-        // R1: the applied entries were durable before this round.
-        self.commit_data();
-        // The entries of answered writes are in the logs of a majority. Reads use data that was
-        // committed before this round.
-        for mut answer in round.answers {
+        let (batch, readys) = (mem::take(&mut self.round.log), mem::take(&mut self.readys));
+        self.write_log(batch, readys);
+    }
+
+    /// Passes on the round's output for clients and for the scheduler.
+    fn respond(&mut self) {
+        for mut answer in mem::take(&mut self.round).answers {
             self.complete(&mut answer);
             self.outbox.push(Effect::Answer(answer));
         }
-        let messages = mem::take(&mut self.to_scheduler);
-        self.outbox.extend(messages.into_iter().map(|m| Effect::Scheduler(Box::new(m))));
-        // END SOLUTION
+        self.outbox.extend(self.to_scheduler.drain(..).map(|m| Effect::Scheduler(Box::new(m))));
     }
 
     fn send(&mut self, message: RaftMessage) {
@@ -123,21 +121,29 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Commits the collected data, unless a commit is under way. Syncs it if a region or the state
     /// of a peer has changed (R3), or if a sync is due (R5).
     fn commit_data(&mut self) {
-        if self.committing.is_some() {
-            return;
-        }
-        self.resting.synced |= self.unsynced.is_due(self.now);
-        if self.resting.synced && self.data.is_empty() {
-            // A sync needs something to commit, so save an apply state again. Skip peers whose data
-            // is being replaced by a snapshot.
-            let steady = |region: &u64| {
-                self.replicas.get(region).filter(|replica| !replica.peer.is_installing())
-            };
-            if let Some(replica) = self.unsynced_regions.iter().find_map(steady) {
-                replica.apply.save(&mut self.data);
+        if self.committing.is_none() {
+            if self.resting.synced || self.unsynced.is_due(self.now) {
+                self.prepare_sync();
             }
+            self.pipeline().commit();
+            self.record_syncing();
         }
-        self.pipeline().commit();
+    }
+
+    /// Makes the next commit a synced one. An empty batch is never committed, so one region adds
+    /// its apply state to it. That must not be a region whose data a snapshot is replacing.
+    fn prepare_sync(&mut self) {
+        self.resting.synced = true;
+        let mut unsynced = self.unsynced_regions.iter().filter_map(|id| self.replicas.get(id));
+        if self.data.is_empty()
+            && let Some(replica) = unsynced.find(|replica| !replica.peer.is_installing())
+        {
+            replica.apply.save(&mut self.data);
+        }
+    }
+
+    /// Records the applied indexes that the commit under way makes durable.
+    fn record_syncing(&mut self) {
         if self.committing.as_ref().is_some_and(|commit| commit.synced) {
             for region in mem::take(&mut self.unsynced_regions) {
                 let Some(replica) = self.replicas.get(&region) else { continue };

@@ -77,16 +77,10 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Carries out an operator of the scheduler.
     ///
-    /// The operator wakes the region. Ignore the operator if `self.header` returns `None`: the
-    /// store does not lead the region, or the region has changed since the scheduler saw it. A
-    /// change of a member and a transfer of leadership become commands (`self.command`). A split
-    /// uses the scheduler's keys (`self.ask_for_split`). If there are none, measure the region to
-    /// find its middle (`self.measure`, with a limit of 0).
-    ///
-    /// You will need `self.wake`, `self.header`, `self.command`, `self.ask_for_split` and
-    /// `self.measure`.
+    /// The operator wakes the region. It is ignored if the store does not lead the region, or if
+    /// the region has changed since the scheduler saw it. A split without keys is made at the
+    /// region's middle.
     pub fn operator(&mut self, operator: pdpb::RegionHeartbeatResponse) {
-        // BEGIN SOLUTION 3B.operator
         self.wake(operator.region_id);
         let Some(header) = self.header(operator.region_id, operator.region_epoch) else { return };
         if let Some(change) = operator.change_peer {
@@ -114,7 +108,6 @@ impl<N: MembershipNode> MultiStore<N> {
                 self.ask_for_split(operator.region_id, split.keys);
             }
         }
-        // END SOLUTION
     }
 
     /// Returns the header for a command from the scheduler. `None` if this store does not lead the

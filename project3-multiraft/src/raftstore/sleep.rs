@@ -134,7 +134,8 @@ impl<N: MembershipNode> MultiStore<N> {
     ///
     /// The leader sleeps only when every member has agreed, because a member that has not agreed
     /// may still have work to do. The leader must ask again after each tick, because the tick's
-    /// heartbeat wakes the members that had agreed.
+    /// heartbeat wakes the members that had agreed. So each tick forgets `agreed`, and a request
+    /// starts it as an empty set.
     ///
     /// You will need `is_quiet`, `tell_members` and `sleep_if_agreed`.
     pub(super) fn tick_sleep(&mut self, region: u64) {

@@ -27,17 +27,14 @@ use crate::membership::MembershipNode;
 impl<N: MembershipNode> MultiStore<N> {
     /// Decides whether the region of a snapshot may be installed on this store.
     ///
-    /// It may be installed if all of this is true; otherwise return [`Admission::Later`]:
+    /// It may be installed if all of this is true; otherwise the result is [`Admission::Later`]:
     ///
     /// - This store has a peer of the region, and the snapshot's members include it. Other
     ///   snapshots are useless to the peer.
     /// - No other region in the map overlaps the range.
     /// - The range does not overlap one that is reserved for another region's snapshot
     ///   (`self.claims`).
-    ///
-    /// You will need the map, [`overlaps`] and `replica_is_member`.
     fn gate(&mut self, region: &Region, _: &SnapshotMetadata) -> Admission {
-        // BEGIN SOLUTION 3B.gate
         let Some(replica) = self.replicas.get(&region.id) else { return Admission::Later };
         if !replica_is_member(region, replica.me.id) {
             return Admission::Later;
@@ -48,7 +45,6 @@ impl<N: MembershipNode> MultiStore<N> {
             .iter()
             .any(|(other, (start, end))| *other != region.id && overlaps(region, start, end));
         if there.is_empty() && !claimed { Admission::Now } else { Admission::Later }
-        // END SOLUTION
     }
 
     /// Handles a part of a snapshot, with the message that the snapshot belongs to. The caller has

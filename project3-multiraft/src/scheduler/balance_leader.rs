@@ -15,7 +15,7 @@ use super::proposal::{Change, Kind, Proposal};
 /// - Regions: any that the source leads and that [`Board::is_movable`] accepts. You will need
 ///   [`Board::shuffled`].
 /// - Target: a store in service among the region's [`heirs`](super::region::RegionInfo::heirs), the
-///   one with the fewest leaders.
+///   one with the fewest leaders. The heirs include the source itself.
 /// - The source must lead at least two regions more than the target.
 pub fn balance_leader(board: &Board<'_>) -> Option<Proposal> {
     // BEGIN SOLUTION 3C.balance_leader

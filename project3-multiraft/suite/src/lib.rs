@@ -9,6 +9,7 @@
 //! - `stage3x`: changes of several members at once. It uses the world of `stage3a` with joint
 //!   configurations.
 
+mod notation;
 pub mod stage3a;
 pub mod stage3b;
 pub mod stage3c;

@@ -60,19 +60,23 @@ pub fn same<T: PartialEq + Debug>(
     must(
         expected == seen,
         broke,
-        format!("{}: expected {expected:?}", fact.into()),
+        format!("{}: expected {expected:?}", fact.into().trim_end_matches(':')),
         format!("seen: {seen:?}"),
     )
 }
 
 fn nonsense<T>(effect: &Effect) -> Outcome<T> {
-    let mut text = format!("{effect:?}");
-    text.truncate(200);
-    Err(Failure::broke(
-        "the parts stopped, or gave an answer of the wrong kind",
-        "without faults, each step of this test must succeed",
-        text,
-    ))
+    let (what, text) = match effect {
+        Effect::Done(Err(error))
+        | Effect::State(Err(error))
+        | Effect::Opened(Err(error))
+        | Effect::Outcome(Err(error))
+        | Effect::Built(Err(error))
+        | Effect::Parts(Err(error)) => ("your code returned an error", error.clone()),
+        other => ("the parts gave an answer of the wrong kind", format!("{other:?}")),
+    };
+    let text: String = text.chars().take(200).collect();
+    Err(Failure::broke(what, "without faults, each step of this test must succeed", text))
 }
 
 impl<'w, 'a> Bench<'w, 'a> {

@@ -44,7 +44,7 @@ fn request(requests: Vec<Request>, admin: Option<AdminRequest>) -> RaftCmdReques
 fn put_of(cf: &str, key: &str, value: &str) -> Request {
     let put = PutRequest {
         cf: cf.to_owned(),
-        key: format!("r{key}").into_bytes().into(),
+        key: key.as_bytes().to_vec().into(),
         value: value.as_bytes().to_vec().into(),
     };
     Request { cmd_type: CmdType::Put.into(), put: Some(put), ..Default::default() }
@@ -57,6 +57,12 @@ pub fn put(index: u64, term: u64, pairs: &[(&str, &str)]) -> Entry {
 
 /// Returns an entry that sets keys in these column families.
 pub fn put_in(index: u64, term: u64, pairs: &[(&str, &str, &str)]) -> Entry {
+    let puts = pairs.iter().map(|(cf, key, value)| put_of(cf, &format!("r{key}"), value)).collect();
+    command(index, term, &request(puts, None))
+}
+
+/// Returns an entry that sets keys in these column families. Each key includes its prefix.
+pub(crate) fn put_engine_keys(index: u64, term: u64, pairs: &[(&str, &str, &str)]) -> Entry {
     let puts = pairs.iter().map(|(cf, key, value)| put_of(cf, key, value)).collect();
     command(index, term, &request(puts, None))
 }

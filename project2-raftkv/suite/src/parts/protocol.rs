@@ -96,6 +96,19 @@ pub struct Header {
     pub term: u64,
 }
 
+impl std::fmt::Display for Header {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "region={}", self.region)?;
+        if let Some((peer, store)) = self.peer {
+            write!(f, " peer={peer} store={store}")?;
+        }
+        if let Some((conf_ver, version)) = self.epoch {
+            write!(f, " epoch={conf_ver}:{version}")?;
+        }
+        write!(f, " term={}", self.term)
+    }
+}
+
 /// An input from the judge.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Input {
@@ -225,7 +238,7 @@ pub enum Input {
 }
 
 /// The refusal of a request.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refused {
     /// `Refusal::is_definite`
     pub definite: bool,
@@ -235,6 +248,12 @@ pub struct Refused {
     pub later: bool,
     /// The text of the refusal.
     pub text: String,
+}
+
+impl std::fmt::Debug for Refused {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}: {}", super::messages::kind(self), self.text)
+    }
 }
 
 /// The answer to a client.

@@ -56,8 +56,8 @@ fn entries_are_applied_in_log_order(run: &mut Tester<'_>) -> Outcome {
 // graded: 2B after 2B.apply, chapter-2b.md#apply
 /// An empty entry changes no data, but it counts as applied.
 ///
-/// A leader begins its term with an empty entry. It has no command, and no client waits for it. The
-/// entries before and after it keep their indexes.
+/// A leader begins its term with an empty entry. It has no command, but reads wait for its index,
+/// and it decides older proposals for that index.
 ///
 /// Hint: `apply_entry` handles it; count it like any other entry.
 fn an_empty_entry_changes_no_data(run: &mut Tester<'_>) -> Outcome {

@@ -5,7 +5,7 @@ use sim::harness::Test;
 
 use crate::parts::bench::{Bench, Tester, must, same};
 use crate::parts::messages::{header, heartbeat, kind, read, region_error};
-use crate::parts::protocol::{Header, Parts};
+use crate::parts::protocol::{Header, Input, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("check.rs":
@@ -16,6 +16,8 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
         a_request_for_another_term_is_refused,
         an_old_epoch_is_answered_with_the_region,
         the_first_failed_check_decides_the_error,
+        only_the_version_of_an_epoch_counts,
+        a_silent_leader_is_not_named,
     )
 }
 
@@ -28,7 +30,7 @@ fn table(bench: &mut Bench<'_, '_>, cases: &[(Header, &'static str)]) -> Outcome
         let told = verdict(bench, header.clone())?;
         same(
             "a request got the wrong answer",
-            format!("the error contract's answer for {header:?} is"),
+            format!("peer 1 of region 1 (store 1, epoch 1:1) gets the header {header}"),
             wanted,
             &told,
         )?;
@@ -45,7 +47,7 @@ fn table(bench: &mut Bench<'_, '_>, cases: &[(Header, &'static str)]) -> Outcome
 fn a_non_leader_answers_not_leader(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::peer(run, 3)?;
     same("a follower served", "it must answer", &"NotLeader", &verdict(&mut bench, header())?)?;
-    bench.done(crate::parts::protocol::Input::Campaign)?;
+    bench.done(Input::Campaign)?;
     same("a candidate served", "it must answer", &"NotLeader", &verdict(&mut bench, header())?)?;
     let mut leader = Bench::elected(run, 3)?;
     same("a leader refused a request", "it must be", &"taken", &verdict(&mut leader, header())?)
@@ -176,5 +178,39 @@ fn the_first_failed_check_decides_the_error(run: &mut Tester<'_>) -> Outcome {
             (wrong_term, "StaleCommand"),
             (wrong_epoch, "EpochNotMatch"),
         ],
+    )
+}
+
+// graded: 2B after 2B.check, since 0.1.4, chapter-2b.md#who-is-served
+/// A request is served if only the `conf_ver` of its epoch differs from the region's.
+///
+/// A membership change does not move keys, so it must not disturb clients.
+///
+/// Hint: `region::check_epoch` compares only one of the two numbers.
+fn only_the_version_of_an_epoch_counts(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::elected(run, 1)?;
+    same(
+        "a request was refused because of its `conf_ver`",
+        "the region has conf_ver=1 version=1, the header conf_ver=0 version=1",
+        &"taken",
+        &verdict(&mut bench, Header { epoch: Some((0, 1)), ..header() })?,
+    )
+}
+
+// graded: 2B after 2B.check, since 0.1.4, chapter-2b.md#who-is-served
+/// `NotLeader` does not name a leader whose messages have stopped.
+///
+/// Hint: the node remembers its leader until the next election. `certain_leader` does not.
+fn a_silent_leader_is_not_named(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::peer(run, 3)?;
+    bench.done(heartbeat(2, 6, 5))?;
+    bench.round(Input::Tick(4, 0))?;
+    let refused = bench.taken(read(1, header()))?.err();
+    let error = refused.as_ref().map(region_error).unwrap_or_default();
+    same(
+        "NotLeader names a leader that is no longer certain",
+        "the last heartbeat of peer 2 came 4 ticks ago, and a hint lasts 3; the hint",
+        &None,
+        &error.not_leader.and_then(|not| not.leader).map(|peer| peer.id),
     )
 }

@@ -1,4 +1,4 @@
-//! Tests of the log's file.
+//! Tests of the log's file, and of a peer that is opened on it.
 
 use sim::failure::{Failure, Outcome};
 use sim::harness::Test;
@@ -33,15 +33,29 @@ fn expect(bench: &mut Bench<'_, '_>, low: u64, wanted: &[Entry], story: &str) ->
     )
 }
 
-// graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
-/// Every range of appended entries can be read back.
+/// Stores a raft state that ends with this entry, and checks that a restarted peer finds the entry.
+fn restarts_at(bench: &mut Bench<'_, '_>, last: u64, term: u64) -> Outcome {
+    bench.commit(vec![Op::State(REGION, State { term, vote: 0, commit: 5, last })])?;
+    bench.power_cut()?;
+    opens_at(bench, last, term)
+}
+
+fn opens_at(bench: &mut Bench<'_, '_>, last: u64, term: u64) -> Outcome {
+    let broke = "a restarted peer has the wrong end of the log";
+    let fact = |what: &str| format!("the log's file ends with {last}@{term}; the last {what}");
+    same(broke, fact("index"), &last, &bench.open()?.last)?;
+    same(broke, fact("term"), &Ok(term), &bench.term(last)?)
+}
+
+// graded: 2B after 2B.restart, chapter-2b.md#the-log-on-disk
+/// Every range of appended entries can be read back, and a restarted peer finds the last one.
 ///
 /// A range may begin and end anywhere, even within a round or across several. A size limit returns
 /// as many entries as fit, but at least one.
 ///
-/// Hint: store one value per round, under the key of its first entry; `encode` builds it.
+/// Hint: the log's file is given code. Where does `open` get the last index and its term?
 fn appended_entries_are_read_back(run: &mut Tester<'_>) -> Outcome {
-    let mut bench = Bench::new(run)?;
+    let mut bench = Bench::region(run, 3)?;
     bench.commit(vec![append(entries(6..=9, 6))])?;
     bench.commit(vec![append(entries(10..=10, 6)), append(entries(11..=12, 7))])?;
     let all = [entries(6..=10, 6), entries(11..=12, 7)].concat();
@@ -54,29 +68,28 @@ fn appended_entries_are_read_back(run: &mut Tester<'_>) -> Outcome {
         }
     }
     let found = bench.read_log(6, 13, 1)?;
-    same("a limit of 1 byte fails", "it must return one entry", &Ok(entries(6..=6, 6)), &found)
+    same("a limit of 1 byte fails", "it must return one entry", &Ok(entries(6..=6, 6)), &found)?;
+    restarts_at(&mut bench, 12, 7)
 }
 
-// graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
-/// An append without entries changes nothing.
+// graded: 2B after 2B.restart, chapter-2b.md#the-log-on-disk
+/// An append without entries changes nothing, before or after a restart.
 fn an_empty_append_changes_nothing(run: &mut Tester<'_>) -> Outcome {
-    let mut bench = Bench::new(run)?;
+    let mut bench = Bench::region(run, 3)?;
     bench.commit(vec![append(Vec::new())])?;
     bench.commit(vec![append(entries(6..=8, 6))])?;
     bench.commit(vec![append(Vec::new())])?;
-    expect(&mut bench, 6, &entries(6..=8, 6), "6..=8 and two empty lists were appended; 6..9 is")
+    expect(&mut bench, 6, &entries(6..=8, 6), "6..=8 and two empty lists were appended; 6..9 is")?;
+    restarts_at(&mut bench, 8, 6)
 }
 
-// graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
-/// New entries replace all old entries from their first index on.
+// graded: 2B after 2B.restart, chapter-2b.md#the-log-on-disk
+/// New entries replace all old entries from their first index on, also for a restarted peer.
 ///
 /// A new leader's entries may be fewer than the old ones. The log then ends with the last new
 /// entry.
-///
-/// Hint: remove every round that starts at the first new entry or later. A round that starts
-/// earlier may stay, because reading clips it.
 fn a_new_tail_replaces_the_old_one(run: &mut Tester<'_>) -> Outcome {
-    let mut bench = Bench::new(run)?;
+    let mut bench = Bench::region(run, 3)?;
     bench.commit(vec![append(entries(5..=6, 6))])?;
     bench.commit(vec![append(entries(7..=9, 6))])?;
     bench.commit(vec![append(entries(6..=7, 7))])?;
@@ -88,17 +101,14 @@ fn a_new_tail_replaces_the_old_one(run: &mut Tester<'_>) -> Outcome {
             "6..=7 of term 7 have replaced 6..=9 of term 6: the log ends with 7",
             format!("reading 5..10 gives {found:?}"),
         )),
-        _ => Ok(()),
+        _ => restarts_at(&mut bench, 7, 7),
     }
 }
 
-// graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
-/// Replaced entries never come back, even when the log becomes longer again.
-///
-/// Hint: remove the old rounds when you replace them. A shorter new round does not hide them
-/// forever.
+// graded: 2B after 2B.restart, chapter-2b.md#the-log-on-disk
+/// Replaced entries never come back, even when the log becomes longer again or the peer restarts.
 fn the_old_tail_never_comes_back(run: &mut Tester<'_>) -> Outcome {
-    let mut bench = Bench::new(run)?;
+    let mut bench = Bench::region(run, 3)?;
     for old in 6..=12u64 {
         bench.commit(vec![append(entries(old..=old, 6))])?;
     }
@@ -108,17 +118,16 @@ fn the_old_tail_never_comes_back(run: &mut Tester<'_>) -> Outcome {
         expect(&mut bench, 6, &wanted, &format!("the log up to {} is", new - 1))?;
         bench.commit(vec![append(entries(new..=new, 7))])?;
     }
-    expect(&mut bench, 6, &[vec![entry(6, 6)], entries(7..=14, 7)].concat(), "the whole log is")
+    expect(&mut bench, 6, &[vec![entry(6, 6)], entries(7..=14, 7)].concat(), "the whole log is")?;
+    restarts_at(&mut bench, 14, 7)
 }
 
-// graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
-/// An append to one region's log does not change other regions.
+// graded: 2B after 2B.restart, chapter-2b.md#the-log-on-disk
+/// An append to one region's log does not change other regions, and a peer opens its own log.
 ///
 /// One file has the logs of many regions.
-///
-/// Hint: `keys::log_range` without an upper bound ends at the end of the region.
 fn a_log_touches_no_other_regions(run: &mut Tester<'_>) -> Outcome {
-    let mut bench = Bench::new(run)?;
+    let mut bench = Bench::region(run, 3)?;
     let state = State { term: 6, vote: 2, commit: 5, last: 9 };
     for region in [REGION - 1, REGION + 1, REGION] {
         bench.commit(vec![Op::Append(region, entries(6..=9, 6)), Op::State(region, state)])?;
@@ -140,15 +149,13 @@ fn a_log_touches_no_other_regions(run: &mut Tester<'_>) -> Outcome {
         );
         same("an append changed the log of another region", fact, &Ok(entries(6..=9, 6)), &found)?;
     }
-    Ok(())
+    restarts_at(&mut bench, 7, 7)
 }
 
-// graded: 2B after 2B.log_append, seeds 4, chapter-2b.md#the-log-on-disk
-/// After a power cut, the log has every entry up to the last index in its raft state.
-///
-/// Hint: write one batch in one commit of the engine.
+// graded: 2B after 2B.restart, seeds 4, chapter-2b.md#the-log-on-disk
+/// After a power cut, a peer opens a log with every entry up to the last index in its raft state.
 fn a_batch_is_there_as_a_whole_or_not_at_all(run: &mut Tester<'_>) -> Outcome {
-    let mut bench = Bench::new(run)?;
+    let mut bench = Bench::region(run, 3)?;
     let state = |last| State { term: 6, vote: 0, commit: 5, last };
     bench.commit(vec![append(entries(6..=8, 6)), Op::State(REGION, state(8))])?;
     let before = bench.disks.clone();
@@ -167,6 +174,7 @@ fn a_batch_is_there_as_a_whole_or_not_at_all(run: &mut Tester<'_>) -> Outcome {
             6,
             &entries(6..=last, 6),
             &format!("after a power cut the state says last = {last}; 6..={last} is"),
-        )
+        )?;
+        opens_at(bench, last, 6)
     })
 }

@@ -9,6 +9,7 @@ mod propose;
 mod read;
 mod ready;
 mod restart;
+mod several;
 
 use sim::harness::Test;
 
@@ -17,12 +18,13 @@ use crate::parts::protocol::Parts;
 /// Returns the tests, in course order.
 pub fn tests() -> Vec<Test<Parts>> {
     [
-        log::tests(),
         restart::tests(),
+        log::tests(),
         persist::tests(),
         check::tests(),
         propose::tests(),
         ready::tests(),
+        several::tests(),
         apply::tests(),
         outcome::tests(),
         read::tests(),

@@ -15,6 +15,7 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
         a_write_whose_entry_was_replaced_is_stale,
         two_terms_at_one_index_are_told_apart,
         a_write_that_is_undecided_waits,
+        two_proposals_at_one_index_are_both_answered,
     )
 }
 
@@ -206,5 +207,32 @@ fn a_write_that_is_undecided_waits(run: &mut Tester<'_>) -> Outcome {
         "its result is unknown; the answer is",
         &Some("Unknown"),
         &said,
+    )
+}
+
+// graded: 2B after 2B.applied, since 0.1.4, chapter-2b.md#the-fate-of-a-proposal
+/// An applied entry answers all proposals at its index.
+///
+/// Hint: after two terms as leader, a peer can have two proposals for one index.
+fn two_proposals_at_one_index_are_both_answered(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::leader(run, 3)?;
+    for number in 1..=3 {
+        bench.taken(propose(number, header(), "k", "old"))?.ok();
+    }
+    bench.settle()?;
+    bench.done(append(2, 7, (6, 6), vec![mark(7, 7)], 6))?;
+    bench.settle()?;
+    bench.done(Input::Campaign)?;
+    bench.settle()?;
+    bench.done(vote(3, 8))?;
+    bench.taken(propose(4, header(), "k", "new"))?.ok();
+    bench.settle()?;
+    bench.done(crate::parts::messages::accept(3, 8, 9))?;
+    let answers = bench.settle()?.told;
+    same(
+        "two proposals for one index did not each get their own answer",
+        "writes wait for 9@6 and 9@8, and 9@8 is applied; their answers",
+        &["StaleCommand", "written"],
+        &[3, 4].map(|number| told(&answers, number).map_or("still waits", verdict)),
     )
 }

@@ -15,6 +15,9 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
         a_shortened_log_ends_at_its_last_new_entry,
         every_entry_that_the_state_names_is_there,
         a_commit_index_goes_with_the_next_write,
+        a_new_tail_of_the_same_length_is_written,
+        the_last_term_is_not_the_current_term,
+        appends_share_a_batch,
     )
 }
 
@@ -210,5 +213,57 @@ fn a_commit_index_goes_with_the_next_write(run: &mut Tester<'_>) -> Outcome {
         "it became 8 before an entry was written; after a power cut it is",
         &8,
         &state.commit,
+    )
+}
+
+// graded: 2B after 2B.persist, since 0.1.4, chapter-2b.md#persist
+/// New entries are written even if the raft state stays the same.
+///
+/// Hint: `only_commit_differs` does not see entries that replace a tail of the same length.
+fn a_new_tail_of_the_same_length_is_written(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    bench.done(append(6..=8, 6, true))?;
+    bench.done(hard(7, 0, INIT.0, true))?;
+    bench.done(append(7..=8, 7, true))?;
+    same(
+        "entries are not written if the last index, the term and the vote stay the same",
+        "[7@7 8@7] have replaced [7@6 8@6]; the log's file",
+        &Ok(entries(7..=8, 7)),
+        &bench.read_log(7, 9, u64::MAX)?,
+    )
+}
+
+// graded: 2B after 2B.persist, since 0.1.4, chapter-2b.md#persist
+/// The last term of the log is the term of its last entry, whatever the current term is.
+///
+/// Hint: a leader also sends entries of earlier terms.
+fn the_last_term_is_not_the_current_term(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    let entries = vec![entry(6, 6), entry(7, 8)];
+    bench.done(Input::Append { entries, hard: Some((9, 0, INIT.0)), commit: true })?;
+    same(
+        "`last_term` is not the term of the last new entry",
+        "[6@6 7@8] were appended in term 9; the term of entry 7",
+        &Ok(8),
+        &bench.term(7)?,
+    )
+}
+
+// graded: 2B after 2B.persist, since 0.1.4, chapter-2b.md#persist
+/// An append keeps the operations that are already in the batch.
+///
+/// Hint: all Readys of a round share one batch.
+fn appends_share_a_batch(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    bench.done(append(6..=7, 6, false))?;
+    bench.done(append(8..=8, 6, true))?;
+    same(
+        "a batch lacks the entries of one of its appends",
+        "6..=7 and then 8 were appended into one batch; the log's file",
+        &Ok(entries(6..=8, 6)),
+        &bench.read_log(6, 9, u64::MAX)?,
     )
 }

@@ -22,6 +22,8 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
         a_confirmation_covers_earlier_reads,
         a_confirmation_does_not_cover_later_reads,
         a_read_is_granted_for_the_region_in_its_header,
+        a_late_confirmation_does_not_cover_a_newer_read,
+        each_group_of_reads_waits_for_its_own_index,
     )
 }
 
@@ -302,5 +304,56 @@ fn a_read_is_granted_for_the_region_in_its_header(run: &mut Tester<'_>) -> Outco
         "read 1 was for region 2, read 2 for region 1; the answers are",
         &vec![(1, ClientAnswer::Granted(2, 6)), (2, ClientAnswer::Granted(1, 6))],
         &granted,
+    )
+}
+
+/// Starts a read in a round of its own. Returns the heartbeat response that would confirm it.
+fn ask(bench: &mut Bench<'_, '_>, number: u32, deadline: u64) -> Outcome<Input> {
+    bench.taken(Input::Read { number, header: header(), deadline })?.ok();
+    let context = Bench::contexts(&bench.persist_all()?.sent).pop().unwrap_or_default();
+    Ok(heard(2, 6, &context))
+}
+
+// graded: 2B after 2B.read, since 0.1.4, chapter-2b.md#reads
+/// A late confirmation for an expired read does not confirm a newer read.
+///
+/// Hint: an expired group leaves `reads.asked`. Can the next group be mistaken for it?
+fn a_late_confirmation_does_not_cover_a_newer_read(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::leader(run, 3)?;
+    let late = ask(&mut bench, 1, 1_000)?;
+    bench.round(Input::Tick(1, 1_000))?;
+    bench.persist_all()?;
+    ask(&mut bench, 2, u64::MAX)?;
+    bench.done(late)?;
+    same(
+        "the confirmation of an expired group of reads was used for a newer group",
+        "read 1 expired, read 2 arrived, and then only read 1 was confirmed; the answers are",
+        &Vec::new(),
+        &bench.settle()?.told,
+    )
+}
+
+// graded: 2B after 2B.read, since 0.1.4, chapter-2b.md#reads
+/// An applied index grants all confirmed reads up to it, and no others.
+///
+/// Hint: `grant_reads` looks only at the first group. Each group has its own index.
+fn each_group_of_reads_waits_for_its_own_index(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::leader(run, 3)?;
+    for index in 7..=9 {
+        bench.taken(propose(100 + index, header(), "k", "v"))?.ok();
+        bench.persist_all()?;
+        bench.done(crate::parts::messages::accept(2, 6, index.into()))?;
+        bench.persist_all()?;
+        let confirmation = ask(&mut bench, index, u64::MAX)?;
+        bench.done(confirmation)?;
+        bench.persist_all()?;
+    }
+    let mut told = bench.round(Input::Applied(vec![(7, 6), (8, 6)]))?.told;
+    told.retain(|(_, answer)| matches!(answer, ClientAnswer::Granted(..)));
+    same(
+        "`grant` does not compare each group's index with the applied index",
+        "confirmed reads wait for indexes 7, 8 and 9, and 8 is applied; granted are those at",
+        &vec![7, 8],
+        &told.into_iter().map(|(number, _)| number).collect(),
     )
 }

@@ -170,18 +170,16 @@ fn a_promise_leaves_when_it_is_durable(run: &mut Tester<'_>) -> Outcome {
         "peer 2 waits for it",
         show(&sent),
     )?;
-    let addressed = opened(&sent).iter().all(|envelope| {
-        let store = |peer: &Option<proto::metapb::Peer>| peer.map(|peer| (peer.id, peer.store_id));
-        envelope.region_id == 1
-            && store(&envelope.from_peer) == Some((1, 1))
-            && store(&envelope.to_peer) == Some((2, 2))
-    });
-    must(
-        addressed,
-        "an envelope has the wrong addresses",
-        "the message goes from peer 1 to peer 2 in region 1",
-        format!("{:?}", opened(&sent)),
-    )
+    for envelope in opened(&sent) {
+        let ids = |peer: Option<proto::metapb::Peer>| peer.map_or((0, 0), |p| (p.id, p.store_id));
+        same(
+            "an envelope has the wrong addresses",
+            "the region, and (peer, store) of the sender and of the receiver",
+            &(REGION, (1, 1), (2, 2)),
+            &(envelope.region_id, ids(envelope.from_peer), ids(envelope.to_peer)),
+        )?;
+    }
+    Ok(())
 }
 
 // graded: 2B after 2B.persisted, chapter-2b.md#one-ready

@@ -15,6 +15,7 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
         a_newer_copy_of_the_raft_state_replaces_the_log,
         an_old_copy_changes_nothing,
         data_ahead_of_its_log_is_refused,
+        a_newer_copy_replaces_a_longer_log_of_the_same_term,
     )
 }
 
@@ -185,5 +186,26 @@ fn data_ahead_of_its_log_is_refused(run: &mut Tester<'_>) -> Outcome {
         "a store that has lost its log has started",
         "kv.redb has a region, raft.redb is new",
         "it was opened: return `Error::Corrupt`",
+    )
+}
+
+// graded: 2B after 2B.restart, since 0.1.4, chapter-2b.md#restart
+/// The commit indexes alone decide whether the copy of the raft state replaces the log.
+///
+/// A snapshot can replace a longer log of uncommitted entries, without a change of the term.
+///
+/// Hint: which field of the raft state does every accepted snapshot raise?
+fn a_newer_copy_replaces_a_longer_log_of_the_same_term(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    let old = State { term: 8, vote: 3, commit: 7, last: 30 };
+    bench.commit(vec![Op::Append(REGION, entries(6..=30, 6)), Op::State(REGION, old)])?;
+    bench.done(Input::PutCopy(State { commit: 20, last: 20, ..old }))?;
+    let apply = ApplyState { applied: 20, truncated: (20, 7), commit: (20, 7) };
+    bench.done(Input::PutApplyState(apply))?;
+    same(
+        "a copy with a larger commit index did not replace the log",
+        "the log has term=8 commit=7 last=30, the copy term=8 commit=20 last=20; the last index",
+        &20,
+        &bench.open()?.last,
     )
 }

@@ -19,6 +19,8 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
         a_snapshot_does_not_see_later_writes,
         an_empty_region_has_a_snapshot,
         no_snapshot_is_built_during_an_installation,
+        the_label_has_the_checksum_of_each_column_family,
+        a_snapshot_knows_its_number_of_parts,
     )
 }
 
@@ -221,5 +223,50 @@ fn no_snapshot_is_built_during_an_installation(run: &mut Tester<'_>) -> Outcome 
         "a snapshot was built from incomplete data",
         "the peer is Applying: its data is being replaced",
         "it was built",
+    )
+}
+
+// graded: 2CB after 2CB.snap_build, since 0.1.4, chapter-2c.md#building-a-snapshot
+/// The label has the size and the CRC-32 of each column family, over all of its bodies.
+///
+/// The receiver drops a snapshot whose parts do not match the label.
+///
+/// Hint: a column family can have several bodies, and the first byte of each one counts, too.
+fn the_label_has_the_checksum_of_each_column_family(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    some_data(&mut bench)?;
+    let (_, data) = label(&bench.build(1)?)?;
+    let (files, parts) = (data.meta.unwrap_or_default().cf_files, bench.parts()?);
+    for (number, cf) in (0u8..).zip(["default", "lock", "write"]) {
+        let bodies = parts.iter().filter_map(|part| part.get(12..));
+        let bodies: Vec<&[u8]> = bodies.filter(|body| body.first() == Some(&number)).collect();
+        let bytes = bodies.concat();
+        same(
+            "the label's size or checksum does not cover exactly the bodies of its column family",
+            format!("`{cf}` has {} bodies; their (size, CRC-32) together", bodies.len()),
+            &Some((bytes.len() as u64, crc32fast::hash(&bytes))),
+            &files.get(usize::from(number)).map(|file| (file.size, file.checksum)),
+        )?;
+    }
+    Ok(())
+}
+
+// graded: 2CB after 2CB.snap_build, since 0.1.4, chapter-2c.md#building-a-snapshot
+/// Each part of a snapshot states the total number of parts.
+///
+/// The receiver waits until it has that many.
+///
+/// Hint: each body becomes one part.
+fn a_snapshot_knows_its_number_of_parts(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    some_data(&mut bench)?;
+    bench.build(1)?;
+    let parts = bench.parts()?;
+    let stated = parts.first().and_then(|part| part.get(4..)?.first_chunk().copied());
+    same(
+        "the field `parts` of a snapshot is not the number of its bodies",
+        "each pair of the region has a body of its own",
+        &parts.len(),
+        &(stated.map_or(0, u32::from_be_bytes) as usize),
     )
 }

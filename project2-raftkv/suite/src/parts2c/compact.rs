@@ -15,6 +15,7 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
         exactly_the_needed_entries_stay,
         other_regions_keep_their_logs,
         a_truncation_beyond_the_end_is_harmless,
+        the_truncated_term_comes_from_the_command,
     )
 }
 
@@ -189,4 +190,24 @@ fn a_truncation_beyond_the_end_is_harmless(run: &mut Tester<'_>) -> Outcome {
         &Ok(entries(23..=24, 6)),
         &found,
     )
+}
+
+// graded: 2CB after 2CB.compact_log, since 0.1.4, chapter-2c.md#cutting-the-log
+/// The truncated state gets the term that the command names.
+///
+/// Hint: the entry that contains the command may have a later term.
+fn the_truncated_term_comes_from_the_command(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    let cuts = bench.apply(vec![mark(6, 7), mark(7, 8), cut(8, 9, (6, 7))])?.cuts;
+    let stored = bench.dump()?.apply.map(|state| state.truncated);
+    for (place, seen) in [("apply state", stored), ("outcome", cuts.first().copied())] {
+        same(
+            "the truncated state does not have the index and term from the command",
+            format!("entry 8@9 truncates the log up to 6@7; (index, term) in the {place}"),
+            &Some((6, 7)),
+            &seen,
+        )?;
+    }
+    Ok(())
 }

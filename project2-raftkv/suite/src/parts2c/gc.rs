@@ -5,8 +5,8 @@ use proto::raft_cmdpb::{AdminRequest, RaftRequestHeader};
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::parts::bench::{Bench, Tester, must, same};
-use crate::parts::messages::{accept, header, propose};
+use crate::parts::bench::{Bench, INIT, Tester, must, same};
+use crate::parts::messages::{accept, append, header, mark, propose, vote};
 use crate::parts::protocol::{Input, Parts};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
@@ -16,6 +16,8 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
         truncation_stops_at_the_durable_index,
         a_truncated_log_is_left_alone,
         the_command_names_its_region_and_term,
+        the_command_has_the_term_of_its_entry,
+        the_length_of_a_log_begins_at_its_truncated_entry,
     )
 }
 
@@ -159,4 +161,48 @@ fn the_command_names_its_region_and_term(run: &mut Tester<'_>) -> Outcome {
     )?;
     let epoch = header.region_epoch.map(|epoch| (epoch.conf_ver, epoch.version));
     same("the command has the wrong epoch", "it is", &Some((1, 1)), &epoch)
+}
+
+// graded: 2CB after 2CB.log_gc, since 0.1.4, chapter-2c.md#where-to-cut
+/// The command has the term of the last truncated entry, which may be older than the leader's.
+///
+/// Later appends are matched against this index and term.
+///
+/// Hint: the header needs one term, and the command another.
+fn the_command_has_the_term_of_its_entry(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::peer(run, 3)?;
+    bench.done(append(2, 8, INIT, vec![mark(6, 6), mark(7, 6), mark(8, 8)], 8))?;
+    bench.settle()?;
+    bench.done(Input::Campaign)?;
+    bench.settle()?;
+    bench.done(vote(2, 9))?;
+    bench.settle()?;
+    same(
+        "`CompactLog` does not have the term of the last truncated entry",
+        "the leader of term 9 has [6@6 7@6 8@8 9@9] and truncates up to 7; (index, term)",
+        &Some((7, 6)),
+        &place(&mut bench, 1, 7)?,
+    )?;
+    let (header, _) = bench.log_gc(1, u64::MAX / 4, 7)?.unwrap_or_default();
+    same(
+        "the header of `CompactLog` does not have the leader's term",
+        "the leader of term 9 truncates up to 7@6; the header's term",
+        &9,
+        &RaftRequestHeader::decode(&header[..]).unwrap_or_default().term,
+    )
+}
+
+// graded: 2CB after 2CB.log_gc, since 0.1.4, chapter-2c.md#where-to-cut
+/// Entries that are already truncated do not count for the length of the log.
+///
+/// Hint: after the first truncation, an index is no longer a length.
+fn the_length_of_a_log_begins_at_its_truncated_entry(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = long(run, 22)?;
+    bench.done(Input::Compacted(18, 6))?;
+    same(
+        "truncated entries count for the log's length, so a follower is given up too early",
+        "the log is 19..=26, the limit is 6, and peer 3 has up to 22; (index, term)",
+        &Some((22, 6)),
+        &place(&mut bench, 6, 26)?,
+    )
 }

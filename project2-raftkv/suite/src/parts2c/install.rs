@@ -1,14 +1,16 @@
 //! Tests of installing a snapshot. A partly installed snapshot is never visible.
 
+use prost::Message as _;
+use proto::metapb::Region;
 use serde_bytes::ByteBuf;
 use sim::disk::DiskImage;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
 use super::build::label;
-use crate::parts::bench::{Bench, Tester, must, same};
-use crate::parts::messages::{mark, put, put_in};
-use crate::parts::protocol::{ApplyState, Dump, Input, Pair, Parts, State};
+use crate::parts::bench::{Bench, Tester, must};
+use crate::parts::messages::{mark, put, put_engine_keys, put_in};
+use crate::parts::protocol::{ApplyState, Dump, Input, Pair, Parts, State, show_pairs};
 
 pub(super) fn tests() -> Vec<Test<Parts>> {
     sim::tests!("install.rs":
@@ -16,6 +18,9 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
         a_small_snapshot_is_one_commit,
         a_large_snapshot_is_never_half_visible,
         a_restart_finishes_an_interrupted_installation,
+        old_data_is_removed_under_every_prefix,
+        the_region_comes_from_the_label,
+        keys_outside_the_region_stay,
     )
 }
 
@@ -87,22 +92,40 @@ fn the_new_data_takes_the_place_of_the_old(run: &mut Tester<'_>) -> Outcome {
         let mut bench = receiver(run, &sent)?;
         bench.done(install(&sent, at_once))?;
         let how = if at_once { "at once" } else { "in pieces" };
-        same(
-            "the state after installing a snapshot is wrong",
-            format!("installed {how}, it must be"),
-            &wanted,
-            &bench.dump()?,
-        )?;
+        expect("the state after installing a snapshot is wrong", how, &wanted, &bench.dump()?)?;
         // The installation must be durable when it returns.
         bench.power_cut()?;
-        same(
-            "an installed snapshot did not survive a power cut",
-            format!("installed {how}, it must be"),
-            &wanted,
-            &bench.dump()?,
-        )?;
+        expect("an installed snapshot did not survive a power cut", how, &wanted, &bench.dump()?)?;
     }
     Ok(())
+}
+
+/// Describes the first difference between two states of a peer.
+fn difference(wanted: &Dump, found: &Dump) -> String {
+    let only = |here: &Dump, there: &Dump| {
+        let pairs = here.pairs.iter().filter(|pair| !there.pairs.contains(pair));
+        show_pairs(&pairs.cloned().collect::<Vec<_>>())
+    };
+    let (extra, missing) = (only(found, wanted), only(wanted, found));
+    if found.peer != wanted.peer {
+        format!("the peer is {}, not {}", found.peer, wanted.peer)
+    } else if !extra.is_empty() {
+        format!("these pairs do not belong there:{extra}")
+    } else if !missing.is_empty() {
+        format!("these pairs are missing:{missing}")
+    } else if found.apply != wanted.apply {
+        format!("the apply state is {:?}, not {:?}", found.apply, wanted.apply)
+    } else if found.copy != wanted.copy {
+        format!("the copy of the raft state is {:?}, not {:?}", found.copy, wanted.copy)
+    } else {
+        format!("{} parts are staged, not {}", found.staged, wanted.staged)
+    }
+}
+
+fn expect(broke: &str, how: &str, wanted: &Dump, found: &Dump) -> Outcome {
+    let fact =
+        format!("a snapshot with these pairs was installed {how}:{}", show_pairs(&wanted.pairs));
+    must(wanted == found, broke, fact, difference(wanted, found))
 }
 
 fn sweep(
@@ -120,8 +143,12 @@ fn sweep(
         must(
             found == *new || (is_old && !done),
             "after a power cut, a part of a snapshot is visible",
-            format!("before the installation: {old:?}; after it: {new:?}"),
-            format!("the installation was complete: {done}; after a restart: {found:?}"),
+            if done {
+                "the installation had returned before the power cut".into()
+            } else {
+                format!("the disk does not have the old state: {}", difference(old, &found))
+            },
+            format!("the disk does not have the new state: {}", difference(new, &found)),
         )
     })
 }
@@ -187,6 +214,87 @@ fn a_restart_finishes_an_interrupted_installation(run: &mut Tester<'_>) -> Outco
     bench.done(install(&sent, false))?;
     sweep(&mut bench, &before, &old, &new, |bench, _| {
         bench.done(Input::Resume)?;
-        bench.dump()
+        let found = bench.dump()?;
+        must(
+            found.peer != "Applying",
+            "a restart cannot finish an installation, because its label is not on the disk",
+            "`resume` looks for the snapshot under `keys::snapshot_install_key`",
+            "after a power cut and `resume`, the peer is still Applying",
+        )?;
+        Ok(found)
     })
+}
+
+/// The two ways to install a snapshot: the argument of `install`, and its description.
+const WAYS: [(bool, &str); 2] = [(true, "at once"), (false, "in pieces")];
+
+/// Builds a snapshot whose region ends at `m`, as after a split that the receiver has missed.
+fn built_after_a_split(run: &mut Tester<'_>) -> Outcome<Sent> {
+    let sent = built(run)?;
+    let (mut snapshot, mut data) = label(&sent.label)?;
+    data.region = data.region.map(|region| Region { end_key: "m".into(), ..region });
+    snapshot.data = data.encode_to_vec().into();
+    Ok(Sent { label: snapshot.encode_to_vec().into(), ..sent })
+}
+
+// graded: 2CB after 2CB.snap_install, since 0.1.4, chapter-2c.md#installing
+/// An installation removes the old data under every key prefix, in every column family.
+///
+/// Besides raw keys (`r`), a region has transactional keys (`x`), and the first one has PD's (`p`).
+///
+/// Hint: `data_spans` returns several ranges.
+fn old_data_is_removed_under_every_prefix(run: &mut Tester<'_>) -> Outcome {
+    let sent = built(run)?;
+    let old = ["default", "lock", "write"].map(|cf| ["pq", "rq", "xq"].map(|key| (cf, key, "old")));
+    for (at_once, how) in WAYS {
+        let mut bench = receiver(run, &sent)?;
+        bench.apply(vec![put_engine_keys(8, 6, old.as_flattened())])?;
+        bench.done(install(&sent, at_once))?;
+        let broke = "an installation does not replace every span of every column family";
+        expect(broke, how, &installed(&sent)?, &bench.dump()?)?;
+    }
+    Ok(())
+}
+
+// graded: 2CB after 2CB.snap_install, since 0.1.4, chapter-2c.md#installing
+/// An installation stores the region from the snapshot's label.
+///
+/// In project 3, the receiver may have missed a split or a membership change.
+///
+/// Hint: the region on the disk is as old as the data.
+fn the_region_comes_from_the_label(run: &mut Tester<'_>) -> Outcome {
+    let sent = built_after_a_split(run)?;
+    for (at_once, how) in WAYS {
+        let mut bench = receiver(run, &sent)?;
+        bench.done(install(&sent, at_once))?;
+        let (_, data) = label(&bench.build(1 << 20)?)?;
+        must(
+            data.region.is_some_and(|region| region.end_key == "m"),
+            "the installed region is not the one on the snapshot's label",
+            format!("a snapshot of a region that now ends at m was installed {how}"),
+            "the region on the disk does not end at m",
+        )?;
+    }
+    Ok(())
+}
+
+// graded: 2CB after 2CB.snap_install, since 0.1.4, chapter-2c.md#installing
+/// An installation changes no key outside the snapshot's region.
+///
+/// In project 3, such a key may belong to another region on the same store.
+///
+/// Hint: remove only the `data_spans` of the label's region.
+fn keys_outside_the_region_stay(run: &mut Tester<'_>) -> Outcome {
+    let sent = built_after_a_split(run)?;
+    for (at_once, how) in WAYS {
+        let mut bench = receiver(run, &sent)?;
+        bench.done(install(&sent, at_once))?;
+        must(
+            bench.get("zz")?.is_some(),
+            "an installation removed a key outside the range on the snapshot's label",
+            format!("a snapshot of a region that ends at m was installed {how}"),
+            "the key zz is gone",
+        )?;
+    }
+    Ok(())
 }

@@ -3,7 +3,7 @@
 use sim::cluster::faults::{Chaos, Cut, Fault, Who};
 use sim::cluster::plan::Mix;
 use sim::cluster::protocol::Cluster;
-use sim::cluster::setup::SECOND;
+use sim::cluster::setup::{MS, SECOND};
 use sim::failure::Outcome;
 use sim::harness::{Run, Test};
 use sim::history::{Op, OpResult};
@@ -26,6 +26,7 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
         stores_stay_correct_over_an_unreliable_network,
         everything_at_once,
         the_same_seed_gives_the_same_run,
+        many_events_in_one_round_lose_nothing,
     )
 }
 
@@ -174,4 +175,17 @@ fn the_same_seed_gives_the_same_run(run: &mut Run<'_, Cluster>) -> Outcome {
         .chaos(Chaos::CRASHES)
         .length(5 * SECOND)
         .expect_deterministic(run)
+}
+
+// graded: 2B after 2B.round, seeds 2, since 0.1.4, chapter-2b.md#rounds
+/// Stores stay correct when they handle many events in one round, under all faults together.
+///
+/// Hint: the round may already have work from earlier events and Readys.
+fn many_events_in_one_round_lose_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
+    Scenario::new(StoreConfig::new(3).setup(), dialect)
+        .gather_events(40 * MS)
+        .clients(5, 25)
+        .chaos(Chaos::ALL)
+        .length(6 * SECOND)
+        .run(run)
 }

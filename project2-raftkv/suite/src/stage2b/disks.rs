@@ -12,7 +12,7 @@ use sim::scenario::Scenario;
 
 use super::{expect, world};
 use crate::config::StoreConfig;
-use crate::dialect::dialect;
+use crate::dialect::{dialect, show_end};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("disks.rs":
@@ -76,7 +76,7 @@ fn a_write_on_the_leader_alone_is_not_acknowledged(run: &mut Run<'_, Cluster>) -
         return Err(Failure::broke(
             "a write was acknowledged that only one store has",
             format!("n{leader} is cut off from the two others"),
-            format!("within 200 ms, client 2 got the answer {end:?}"),
+            format!("within 200 ms, client 2 got the answer {}", show_end(end)),
         ));
     }
     world.fault(Fault::Crash(Who::Node(leader), Cut::Power), Some(2 * SECOND))?;

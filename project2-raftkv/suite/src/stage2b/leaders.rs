@@ -13,7 +13,7 @@ use sim::world::{CallEnd, World};
 
 use super::{expect, world};
 use crate::config::StoreConfig;
-use crate::dialect::dialect;
+use crate::dialect::{dialect, show_end};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("leaders.rs":
@@ -81,7 +81,7 @@ fn a_minority_serves_no_requests(run: &mut Run<'_, Cluster>) -> Outcome {
         return Err(Failure::broke(
             "a minority has served a write",
             format!("n{old} and n{with} are cut off from the three others"),
-            format!("client 2 got the answer {end:?}"),
+            format!("client 2 got the answer {}", show_end(end)),
         ));
     }
     world.heal(cut)?;
@@ -199,7 +199,7 @@ fn a_leader_that_cannot_receive_serves_no_requests(run: &mut Run<'_, Cluster>) -
                 format!(
                     "n{leader} has received nothing for more than 100 ms; it was asked to {text}"
                 ),
-                format!("it answered {end:?}"),
+                format!("it answered {}", show_end(end)),
             ));
         }
     }

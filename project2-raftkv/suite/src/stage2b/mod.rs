@@ -12,7 +12,7 @@ use sim::history::{Op, OpResult};
 use sim::world::World;
 
 use crate::config::StoreConfig;
-use crate::dialect::dialect;
+use crate::dialect::{dialect, show_end};
 
 /// Returns the tests, in course order.
 pub fn tests() -> Vec<Test<Cluster>> {
@@ -39,6 +39,6 @@ fn expect(world: &mut World<'_, '_>, node: u64, op: Op, wanted: &OpResult) -> Ou
     Err(Failure::broke(
         "a request got the wrong answer, without any fault in the world",
         format!("client 1 asked n{node}, the leader, to {text}: the answer must be {wanted}"),
-        format!("it was {end:?}"),
+        format!("it was {}", show_end(&end)),
     ))
 }

@@ -12,7 +12,7 @@ use sim::world::{CallEnd, World};
 
 use super::snapshots::{WRITES, await_cut, config, expect_caught_up, leave_behind, put};
 use crate::config::StoreConfig;
-use crate::dialect::dialect;
+use crate::dialect::{dialect, show_end};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("gc.rs":
@@ -99,7 +99,7 @@ fn truncation_does_not_change_the_answers_to_writes(run: &mut Run<'_, Cluster>) 
             return Err(Failure::broke(
                 "a write succeeded, but its client got another answer",
                 format!("n{leader} has been the only leader; client {client} wrote k{client}"),
-                format!("the answer was {end:?}"),
+                format!("the answer was {}", end.map_or("missing".into(), show_end)),
             ));
         }
     }
@@ -140,7 +140,7 @@ fn a_snapshot_brings_all_data(run: &mut Run<'_, Cluster>) -> Outcome {
         return Err(Failure::broke(
             "a delete without faults failed",
             "client 1 deleted k3",
-            format!("{end:?}"),
+            format!("the answer was {}", show_end(&end)),
         ));
     }
     world.heal(away)?;

@@ -4,7 +4,7 @@
 use sim::cluster::faults::{Chaos, Cut, Fault, Who};
 use sim::cluster::plan::Mix;
 use sim::cluster::protocol::{Channel, Cluster};
-use sim::cluster::setup::SECOND;
+use sim::cluster::setup::{MS, SECOND};
 use sim::failure::{Failure, Outcome};
 use sim::harness::{Run, Test};
 use sim::history::{Op, OpResult};
@@ -12,7 +12,7 @@ use sim::scenario::Scenario;
 use sim::world::World;
 
 use crate::config::StoreConfig;
-use crate::dialect::dialect;
+use crate::dialect::{dialect, show_end};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("snapshots.rs":
@@ -22,6 +22,7 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
         a_snapshot_in_pieces_survives_crashes,
         a_power_cut_at_any_point_of_a_snapshot_loses_nothing,
         everything_at_once_with_snapshots,
+        many_events_in_one_round_with_snapshots,
     )
 }
 
@@ -43,7 +44,7 @@ pub(super) fn put(world: &mut World<'_, '_>, leader: u64, number: u32) -> Outcom
     Err(Failure::broke(
         "a write without any fault in the world failed",
         format!("client 1 asked n{leader}, the leader, for write number {number}"),
-        format!("the answer was {end:?}"),
+        format!("the answer was {}", show_end(&end)),
     ))
 }
 
@@ -185,5 +186,18 @@ fn everything_at_once_with_snapshots(run: &mut Run<'_, Cluster>) -> Outcome {
         .mix(WRITES)
         .chaos(Chaos::ALL)
         .length(15 * SECOND)
+        .run(run)
+}
+
+// graded: 2CB after 2CB.snap_install, seeds 2, since 0.1.4, chapter-2c.md#on-the-way
+/// Stores stay correct when snapshots and truncations share a round with other events.
+fn many_events_in_one_round_with_snapshots(run: &mut Run<'_, Cluster>) -> Outcome {
+    let at_once = run.seed.is_multiple_of(2);
+    Scenario::new(config(3, at_once).setup(), dialect)
+        .gather_events(40 * MS)
+        .clients(5, 30)
+        .mix(WRITES)
+        .chaos(Chaos::ALL)
+        .length(8 * SECOND)
         .run(run)
 }

@@ -152,7 +152,7 @@ impl<S: Storage> JointNode<S> {
 
     /// Filters proposals that a follower forwarded. As in stage 3A, a change that may not be made
     /// is replaced by an empty entry. Returns the position of the change that stays, if there is
-    /// one.
+    /// one. A change that takes away this leader's vote is replaced, too.
     ///
     /// You will need `read`, `may_change` and `must_go_to`.
     fn sift(&self, entries: &mut [Entry]) -> Option<u64> {

@@ -146,7 +146,7 @@ impl Cluster {
     ///   is gone.)
     /// - A known store may change its address, labels and version, but *not its state*. The
     ///   scheduler decides the state. A store that is being emptied does not know that, and
-    ///   announces itself as `Up` at each restart.
+    ///   announces itself as `Up` at each restart. A known store also keeps its budgets.
     /// - A new store is `Up`, whatever it announces.
     ///
     /// Save the store before the answer, and set its `heard` to `now`. You will need

@@ -95,7 +95,7 @@ fn a_peer_without_data_votes_before_its_split(run: &mut Run<'_, Cluster>) -> Out
         return broke(
             "a store does not vote in a new region before it has applied the split",
             format!("n{leader} has created region {new}; n{late} has not applied the split"),
-            format!("three seconds later n{late} shows {:?}", cluster.view(late, new)),
+            format!("three seconds later n{late} shows {}", cluster.shown(late, new)),
         );
     }
     cluster.world.heal(slow)?;
@@ -170,7 +170,7 @@ fn a_late_split_does_not_create_a_removed_peer(run: &mut Run<'_, Cluster>) -> Ou
         return broke(
             "a late split created a peer that was already removed",
             format!("n{late} was removed from region {new} while it was away"),
-            format!("it is back and shows {:?}", cluster.view(late, new)),
+            format!("it is back and shows {}", cluster.shown(late, new)),
         );
     }
     cluster.expect(b"a", Some(b"2"))?;
@@ -220,7 +220,7 @@ fn a_half_that_left_a_store_can_come_back(run: &mut Run<'_, Cluster>) -> Outcome
         return broke(
             "a snapshot was refused although its range is free",
             format!("region {new} is next to region 1; it was added on n3, which has region 1"),
-            format!("ten seconds later n3 shows {:?}", cluster.view(3, new)),
+            format!("ten seconds later n3 shows {}", cluster.shown(3, new)),
         );
     }
     cluster.finish()
@@ -264,10 +264,10 @@ fn a_split_and_a_change_overtake_a_snapshot(run: &mut Run<'_, Cluster>) -> Outco
             "a store does not reach the current state of its regions",
             format!("n4 is a member of region {REGION}; in region {new}, n5 has replaced it"),
             format!(
-                "n4 shows {:?} and {:?}, n5 shows {:?}",
-                cluster.view(4, REGION),
-                cluster.view(4, new),
-                cluster.view(5, new)
+                "n4 shows {} and {}, n5 shows {}",
+                cluster.shown(4, REGION),
+                cluster.shown(4, new),
+                cluster.shown(5, new)
             ),
         );
     }
@@ -299,7 +299,7 @@ fn a_tombstone_without_the_member_list_reports_no_removal(run: &mut Run<'_, Clus
         world.view(4, REGION).is_some_and(|view| view.range.is_some() && view.applied > 0)
     };
     if !cluster.world.run_until(10 * SECOND, learns)? {
-        let seen = format!("{:?}", cluster.view(4, REGION));
+        let seen = cluster.shown(4, REGION);
         return broke("a learner got no data", "it was added ten seconds ago", seen);
     }
     let alone = cluster.world.fault(apart(&[&[1, 2], &[3], &[4]]), None)?;
@@ -308,7 +308,7 @@ fn a_tombstone_without_the_member_list_reports_no_removal(run: &mut Run<'_, Clus
     let back = cluster.world.fault(apart(&[&[1, 2, 3], &[4]]), None)?;
     cluster.world.heal(alone)?;
     if !cluster.world.run_until(20 * SECOND, |world| world.view(3, REGION).is_none())? {
-        let seen = format!("{:?}", cluster.view(3, REGION));
+        let seen = cluster.shown(3, REGION);
         return broke(
             "a removed peer was not destroyed",
             "it can reach the region's members",

@@ -27,6 +27,7 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
         everything_at_once_with_snapshots,
         a_power_cut_at_any_point_of_a_move_loses_nothing,
         the_same_seed_gives_the_same_run,
+        everything_at_once_in_shared_rounds,
     )
 }
 
@@ -136,4 +137,14 @@ fn the_same_seed_gives_the_same_run(run: &mut Run<'_, Cluster>) -> Outcome {
         .clients(2, 10)
         .length(5 * SECOND)
         .expect_deterministic(run)
+}
+
+// graded: 3B after 3B.split_ready, seeds 3, chapter-3b.md#members, since 0.1.4
+/// Reads and writes stay linearizable while everything goes wrong and many events share a round.
+///
+/// A real store handles all waiting messages, requests and finished writes before it polls its
+/// peers.
+fn everything_at_once_in_shared_rounds(run: &mut Run<'_, Cluster>) -> Outcome {
+    let config = StoreConfig { gc_entries: 6, ..StoreConfig::new(4, 3) };
+    scenario(&config, restless).gather_events(SECOND / 20).chaos(Chaos::ALL).run(run)
 }

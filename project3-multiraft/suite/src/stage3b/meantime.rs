@@ -13,6 +13,7 @@ use sim::world::World;
 use super::config::StoreConfig;
 use super::pd::Goal;
 use super::test_cluster::{REGION, TestCluster, broke};
+use crate::notation;
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("meantime.rs":
@@ -48,8 +49,8 @@ fn filled(cluster: &mut TestCluster<'_, '_>, key: &[u8], node: NodeId) -> Outcom
     }
     broke(
         "a member never gets the data of its region",
-        format!("peer {id:?} of region {region} was added on n{node}"),
-        format!("twenty seconds later, n{node} shows {:?}", cluster.view(node, region)),
+        format!("{} of region {region} was added on n{node}", notation::peer_id(id)),
+        format!("twenty seconds later, n{node} shows {}", cluster.shown(node, region)),
     )
 }
 
@@ -61,7 +62,7 @@ fn gone(cluster: &mut TestCluster<'_, '_>, node: NodeId, meanwhile: &str) -> Out
     broke(
         "a removed peer is not destroyed",
         format!("the peer on n{node} was removed, and {meanwhile}"),
-        format!("ten seconds later, n{node} shows {:?}", cluster.view(node, REGION)),
+        format!("ten seconds later, n{node} shows {}", cluster.shown(node, REGION)),
     )
 }
 
@@ -136,9 +137,9 @@ fn a_snapshot_waits_for_no_other_range(run: &mut Run<'_, Cluster>) -> Outcome {
             "a snapshot was refused because of another one in a different range",
             "two neighbouring regions were added on n4, where an installation takes two seconds",
             format!(
-                "twelve seconds later, n4 shows {:?} and {:?}",
-                cluster.view(4, regions[0]),
-                cluster.view(4, regions[1])
+                "twelve seconds later, n4 shows {} and {}",
+                cluster.shown(4, regions[0]),
+                cluster.shown(4, regions[1])
             ),
         );
     }
@@ -187,9 +188,11 @@ fn destroying_a_peer_waits_for_its_snapshot_installation(run: &mut Run<'_, Clust
         return broke(
             "a removed peer exists again after a restart",
             format!(
-                "peer {old:?} was removed from n4 while its snapshot was being installed, and peer {new:?} added"
+                "{} was removed from n4 while its snapshot was being installed, and {} added",
+                notation::peer_id(old),
+                notation::peer_id(new)
             ),
-            format!("after a power cut, n4 shows peer {shown:?}"),
+            format!("after a power cut, n4 shows {}", notation::peer_id(shown)),
         );
     }
     cluster.world.heal(mute)?;

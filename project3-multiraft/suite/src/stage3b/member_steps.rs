@@ -8,6 +8,7 @@ use sim::failure::Outcome;
 
 use super::pd::Goal;
 use super::test_cluster::{REGION, TestCluster, broke};
+use crate::notation;
 
 pub(super) fn learner(id: u64, store_id: u64) -> Peer {
     let role = proto::metapb::PeerRole::Learner.into();
@@ -32,7 +33,7 @@ pub(super) fn caught_up(cluster: &mut TestCluster<'_, '_>, node: u64) -> Outcome
     broke(
         "a new member never gets the region's data",
         format!("a peer was added on store {node}"),
-        format!("ten seconds later the store shows {:?}", cluster.view(node, REGION)),
+        format!("ten seconds later the store shows {}", cluster.shown(node, REGION)),
     )
 }
 
@@ -44,8 +45,8 @@ pub(super) fn gone(cluster: &mut TestCluster<'_, '_>, node: u64, span: u64) -> O
     }
     broke(
         "a removed peer is not destroyed",
-        format!("peer {had:?} on n{node} was removed from the region"),
-        format!("after {} ms n{node} still shows {:?}", span / 1_000, cluster.view(node, REGION)),
+        format!("{} on n{node} was removed from the region", notation::peer_id(had)),
+        format!("after {} ms n{node} still shows {}", span / 1_000, cluster.shown(node, REGION)),
     )
 }
 
@@ -71,7 +72,10 @@ pub(super) fn is_not_recreated(
         return broke(
             "a destroyed peer was created again",
             fact,
-            format!("n2 does not know that and asked it for its vote; n3 now shows {view:?}"),
+            format!(
+                "n2 does not know that and asked it for its vote; n3 now shows {}",
+                notation::view(Some(view))
+            ),
         );
     }
     cluster.world.heal(apart)?;

@@ -13,6 +13,7 @@ use super::config::StoreConfig;
 use super::member_steps::{caught_up, gone, is_not_recreated, learner, on};
 use super::pd::Goal;
 use super::test_cluster::{CommandOutcome, REGION, TestCluster, broke, change_command, epoch};
+use crate::notation;
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("members.rs":
@@ -55,27 +56,27 @@ fn an_applied_change_updates_the_region(run: &mut Run<'_, Cluster>) -> Outcome {
     let named = Peer { role: 0, ..learner(40, 9) };
     let command = change_command(header, ConfChangeType::AddLearnerNode, named);
     let said = cluster.command(leader, &command)?;
-    let answer = match &said {
-        CommandOutcome::Done(response) => {
-            response.admin_response.as_ref().and_then(|a| a.change_peer.as_ref()?.region.clone())
-        }
-        _ => None,
-    };
+    let answer = said.regions().pop();
     let after = answer.as_ref().and_then(|region| region.region_epoch).unwrap_or_default();
     let there = answer.is_some_and(|region| region.peers.contains(&learner(40, 9)));
     if !there || (after.conf_ver, after.version) != (2, 1) {
         return broke(
             "the answer to an applied membership change lacks the change",
             "a learner, peer 40 on store 9, was added to a region at epoch 1:1",
-            format!("the answer must have the region with this peer at 2:1; it was {said:?}"),
+            format!("the answer must have the region with this peer at 2:1; it was {said}"),
         );
     }
-    let seen = cluster.view(1, REGION).map(|view| (view.epoch, view.learners.len()));
-    if seen != Some(((2, 1), 1)) {
+    let view = cluster.view(1, REGION).cloned().unwrap_or_default();
+    if (view.epoch, view.learners.len()) != ((2, 1), 1) {
         return broke(
             "an applied membership change is missing in Raft's members or in the region",
             "a learner was added, and the answer said so",
-            format!("the store shows this epoch and number of learners: {seen:?}"),
+            format!(
+                "the store shows epoch {}:{} and {}",
+                view.epoch.0,
+                view.epoch.1,
+                notation::members(&view)
+            ),
         );
     }
     cluster.put(b"a", b"1")?;
@@ -87,9 +88,9 @@ fn an_applied_change_updates_the_region(run: &mut Run<'_, Cluster>) -> Outcome {
     let said = cluster.command(leader, &command)?;
     let CommandOutcome::Done(response) = &said else {
         return broke(
-            "a valid membership change was not executed",
+            "a second membership change failed: it must see the region that the first has left",
             "a voter, peer 41 on store 8, was added to a region with one voter and a learner",
-            format!("the answer was {said:?}"),
+            format!("the answer was {said}"),
         );
     };
     let region =
@@ -98,7 +99,10 @@ fn an_applied_change_updates_the_region(run: &mut Run<'_, Cluster>) -> Outcome {
         return broke(
             "a new peer has the wrong role",
             "AddNode adds a voter, whatever role the request's peer has",
-            format!("the answer's region must contain {voter:?}; it is {region:?}"),
+            format!(
+                "the answer's region must contain voter 41; it is {}",
+                notation::regions(region)
+            ),
         );
     }
     Ok(())
@@ -122,17 +126,25 @@ fn a_change_without_effect_does_not_raise_the_epoch(run: &mut Run<'_, Cluster>) 
         ("add a peer without an id", ConfChangeType::AddLearnerNode, peer(0, 7)),
         ("add a peer on no store", ConfChangeType::AddLearnerNode, peer(62, 0)),
     ];
+    let mut accepted = Vec::new();
     for (what, kind, peer) in cases {
         let header = cluster.header(b"", leader);
         let said = cluster.command(leader, &change_command(header, kind, peer))?;
         let now = cluster.epoch(REGION);
         if !matches!(said, CommandOutcome::Refused(_)) || now != (1, 1) {
-            return broke(
-                "a change that must be refused was accepted, or has raised the epoch",
-                format!("the request: {what}"),
-                format!("the answer was {said:?}, the epoch is {}:{}", now.0, now.1),
-            );
+            accepted.push(what);
+            // The remaining cases need an unchanged region.
+            drop(cluster);
+            cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
+            cluster.settle()?;
         }
+    }
+    if !accepted.is_empty() {
+        return broke(
+            "a change that must be refused was accepted, or has raised the epoch",
+            "the region's only member is voter 1 on s1",
+            format!("not refused: {}", accepted.join("; ")),
+        );
     }
     cluster.finish()
 }
@@ -162,7 +174,7 @@ fn a_change_with_a_stale_conf_ver_is_refused(run: &mut Run<'_, Cluster>) -> Outc
             return broke(
                 "a membership change for an old conf_ver was accepted",
                 "the change was for conf_ver 1; an earlier change had raised it to 2",
-                format!("the answer was {other:?}"),
+                format!("the answer was {other}"),
             );
         }
     }
@@ -173,17 +185,17 @@ fn a_change_with_a_stale_conf_ver_is_refused(run: &mut Run<'_, Cluster>) -> Outc
         other => broke(
             "a membership change for a future conf_ver was accepted",
             "conf_ver is 2, and the change was for 9",
-            format!("the answer was {other:?}"),
+            format!("the answer was {other}"),
         ),
     }
 }
 
-// graded: 3B after 3B.birth, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#members
 /// The first message of a leader to a store that does not know the region creates a peer there.
 ///
 /// The new peer has the id in the message. It has no range, no log and no vote yet.
 ///
-/// Hint: which types of message may create a peer?
+/// Hint: which messages does `admit` pass to `maybe_born`?
 fn the_first_message_of_a_leader_creates_a_peer(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 3))?;
     cluster.settle()?;
@@ -199,18 +211,17 @@ fn the_first_message_of_a_leader_creates_a_peer(run: &mut Run<'_, Cluster>) -> O
     }
     broke(
         "a leader's first message did not create a peer",
-        format!("peer {id:?} was added on n4, which can receive but not send"),
-        format!("n4 shows this peer, range and last index: {shown:?}"),
+        format!("{} was added on n4, which can receive but not send", notation::peer_id(id)),
+        format!("n4 shows {}", cluster.shown(4, REGION)),
     )
 }
 
-// graded: 3B after 3B.gate, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#members
 /// A new member on a store that does not know the region gets all data.
 ///
 /// The leader's first message creates an empty peer, and the leader's snapshot fills it.
 ///
-/// Hint: which messages may create a peer, and which id does it get? The new peer has to answer a
-/// sender that is not yet among its members. The sender's address is in the message's envelope.
+/// Hint: an uninitialized peer knows no members. Does `admit` let its leader's messages pass?
 fn a_new_peer_is_created_and_gets_all_data(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(2, 1))?;
     cluster.settle()?;
@@ -222,7 +233,7 @@ fn a_new_peer_is_created_and_gets_all_data(run: &mut Run<'_, Cluster>) -> Outcom
     cluster.finish()
 }
 
-// graded: 3B after 3B.gate, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#members
 /// A learner gets all data, and can then be promoted to a voter without a new peer.
 fn a_learner_is_promoted(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(2, 1))?;
@@ -237,14 +248,17 @@ fn a_learner_is_promoted(run: &mut Run<'_, Cluster>) -> Outcome {
     if voters != 2 || on(&cluster, 2) != peer {
         return broke(
             "a learner was not promoted",
-            format!("peer {peer:?} on store 2 was a learner, and then added as a voter"),
-            format!("there are {voters} voters, and store 2 has peer {:?}", on(&cluster, 2)),
+            format!(
+                "{} on store 2 was a learner, and then added as a voter",
+                notation::peer_id(peer)
+            ),
+            format!("there are {voters} voters, and store 2 has {}", cluster.shown(2, REGION)),
         );
     }
     cluster.finish()
 }
 
-// graded: 3B after 3B.operator, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#members
 /// Leadership goes to the store that the scheduler orders.
 ///
 /// Hint: `TransferLeader` is not a log entry. The node acts on it at once.
@@ -259,7 +273,7 @@ fn leadership_goes_where_the_scheduler_wants_it(run: &mut Run<'_, Cluster>) -> O
     cluster.finish()
 }
 
-// graded: 3B after 3B.operator, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#members
 /// A leader does not hand over to a member from which it hears nothing.
 ///
 /// During a transfer the leader refuses proposals, so waiting for a silent member would stop all
@@ -283,7 +297,7 @@ fn leadership_is_not_offered_to_a_silent_member(run: &mut Run<'_, Cluster>) -> O
                 "n1 leads with n2; n3 was cut off two seconds ago, and the scheduler wants it to \
                  lead"
                     .to_owned(),
-                format!("write {round} of twenty failed at n1: {end:?}"),
+                format!("write {round} of twenty failed at n1: {}", notation::call_end(&end)),
             );
         }
     }
@@ -313,7 +327,7 @@ fn a_removed_peer_is_gone(run: &mut Run<'_, Cluster>) -> Outcome {
         return broke(
             "a destroyed peer exists again after a restart",
             format!("n{victim} had destroyed its peer"),
-            format!("after a power cut it shows {view:?}"),
+            format!("after a power cut it shows {}", notation::view(Some(view))),
         );
     }
     cluster.expect(b"a", Some(b"1"))?;
@@ -346,7 +360,8 @@ fn a_removed_peer_comes_back_with_a_new_id(run: &mut Run<'_, Cluster>) -> Outcom
             return broke(
                 "a removed peer exists again",
                 format!(
-                    "peer {before:?} was removed from store 3, and another one was added there"
+                    "{} was removed from store 3, and another one was added there",
+                    notation::peer_id(before)
                 ),
                 "store 3 still shows the old peer",
             );

@@ -5,20 +5,28 @@
 //! - [`talk`] and [`pd`]: the scheduler, which the world simulates.
 //! - [`dialect`]: clients that use the raw API and find regions through the scheduler.
 //! - `test_cluster`: the cluster under test, with its world and scheduler.
+//! - `bench` and `script`: a single store, whose messages and disk the test controls.
 //! - `member_steps` and `split_steps`: steps that several tests share.
 //! - All other modules contain tests. A test's doc comment is the long form of its failure message.
 
 mod behind;
+mod bench;
+mod changes;
 mod chaos;
 pub mod config;
+mod consent;
 pub mod dialect;
 mod idle;
+mod late;
 mod leases;
 mod meantime;
 mod member_steps;
 mod members;
+mod parts;
 pub mod pd;
 mod report;
+mod reuse;
+mod script;
 mod serve;
 mod split;
 mod split_steps;
@@ -33,11 +41,16 @@ pub fn tests() -> Vec<Test<Cluster>> {
     let extra = if crate::with_extras() { leases::tests() } else { Vec::new() };
     [
         serve::tests(),
+        changes::tests(),
+        late::tests(),
+        reuse::tests(),
         members::tests(),
+        parts::tests(),
         split::tests(),
         behind::tests(),
         meantime::tests(),
         report::tests(),
+        consent::tests(),
         idle::tests(),
         extra,
         chaos::tests(),

@@ -12,8 +12,10 @@ use proto::eraftpb::ConfChangeType;
 use proto::metapb::{Peer, PeerRole, Region};
 use proto::pdpb;
 use sim::cluster::protocol::{Micros, NodeId};
+use sim::failure::show;
 
 use super::talk::{FromScheduler, ToScheduler};
+use crate::notation;
 
 /// The former name of [`Goal`].
 #[deprecated(since = "0.1.2", note = "renamed to `Goal`")]
@@ -151,6 +153,28 @@ impl Pd {
 
     fn known(&self, position: &[u8]) -> Option<&Known> {
         self.regions.values().find(|known| has(&known.region, position))
+    }
+
+    /// Describes the region with this encoded key, for a failure.
+    pub(super) fn describe(&self, position: &[u8]) -> String {
+        self.find(position).map_or("no region".into(), |(region, leader)| {
+            format!("{}, led from s{}", notation::regions([region]), leader.store_id)
+        })
+    }
+
+    /// Describes the open goals, for a failure.
+    pub(super) fn describe_goals(&self) -> String {
+        let goals = self.goals.iter().map(|(key, goal, _)| {
+            let goal = match goal {
+                Goal::Add(store) => format!("a voter on s{store}"),
+                Goal::AddLearner(store) => format!("a learner on s{store}"),
+                Goal::Remove(store) => format!("the removal of the peer on s{store}"),
+                Goal::Lead(store) => format!("a leader on s{store}"),
+                Goal::Split(at) => format!("a split at {}", show(at)),
+            };
+            format!("{goal} in {}", self.describe(key))
+        });
+        goals.collect::<Vec<_>>().join("; ")
     }
 
     /// Returns the number of regions.

@@ -23,15 +23,14 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     )
 }
 
-// graded: 3B after 3B.seal, seeds 4, chapter-3b.md#serve
-/// A store opens its disk, creates or finds its region, elects a leader, reports to the scheduler,
-/// and answers reads.
+// graded: 3B after 3B.propose, seeds 4, chapter-3b.md#serve
+/// A read of a key that was never written finds nothing, also after a write to another key.
 ///
-/// Hint: the effects of a round have an order. After an answer, a client's next read must find the
-/// data that the answer was about. What do reads have to wait for?
+/// Hint: `propose` returns `None` for a write that its peer has accepted.
 fn a_store_answers_reads(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
     cluster.settle()?;
+    cluster.put(b"b", b"1")?;
     cluster.expect(b"a", None)?;
     cluster.finish()
 }
@@ -41,8 +40,7 @@ fn a_store_answers_reads(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// This is project 2 with a different event loop.
 ///
-/// Hint: the entries of a Ready are committed when the log writer reports that they are durable.
-/// `log_written` must find the peer that the Ready belongs to.
+/// Hint: the header names the region, and `Peer::propose` does the rest.
 fn a_store_serves_its_region(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
     cluster.settle()?;
@@ -134,7 +132,7 @@ fn each_wrong_request_has_its_error(run: &mut Run<'_, Cluster>) -> Outcome {
                 return broke(
                     "a wrong request did not get the right error",
                     format!("the request and its expected error: {what}"),
-                    format!("the answer was {other:?}"),
+                    format!("the answer was {other}"),
                 );
             }
         }
@@ -144,7 +142,7 @@ fn each_wrong_request_has_its_error(run: &mut Run<'_, Cluster>) -> Outcome {
         other => broke(
             "a valid request was refused",
             "region, peer, epoch and key are those of the leader",
-            format!("the answer was {other:?}"),
+            format!("the answer was {other}"),
         ),
     }
 }

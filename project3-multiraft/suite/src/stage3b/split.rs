@@ -17,6 +17,7 @@ use super::split_steps::{one, overtaken, refused};
 use super::test_cluster::{
     self, CommandOutcome, REGION, TestCluster, broke, change_command, put_command, split_command,
 };
+use crate::notation;
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("split.rs":
@@ -146,7 +147,7 @@ fn the_second_of_two_equal_splits_does_nothing(run: &mut Run<'_, Cluster>) -> Ou
         return broke(
             "a region was split twice at the same key",
             "two splits at k were proposed for version 1; the first has raised the version",
-            format!("the answer to the second was {said:?}"),
+            format!("the answer to the second was {said}"),
         );
     }
     cluster.put(b"a", b"2")?;
@@ -181,7 +182,7 @@ fn a_split_that_a_change_overtook_is_refused(run: &mut Run<'_, Cluster>) -> Outc
         return broke(
             "a split without an id for each peer was executed",
             "the entry before it had added a learner",
-            format!("the answer was {said:?}; regions: {regions}, epoch: {view:?}"),
+            format!("the answer was {said}; n1 has {}", cluster.shown(1, REGION)),
         );
     }
     cluster.expect(b"a", Some(b"1"))
@@ -203,15 +204,7 @@ fn a_region_is_split_in_two(run: &mut Run<'_, Cluster>) -> Outcome {
         &[(boundary(b"g"), 900, vec![901]), (boundary(b"p"), 910, vec![911])],
     );
     let said = cluster.command(leader, &command)?;
-    let regions = match &said {
-        CommandOutcome::Done(response) => response
-            .admin_response
-            .as_ref()
-            .and_then(|answer| answer.splits.as_ref())
-            .map(|answer| answer.regions.clone())
-            .unwrap_or_default(),
-        _ => Vec::new(),
-    };
+    let regions = said.regions();
     let shape = |region: &proto::metapb::Region| {
         let epoch = region.region_epoch.unwrap_or_default();
         let peers: Vec<u64> = region.peers.iter().map(|peer| peer.id).collect();
@@ -227,8 +220,8 @@ fn a_region_is_split_in_two(run: &mut Run<'_, Cluster>) -> Outcome {
     if shown != wanted {
         return broke(
             "a split returned the wrong regions",
-            format!("region 1 at 1:1 was split at g and p; the result must be {wanted:?}"),
-            format!("the answer was {said:?}"),
+            "r1 was split at g and p: r900 {901}, r910 {911} and r1 {1} must follow, at version 3",
+            format!("the answer was {said}"),
         );
     }
     Ok(())
@@ -302,7 +295,7 @@ fn an_epoch_from_before_the_split_is_refused(run: &mut Run<'_, Cluster>) -> Outc
                     return broke(
                         "EpochNotMatch does not contain the current regions",
                         "the region was split after the request's epoch",
-                        format!("it contains {regions:?}"),
+                        format!("it contains {}", notation::regions(&regions)),
                     );
                 }
             }
@@ -310,7 +303,7 @@ fn an_epoch_from_before_the_split_is_refused(run: &mut Run<'_, Cluster>) -> Outc
                 return broke(
                     "a request with an old epoch was not refused",
                     "its version was 1, and a split has raised the version since",
-                    format!("the answer was {other:?}"),
+                    format!("the answer was {other}"),
                 );
             }
         }

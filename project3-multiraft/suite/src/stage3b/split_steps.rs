@@ -32,7 +32,7 @@ pub(super) fn refused(
             return broke(
                 "an invalid split was not refused",
                 format!("the request was to split {what}; the region's version was {before}"),
-                format!("the answer was {said:?}; now the version is {after}"),
+                format!("the answer was {said}; now the version is {after}"),
             );
         }
     }

@@ -2,6 +2,7 @@
 //! need.
 
 use std::cell::{Ref, RefCell};
+use std::fmt;
 use std::rc::Rc;
 
 use prost::Message as _;
@@ -15,7 +16,7 @@ use proto::raft_cmdpb::{
 use sim::cluster::dialect::Answer;
 use sim::cluster::protocol::{Cluster, Micros, NodeId, RegionView, Role};
 use sim::cluster::setup::{SECOND, Setup};
-use sim::failure::{Failure, Outcome};
+use sim::failure::{Failure, Outcome, show};
 use sim::harness::Run;
 use sim::history::{Op, OpResult};
 use sim::world::{CallEnd, CallId, World};
@@ -23,6 +24,7 @@ use sim::world::{CallEnd, CallId, World};
 use super::config::{FIRST, StoreConfig};
 use super::dialect::{COMMANDER, ManyRegions};
 use super::pd::{Goal, Pd};
+use crate::notation;
 
 /// A cluster with a scheduler.
 pub struct TestCluster<'w, 'a> {
@@ -31,16 +33,56 @@ pub struct TestCluster<'w, 'a> {
 }
 
 /// The outcome of a command.
-#[derive(Debug)]
 pub enum CommandOutcome {
     /// The command was executed.
     Done(Box<RaftCmdResponse>),
     /// A region error: the command must be sent elsewhere or again.
     Region(Box<errorpb::Error>),
     /// Refused for good, with this reason. Failure texts show it.
-    Refused(#[allow(dead_code)] String),
+    Refused(String),
     /// Any other outcome, for failure texts.
-    Other(#[allow(dead_code)] String),
+    Other(String),
+}
+
+impl CommandOutcome {
+    /// Decodes a store's response.
+    pub fn of(bytes: &[u8]) -> Self {
+        match RaftCmdResponse::decode(bytes) {
+            Ok(response) => match response.header.clone().and_then(|header| header.error) {
+                Some(error) => CommandOutcome::Region(Box::new(error)),
+                None => CommandOutcome::Done(Box::new(response)),
+            },
+            Err(error) => CommandOutcome::Other(error.to_string()),
+        }
+    }
+
+    /// Returns the regions in the answer to an admin command, or in an `EpochNotMatch`.
+    pub fn regions(&self) -> Vec<Region> {
+        match self {
+            CommandOutcome::Done(response) => {
+                let admin = response.admin_response.clone().unwrap_or_default();
+                let changed = admin.change_peer.and_then(|change| change.region);
+                changed.into_iter().chain(admin.splits.unwrap_or_default().regions).collect()
+            }
+            CommandOutcome::Region(error) => {
+                error.epoch_not_match.clone().unwrap_or_default().current_regions
+            }
+            CommandOutcome::Refused(_) | CommandOutcome::Other(_) => Vec::new(),
+        }
+    }
+}
+
+impl fmt::Display for CommandOutcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            CommandOutcome::Done(_) => f.write_str("a success")?,
+            CommandOutcome::Region(error) => write!(f, "the region error `{}`", error.message)?,
+            CommandOutcome::Refused(why) => write!(f, "the refusal `{why}`")?,
+            CommandOutcome::Other(text) => f.write_str(text)?,
+        }
+        let regions = self.regions();
+        if regions.is_empty() { Ok(()) } else { write!(f, " with {}", notation::regions(&regions)) }
+    }
 }
 
 pub fn broke<T>(
@@ -95,8 +137,11 @@ impl<'w, 'a> TestCluster<'w, 'a> {
         }
         broke(
             "a region has no leader that the scheduler knows",
-            format!("the cluster ran without faults for ten seconds; the region has key {key:?}"),
-            format!("the scheduler knows this region and leader: {:?}", self.pd.borrow().find(key)),
+            format!(
+                "the cluster ran without faults for ten seconds; the region has key {}",
+                show(key)
+            ),
+            format!("the scheduler knows {}", self.pd().describe(key)),
         )
     }
 
@@ -109,7 +154,7 @@ impl<'w, 'a> TestCluster<'w, 'a> {
         broke(
             "the scheduler's orders are not carried out",
             format!("it has repeated them after every heartbeat for {} ms", span / 1_000),
-            format!("it still waits; its state is {:?}", self.pd.borrow()),
+            format!("it still waits for {}", self.pd().describe_goals()),
         )
     }
 
@@ -151,7 +196,7 @@ impl<'w, 'a> TestCluster<'w, 'a> {
                         format!("it returned {result}"),
                     );
                 }
-                None => last = format!("{end:?}"),
+                None => last = notation::call_end(&end),
             }
             self.world.run_for(SECOND / 10)?;
         }
@@ -188,20 +233,19 @@ impl<'w, 'a> TestCluster<'w, 'a> {
             (CallEnd::Status(status), _) if status.definite => {
                 CommandOutcome::Refused(status.text.clone())
             }
-            (_, Some(bytes)) => match RaftCmdResponse::decode(&bytes[..]) {
-                Ok(response) => match response.header.clone().and_then(|header| header.error) {
-                    Some(error) => CommandOutcome::Region(Box::new(error)),
-                    None => CommandOutcome::Done(Box::new(response)),
-                },
-                Err(error) => CommandOutcome::Other(error.to_string()),
-            },
-            (end, None) => CommandOutcome::Other(format!("{end:?}")),
+            (_, Some(bytes)) => CommandOutcome::of(&bytes),
+            (end, None) => CommandOutcome::Other(notation::call_end(end)),
         }
     }
 
     /// Returns this store's view of a region.
     pub fn view(&self, node: NodeId, region: u64) -> Option<&RegionView> {
         self.world.view(node, region)
+    }
+
+    /// Describes this store's peer of a region, for a failure.
+    pub fn shown(&self, node: NodeId, region: u64) -> String {
+        notation::view(self.view(node, region))
     }
 
     /// Returns the epoch of a region, as its leader sees it: `conf_ver` and `version`.
@@ -291,8 +335,11 @@ impl TestCluster<'_, '_> {
             Some(CallEnd::Answered(Answer::Retry(text))) if text == "done" => {
                 CommandOutcome::Done(Box::default())
             }
-            Some(CallEnd::Answered(Answer::Retry(_))) => CommandOutcome::Region(Box::default()),
-            other => CommandOutcome::Other(format!("{other:?}")),
+            Some(CallEnd::Answered(Answer::Retry(text))) => {
+                let error = errorpb::Error { message: text.clone(), ..Default::default() };
+                CommandOutcome::Region(Box::new(error))
+            }
+            other => CommandOutcome::Other(other.map_or("missing".into(), notation::call_end)),
         }
     }
 
@@ -311,7 +358,7 @@ impl TestCluster<'_, '_> {
                 "the client was told that the write {}",
                 if written { "was executed" } else { "never happens" }
             ),
-            format!("but key {key:?} {}", if written { "does not exist" } else { "exists" }),
+            format!("but key {} {}", show(key), if written { "does not exist" } else { "exists" }),
         )
     }
 

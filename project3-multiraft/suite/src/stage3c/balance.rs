@@ -34,20 +34,20 @@ pub(super) fn tests() -> Vec<Test<Scheduler>> {
     )
 }
 
-const GARAGE: u64 = 99;
+pub(super) const GARAGE: u64 = 99;
 
-fn regions(limit: u64) -> Settings {
+pub(super) fn regions(limit: u64) -> Settings {
     Settings { region_schedule_limit: limit, ..Settings::default() }
 }
 
-fn leaders(limit: u64) -> Settings {
+pub(super) fn leaders(limit: u64) -> Settings {
     Settings { leader_schedule_limit: limit, ..Settings::default() }
 }
 
 // Starts a cluster with these stores, as pairs of id and size. Each store gets one region of its
 // size, which is too large to move. The regions from the bootstrap are moved to a store that is
 // being emptied, so they do not count.
-fn opened<'w, 'a>(
+pub(super) fn opened<'w, 'a>(
     run: &'w mut World<'a>,
     settings: Settings,
     stores: &[(u64, u64)],
@@ -74,7 +74,7 @@ fn opened<'w, 'a>(
     Ok(pd)
 }
 
-fn region(id: u64, stores: &[u64]) -> Shape {
+pub(super) fn region(id: u64, stores: &[u64]) -> Shape {
     Shape::new(id, &format!("k{id:03}"), &format!("k{id:03}x")).on(stores).at(3, 5)
 }
 
@@ -118,7 +118,7 @@ fn expect_move(pd: &mut Pd, shapes: &mut [Shape], wanted: (u64, u64, u64), why: 
     let before: Vec<String> = shapes.iter().map(ToString::to_string).collect();
     let seen = moved(pd, shapes)?;
     expect_eq(
-        || format!("wrong moves (region, from, to) with {why}; regions {before:?}"),
+        || format!("wrong moves (region, from, to) with {why}; regions: {}", before.join("; ")),
         &vec![wanted],
         &seen,
     )

@@ -7,6 +7,7 @@ use sim::harness::Test;
 
 use super::protocol::{Scheduler, Settings};
 use super::world::{Pd, Shape, TAIL_START, World};
+use crate::notation;
 
 pub(super) fn tests() -> Vec<Test<Scheduler>> {
     sim::tests!("heartbeat.rs":
@@ -58,7 +59,13 @@ fn expect_known(pd: &mut Pd, shape: &Shape) -> Outcome {
     Err(Failure::broke(
         format!("the scheduler's region {} differs from its last report", shape.id),
         format!("reported: {shape}, pending on {:?}, down on {:?}", shape.pending, shape.down),
-        format!("the answer is {answer:?}"),
+        format!(
+            "answered: {}, leader {}, pending {}, {} down",
+            notation::regions(&answer.region),
+            notation::peers(answer.leader.as_slice()),
+            notation::peers(&answer.pending_peers),
+            answer.down_peers.len()
+        ),
     ))
 }
 
@@ -368,8 +375,8 @@ fn the_map_survives_a_crash(run: &mut World) -> Outcome {
     let answer = pd.get_region(b"e")?;
     expect_eq(
         || "wrong region for the key \"e\" after a crash".into(),
-        &Some(wide.region()),
-        &answer.region,
+        &notation::regions([&wide.region()]),
+        &notation::regions(&answer.region),
     )?;
     expect_eq(|| "a leader is known before it has reported".into(), &None, &answer.leader)?;
     expect_owner(&mut pd, b"c", 0)?;
@@ -454,11 +461,12 @@ fn an_invalid_report_is_refused(run: &mut World) -> Outcome {
             ..good
         },
     ];
-    for (nth, beat) in bad.into_iter().enumerate() {
-        if pd.beats(vec![beat.clone()])?.pop().flatten().is_none() {
+    let faults = ["no region", "no leader", "a foreign leader", "no epoch", "an empty range"];
+    for (fault, beat) in faults.into_iter().zip(bad) {
+        if pd.beats(vec![beat])?.pop().flatten().is_none() {
             return Err(Failure::broke(
                 "an invalid report was accepted",
-                format!("case {nth}: {beat:?}"),
+                format!("the report has {fault}"),
                 "the answer has no error",
             ));
         }

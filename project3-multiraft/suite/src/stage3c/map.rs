@@ -9,6 +9,7 @@ use sim::harness::Test;
 
 use super::protocol::{Scheduler, Settings};
 use super::world::{Pd, Shape, TAIL, TAIL_START, World};
+use crate::notation;
 
 pub(super) fn tests() -> Vec<Test<Scheduler>> {
     sim::tests!("map.rs":
@@ -59,7 +60,7 @@ fn expect(what: &str, key: &[u8], answer: &GetRegionResponse, wanted: u64) -> Ou
     Err(Failure::broke(
         format!("{what} {} is {}, not {}", show(key), name(wanted), name(seen)),
         "regions: r3 [\"\", \"c\"), r5 [\"c\", \"f\"), a hole [\"f\", \"h\"), r6 [\"h\", tail), r2 the tail",
-        format!("answered: {answer:?}"),
+        format!("answered: {}", notation::regions(&answer.region)),
     ))
 }
 
@@ -178,7 +179,7 @@ fn a_region_is_found_by_its_id(run: &mut World) -> Outcome {
             return Err(Failure::broke(
                 "a region differs from its saved state",
                 format!("saved: {shape}"),
-                format!("answered: {:?}", answer.region),
+                format!("answered: {}", notation::regions(&answer.region)),
             ));
         }
     }
@@ -189,7 +190,7 @@ fn a_region_is_found_by_its_id(run: &mut World) -> Outcome {
     Err(Failure::broke(
         "a request for an unknown region got no error",
         "no region has the id 4",
-        format!("answered: {:?}", answer.region),
+        format!("answered: {}", notation::regions(&answer.region)),
     ))
 }
 
@@ -207,7 +208,7 @@ fn clients_get_no_regions_before_the_tail_is_split_off(run: &mut World) -> Outco
             return Err(Failure::broke(
                 "a client got a region before the tail was split off",
                 "region 3 is [\"\", \"\"): the tail is not split off yet",
-                format!("answered: {:?}", answer.region),
+                format!("answered: {}", notation::regions(&answer.region)),
             ));
         }
     }

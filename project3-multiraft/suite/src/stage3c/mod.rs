@@ -9,12 +9,14 @@ pub mod shape;
 pub mod world;
 
 mod balance;
+mod choices;
 mod cluster;
 mod fake;
 mod heartbeat;
 mod map;
 mod numbers;
 mod operator;
+mod records;
 mod replicas;
 mod restore;
 mod split;
@@ -32,10 +34,12 @@ pub fn tests() -> Vec<Test<Scheduler>> {
         stores::tests(),
         heartbeat::tests(),
         split::tests(),
+        records::tests(),
         restore::tests(),
         operator::tests(),
         replicas::tests(),
         balance::tests(),
+        choices::tests(),
         cluster::tests(),
     ]
     .into_iter()

@@ -27,6 +27,7 @@ pub(super) fn tests() -> Vec<Test<Scheduler>> {
         an_operator_without_steps_or_leader_is_refused,
         a_store_is_given_no_more_than_its_limit,
         regions_are_scattered,
+        another_voter_on_the_store_completes_no_step,
     )
 }
 
@@ -492,6 +493,23 @@ fn regions_are_scattered(run: &mut World) -> Outcome {
                 format!("{what} by store: {spread:?}"),
             ));
         }
+    }
+    Ok(())
+}
+
+// graded: 3C after 3C.steps, chapter-3c.md#plans, since 0.1.4
+/// A step that adds or promotes a voter is not done because its store has another voter.
+///
+/// Hint: compare the peer's id, too.
+fn another_voter_on_the_store_completes_no_step(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    for step in [Step::AddPeer(3, 900), Step::Promote(3, 900)] {
+        let (done, _) = look(&mut pd, step, &eight())?;
+        expect_eq(
+            || format!("{step:?} counts as done, but the voter on s3 has another id"),
+            &false,
+            &done,
+        )?;
     }
     Ok(())
 }

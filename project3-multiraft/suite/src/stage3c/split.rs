@@ -8,6 +8,7 @@ use sim::harness::Test;
 
 use super::protocol::{Scheduler, Settings};
 use super::world::{Pd, Shape, World};
+use crate::notation;
 
 pub(super) fn tests() -> Vec<Test<Scheduler>> {
     sim::tests!("split.rs":
@@ -107,8 +108,8 @@ fn a_reported_split_is_on_the_map(run: &mut World) -> Outcome {
         let answer = pd.get_region(key)?;
         expect_eq(
             || "wrong region after a reported split".into(),
-            &Some(shape.region()),
-            &answer.region,
+            &notation::regions([&shape.region()]),
+            &notation::regions(&answer.region),
         )?;
         let leader = shape.peer_on(1).filter(|_| led);
         expect_eq(|| format!("wrong leader of region {}", shape.id), &leader, &answer.leader)?;

@@ -140,7 +140,7 @@ fn an_emptied_store_is_gone_for_good(run: &mut World) -> Outcome {
     pd.remove_store(1)?;
     pd.wait(1000)?;
     expect_eq(
-        || "wrong state of store 1, which was removed but still has peers".into(),
+        || "wrong state of store 1, which still has peers: does the map list them?".into(),
         &StoreState::Offline,
         &get(&mut pd, 1)?.state(),
     )?;

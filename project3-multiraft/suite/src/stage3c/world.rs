@@ -21,6 +21,7 @@ use sim::rng::Rng;
 
 use super::protocol::{Change, Effect, Input, Now, Scheduler, Settings};
 pub use super::shape::{Shape, peer_id};
+use crate::notation;
 
 /// One run of a test.
 pub type World<'a> = Run<'a, Scheduler>;
@@ -261,7 +262,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     /// # Errors
     /// As [`Pd::start`], or the response contains an error.
     pub fn done<Q: Call>(&mut self, request: Q) -> Outcome<Q::Response> {
-        let text = format!("{} {request:?}", Q::METHOD);
+        let text = notation::request(Q::METHOD, &request);
         let response = self.call(request)?;
         match Q::header(&response).and_then(|header| header.error.clone()) {
             None => Ok(response),
@@ -278,13 +279,13 @@ impl<'w, 'a> Pd<'w, 'a> {
     /// # Errors
     /// As [`Pd::start`], or the response contains no error.
     pub fn refused<Q: Call>(&mut self, request: Q) -> Outcome<pdpb::Error> {
-        let text = format!("{} {request:?}", Q::METHOD);
+        let text = notation::request(Q::METHOD, &request);
         let response = self.call(request)?;
         Q::header(&response).and_then(|header| header.error.clone()).ok_or_else(|| {
             Failure::broke(
                 "the scheduler accepted a request that it must refuse",
                 format!("request: {text}"),
-                format!("response: {response:?}"),
+                "the response has no error",
             )
         })
     }

@@ -13,6 +13,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("go.rs":
         a_leader_that_loses_its_vote_hands_over_first,
         at_least_one_voter_must_stay,
+        a_voter_that_cannot_lead_is_passed_over,
     )
 }
 
@@ -69,4 +70,24 @@ fn at_least_one_voter_must_stay(run: &mut World) -> Outcome {
     net.change(1, &add(2))?;
     net.beats(1)?;
     net.expect_members(1, &[1, 2], &[], "then n2 was added, as a change of one member")
+}
+
+// graded: 3X after 3X.go, chapter-3a.md#joint-consensus, since 0.1.4
+/// A leader that would lose its vote hands over if any remaining voter can lead.
+///
+/// Hint: if `can_lead` refuses one voter, ask it about the next one.
+fn a_voter_that_cannot_lead_is_passed_over(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for (away, heir) in [(2, 3), (3, 2)] {
+        let mut net = before_the_move(&lab)?;
+        net.isolate(away);
+        net.change(1, &add_learner(5))?;
+        net.beats(1)?;
+        let _ = net.try_change(1, &at_once_until_told([remove(1), add(4)]))?;
+        let why = format!(
+            "n1 is to lose its vote; n{away} lacks the last change, but n{heir} can take over"
+        );
+        leader_of(&mut net, &[heir], &why)?;
+    }
+    Ok(())
 }

@@ -18,6 +18,8 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
         the_next_change_waits_for_the_end,
         leaving_is_proposed_only_in_a_joint_configuration,
         both_halves_survive_a_crash,
+        no_joint_change_is_proposed_during_a_transfer,
+        a_committed_change_is_pending_until_it_is_applied,
     )
 }
 
@@ -144,4 +146,41 @@ fn both_halves_survive_a_crash(run: &mut World) -> Outcome {
     net.change(4, &leave())?;
     net.beats(4)?;
     net.expect_members(4, &[1, 4, 5], &[], "then the group left the old half")
+}
+
+// graded: 3X after 3X.propose, chapter-3a.md#joint-consensus, since 0.1.4
+/// A leader appends no change while it transfers leadership.
+///
+/// The transferee must be able to catch up with the log.
+///
+/// Hint: `refuse_while_handing_over`.
+fn no_joint_change_is_proposed_during_a_transfer(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, _) = leader(&lab, &[2, 3])?;
+    node.offer(b"n2 does not have this")?;
+    node.transfer(2)?;
+    let taken = node.propose_change(&the_move())?;
+    expect::that(
+        taken.is_err(),
+        "a leader accepts a change during a leadership transfer",
+        "n1 is handing over to n2, which lacks an entry",
+        "it accepted the change to {n1 n4 n5}",
+    )
+}
+
+// graded: 3X after 3X.propose, chapter-3a.md#joint-consensus, since 0.1.4
+/// A leader accepts no change while the last one is committed but not applied.
+///
+/// The leader would check the new change against the old members.
+///
+/// Hint: compare `pending_conf_index` with the applied index.
+fn a_committed_change_is_pending_until_it_is_applied(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut net = before_the_move(&lab)?;
+    net.late.insert(1);
+    net.change(1, &the_move())?;
+    net.beats(1)?;
+    let _ = net.try_change(1, &at_once([add(4), remove(3)]))?;
+    let why = "n1 was asked for a second change while the first was committed, but not applied";
+    expect_changes(net.node(1)?, &[Change::Many(the_move())], why)
 }

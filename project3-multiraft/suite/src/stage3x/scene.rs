@@ -100,5 +100,6 @@ pub fn leader_of(net: &mut Net, ids: &[u64], why: &str) -> Outcome<u64> {
             return Ok(id);
         }
     }
-    Err(Failure::broke(format!("one of n{ids:?} should lead"), why, "none of them leads"))
+    let names: Vec<String> = ids.iter().map(|id| format!("n{id}")).collect();
+    Err(Failure::broke(format!("{} should lead", names.join(" or ")), why, "no such node leads"))
 }

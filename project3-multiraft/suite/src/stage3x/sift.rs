@@ -2,7 +2,7 @@
 
 use proto::eraftpb::{ConfChangeTransition, Entry, EntryType};
 use raft_suite::members::{Change, add, at_once, joint, remove};
-use raft_suite::messages::entry;
+use raft_suite::messages::{accepted, entry};
 use raft_suite::notation;
 use raft_suite::protocol::RaftNode;
 use raft_suite::world::{Lab, World, expect};
@@ -17,6 +17,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
         a_forwarded_joint_change_is_accepted,
         a_disallowed_joint_change_becomes_an_empty_entry,
         a_joint_configuration_refuses_other_forwarded_changes,
+        a_forwarded_change_is_pending_at_its_own_index,
     )
 }
 
@@ -100,4 +101,21 @@ fn a_joint_configuration_refuses_other_forwarded_changes(run: &mut World) -> Out
     node.deliver(&forward(2, 1, vec![joint_entry(&end)]).into())?;
     let why = "n1 leads the change from {n1 n2 n3} to {n1 n4 n5}, and n2 forwarded its end";
     expect_changes(&mut node, &[Change::Many(end)], why)
+}
+
+// graded: 3X after 3X.sift, chapter-3a.md#joint-consensus, since 0.1.4
+/// A forwarded change is pending until it is applied, even if the entries before it in its message
+/// are applied.
+///
+/// Hint: `sift` returns the change's position among *all* entries of the message.
+fn a_forwarded_change_is_pending_at_its_own_index(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, _) = leader(&lab, &[2, 3])?;
+    let last = node.status()?.last_index;
+    let message = forward(2, 1, vec![entry(0, 0, b"x"), joint_entry(&the_move())]);
+    node.tell(message.clone())?;
+    node.tell(accepted(2, 1, 1, last + 1))?;
+    node.tell(message)?;
+    let why = "n2 forwarded x and a change; only x is applied, and the message arrived again";
+    expect_changes(&mut node, &[Change::Many(the_move())], why)
 }

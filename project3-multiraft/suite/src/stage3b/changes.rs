@@ -1,0 +1,194 @@
+//! Changes of members on a single store: its answers, its disk and its reports.
+
+use proto::eraftpb::ConfChangeType::{AddLearnerNode, AddNode, RemoveNode};
+use proto::metapb::Region;
+use sim::cluster::protocol::Cluster;
+use sim::failure::Outcome;
+use sim::harness::{Run, Test};
+
+use super::bench::{Bench, Followers, config, ensure};
+use super::member_steps::learner;
+use super::script::{
+    LEADER, ME, OTHER, PARENT, change, child, header, heartbeat, parent, parent_of, voter,
+};
+use super::test_cluster::{CommandOutcome, epoch, put_command};
+use crate::notation;
+
+pub(super) fn tests() -> Vec<Test<Cluster>> {
+    sim::tests!("changes.rs":
+        an_applied_change_survives_a_restart,
+        a_change_must_match_the_peer_on_its_store,
+        a_change_among_writes_gets_its_own_answer,
+        a_change_is_reported_at_once,
+        the_map_has_the_current_members,
+        a_follower_refuses_a_change,
+        each_change_starts_from_the_one_before,
+        a_repeated_change_in_the_log_has_no_effect,
+    )
+}
+
+// graded: 3B after 3B.conf_change, chapter-3b.md#members, since 0.1.4
+/// A restarted store has the members of the last change that it applied.
+///
+/// The entry is not applied again, because the applied index is on the disk.
+///
+/// Hint: what does `conf_change` write to `scope.batch`, and with which `PeerState`?
+fn an_applied_change_survives_a_restart(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent_of(&[ME]))?;
+    bench.followers = Followers::Silent;
+    bench.lead()?;
+    bench.execute(&change(3, AddLearnerNode, learner(14, 4)))?;
+    bench.power_cut()?;
+    bench.expect_members(
+        &parent_of(&[ME, learner(14, 4)]),
+        "the changed region was not written to the data",
+        "learner 14 was added, and then the store restarted",
+    )
+}
+
+// graded: 3B after 3B.conf_change, chapter-3b.md#members, since 0.1.4
+/// A change of an existing peer is refused unless its id, its store and its role all fit.
+///
+/// An old order may name a peer that has been replaced or promoted since.
+///
+/// Hint: find the peer on the named store. Then compare its id and its role.
+fn a_change_must_match_the_peer_on_its_store(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut accepted = Vec::new();
+    let mut bench =
+        Bench::new(run, parent_of(&[ME, learner(14, 4), learner(15, 5), learner(16, 6)]))?;
+    bench.followers = Followers::Silent;
+    bench.lead()?;
+    for (what, kind, peer) in [
+        ("add learner 14 on s4 again", AddLearnerNode, learner(14, 4)),
+        ("remove 14 from s9", RemoveNode, learner(14, 9)),
+        ("remove 10 from s5", RemoveNode, learner(10, 5)),
+        ("add learner 12 on s2", AddLearnerNode, ME),
+        ("add voter 17 on s6", AddNode, voter(17, 6)),
+    ] {
+        let conf_ver = bench.view(PARENT).map_or(0, |view| view.epoch.0);
+        if !matches!(bench.command(&change(conf_ver, kind, peer))?, CommandOutcome::Refused(_)) {
+            accepted.push(what);
+        }
+    }
+    ensure(
+        accepted.is_empty(),
+        "a change was accepted although the peer's id, store or role does not fit",
+        "the members were voter 12 on s2, and learners 14 on s4, 15 on s5 and 16 on s6",
+        format!("not refused: {}", accepted.join("; ")),
+    )
+}
+
+// graded: 3B after 3B.conf_change, chapter-3b.md#members, since 0.1.4
+/// The client of a change gets the result of that change, also if other entries are not committed
+/// yet.
+///
+/// Hint: which index does the change's entry have?
+fn a_change_among_writes_gets_its_own_answer(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent_of(&[ME]))?;
+    bench.followers = Followers::Silent;
+    bench.lead()?;
+    let (_, write) = bench.request(&put_command(header(&parent()), b"a", b"1"));
+    let (id, add) = bench.request(&change(3, AddLearnerNode, learner(14, 4)));
+    bench.together(vec![write, add])?;
+    let said = bench.outcome(id);
+    ensure(
+        matches!(&said, CommandOutcome::Done(response) if response.admin_response.is_some()),
+        "the client of a change does not wait for the index and term of its own entry",
+        "a write and a change arrived in one round; the change's answer must contain the region",
+        format!("the answer was {said}"),
+    )
+}
+
+// graded: 3B after 3B.conf_change, chapter-3b.md#members, since 0.1.4
+/// A leader reports new members to the scheduler by its next tick.
+///
+/// The scheduler waits for this report before it orders the next step.
+///
+/// Hint: `heartbeat_in`.
+fn a_change_is_reported_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent_of(&[ME]))?;
+    bench.followers = Followers::Silent;
+    bench.lead()?;
+    bench.execute(&change(3, AddLearnerNode, learner(14, 4)))?;
+    bench.tick(1)?;
+    let reported = bench.last_report(PARENT).region;
+    ensure(
+        reported.as_ref().is_some_and(|region| region.peers.len() == 2),
+        "a leader does not send a heartbeat to the scheduler right after a change of members",
+        "learner 14 was added a tick ago",
+        format!("the last heartbeat has {}", notation::regions(&reported)),
+    )
+}
+
+// graded: 3B after 3B.conf_change, chapter-3b.md#members, since 0.1.4
+/// The store's map has the current members of each region.
+///
+/// `EpochNotMatch` takes the next region from the map, and clients store it.
+///
+/// Hint: what does `on_members` do with the changed region?
+fn the_map_has_the_current_members(run: &mut Run<'_, Cluster>) -> Outcome {
+    let left = Region { peers: vec![voter(22, 2)], ..child() };
+    let right = Region { start_key: left.end_key.clone(), ..parent_of(&[ME]) };
+    let stale = header(&Region { region_epoch: Some(epoch(3, 8)), ..child() });
+    let mut bench = Bench::with(run, ME.store_id, config(&[left, right]))?;
+    bench.followers = Followers::Silent;
+    bench.lead()?;
+    bench.execute(&change(3, AddLearnerNode, learner(14, 4)))?;
+    let said = bench.command(&put_command(stale, b"a", b"1"))?;
+    ensure(
+        said.regions().iter().any(|region| region.id == PARENT && region.peers.len() == 2),
+        "the store's map has a region's old members",
+        "learner 14 was added to r7; an EpochNotMatch of its neighbour r8 must show that",
+        format!("the answer was {said}"),
+    )
+}
+
+// graded: 3B after 3B.admit, chapter-3b.md#members, since 0.1.4
+/// A follower refuses a change of members with `NotLeader`.
+///
+/// Its node would forward the change, and the client would wait for the wrong entry.
+///
+/// Hint: `change_members` does not call `Peer::propose`. Which code checks the header?
+fn a_follower_refuses_a_change(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent())?;
+    bench.deliver(&heartbeat(&parent(), LEADER, ME))?;
+    let said = bench.command(&change(3, AddLearnerNode, learner(14, 4)))?;
+    ensure(
+        matches!(&said, CommandOutcome::Region(error) if error.not_leader.is_some()),
+        "the header of an admin command is not checked before it is proposed",
+        "a follower was asked to add a learner; the answer must be NotLeader",
+        format!("the answer was {said}"),
+    )
+}
+
+// graded: 3B after 3B.admit, chapter-3b.md#members, since 0.1.4
+/// Each change of members is applied to the region that the entries before it have left.
+///
+/// Hint: the next entry sees `scope.region`.
+fn each_change_starts_from_the_one_before(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent())?;
+    bench.apply(&[change(3, AddNode, voter(14, 4)), change(4, RemoveNode, OTHER)])?;
+    bench.expect_members(
+        &parent_of(&[LEADER, ME, voter(14, 4)]),
+        "a change of members does not see the result of the change before it",
+        "a follower applied two entries in one round: add 14, remove 13",
+    )
+}
+
+// graded: 3B after 3B.admit, chapter-3b.md#members, since 0.1.4
+/// A change of members has no effect if its `conf_ver` is outdated when it is applied.
+///
+/// A scheduler repeats its orders, so a log may contain one of them twice.
+///
+/// Hint: repeat all checks of the proposal when you apply it.
+fn a_repeated_change_in_the_log_has_no_effect(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent())?;
+    let add = change(3, AddNode, voter(14, 4));
+    bench.apply(std::slice::from_ref(&add))?;
+    bench.apply(&[change(4, RemoveNode, voter(14, 4)), add])?;
+    bench.expect_members(
+        &parent(),
+        "the conf_ver of a change is not checked when the change is applied",
+        "the log has: add 14 for conf_ver 3, remove 14 for conf_ver 4, add 14 for conf_ver 3",
+    )
+}

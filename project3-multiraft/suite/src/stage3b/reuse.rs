@@ -1,0 +1,159 @@
+//! The place of a destroyed peer is used again: its region id by a newer peer, and its range by
+//! another region.
+
+use proto::eraftpb::ConfChangeType::{AddNode, RemoveNode};
+use proto::metapb::Region;
+use sim::cluster::protocol::{Channel, Cluster, Event, Lane};
+use sim::failure::Outcome;
+use sim::harness::{Run, Test};
+
+use super::bench::{Bench, Followers, arrival, config, ensure};
+use super::member_steps::learner;
+use super::script::{
+    CHILD, LEADER, ME, OTHER, PARENT, at_conf_ver, change, child, header, heartbeat, parent,
+    tombstone, vote_request, voter,
+};
+use super::test_cluster::put_command;
+
+pub(super) fn tests() -> Vec<Test<Cluster>> {
+    sim::tests!("reuse.rs":
+        no_peer_is_created_until_the_old_one_is_removed,
+        a_destroyed_peer_frees_its_range,
+        a_removal_is_complete_after_any_power_cut,
+        a_removed_peer_applies_no_later_change,
+        a_restart_keeps_new_data_in_the_range_of_a_tombstone,
+    )
+}
+
+// graded: 3B after 3B.destroy, chapter-3b.md#members, since 0.1.4
+/// A region gets a new peer on a store only after the log and the data of its old peer are removed.
+///
+/// Otherwise the removal would delete the new peer's vote or data.
+///
+/// Hint: `burying`.
+fn no_peer_is_created_until_the_old_one_is_removed(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent())?;
+    let message = heartbeat(&at_conf_ver(parent(), 5), LEADER, voter(15, 2));
+    bench.stalled = Some(Lane::Region);
+    bench.together(vec![arrival(&message), arrival(&message)])?;
+    let fact = "the store had peer 12, and got two heartbeats for peer 15 in one round";
+    let what = match bench.view(PARENT) {
+        Some(view) if view.peer == ME.id => {
+            "a message for a newer peer does not destroy the old one"
+        }
+        _ => "a new peer is created while the old peer's data is still being removed",
+    };
+    bench.expect_peer(PARENT, None, what, fact)?;
+    bench.stalled = None;
+    bench.settle()?;
+    bench.deliver(&message)?;
+    bench.expect_peer(
+        PARENT,
+        Some(15),
+        "the removal of a peer's data never finishes, so the region gets no new peer",
+        "peer 12 was destroyed, all jobs have run, and a heartbeat for peer 15 arrived",
+    )
+}
+
+// graded: 3B after 3B.destroy, chapter-3b.md#members, since 0.1.4
+/// Another region can use the range of a destroyed peer.
+///
+/// Hint: `close_peer` removes a peer from all of the store's tables.
+fn a_destroyed_peer_frees_its_range(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent())?;
+    bench.apply(&[change(3, RemoveNode, ME)])?;
+    bench.deliver(&heartbeat(&child(), voter(21, 1), voter(22, 2)))?;
+    bench.expect_peer(
+        CHILD,
+        Some(22),
+        "a removed peer's region is still in the store's map",
+        "the peer of r7 applied its removal; then a heartbeat of r8 arrived, inside r7's old range",
+    )
+}
+
+// graded: 3B after 3B.restart, chapter-3b.md#members, since 0.1.4
+/// Once a tombstone is committed, no power cut brings back the peer or its vote.
+///
+/// Hint: the tombstone and the clearing of the log each need a sync. `mend` finishes the rest.
+fn a_removal_is_complete_after_any_power_cut(run: &mut Run<'_, Cluster>) -> Outcome {
+    for (jobs, step) in [(1, "the tombstone's commit"), (3, "the removal of the data")] {
+        let mut bench = Bench::new(run, parent())?;
+        bench.deliver(&vote_request(&parent(), OTHER, ME))?;
+        bench.input(arrival(&tombstone(&at_conf_ver(parent(), 4), ME)))?;
+        for _ in 0..jobs {
+            bench.finish_job()?;
+        }
+        bench.power_cut()?;
+        let fact =
+            format!("peer 12 voted and was told of its removal; the power failed after {step}");
+        bench.expect_peer(PARENT, None, "a destroyed peer has no synced tombstone", &fact)?;
+        bench.deliver(&heartbeat(&at_conf_ver(parent(), 5), LEADER, voter(15, 2)))?;
+        let vote = bench.view(PARENT).map_or(0, |view| view.vote);
+        let what = if jobs == 1 {
+            "a restart does not finish destroying a peer"
+        } else {
+            "the log of a destroyed peer is not cleared with a sync"
+        };
+        ensure(vote == 0, what, fact, format!("the next peer starts with a vote for {vote}"))?;
+    }
+    Ok(())
+}
+
+// graded: 3B after 3B.restart, chapter-3b.md#members, since 0.1.4
+/// A peer executes no change of members that follows its own removal in the log.
+///
+/// The change could add a new peer on the same store, and would overwrite the tombstone.
+///
+/// Hint: `self.own` fails if an earlier entry has removed the peer.
+fn a_removed_peer_applies_no_later_change(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent())?;
+    bench.stalled = Some(Lane::Apply);
+    bench.apply(&[change(3, RemoveNode, ME), change(4, AddNode, voter(15, 2))])?;
+    // Only the commit of these entries reaches the disk.
+    bench.stalled = None;
+    bench.finish_job()?;
+    bench.power_cut()?;
+    let fact = "peer 12 got `remove 12` and `add 15 on s2` in one round; then the power failed";
+    bench.expect_peer(PARENT, None, "a peer executes entries after its own removal", fact)
+}
+
+// graded: 3B after 3B.restart, chapter-3b.md#members, since 0.1.4
+/// A restart removes no data for a peer whose destruction was finished.
+///
+/// Another region may own the tombstone's range by now.
+///
+/// Hint: what shows that a destruction is unfinished? See the table in `open.rs`.
+fn a_restart_keeps_new_data_in_the_range_of_a_tombstone(run: &mut Run<'_, Cluster>) -> Outcome {
+    let (leader, new) = (voter(21, 1), learner(22, 2));
+    let region = Region { peers: vec![leader, new], ..child() };
+    let mut sender = Bench::with(run, leader.store_id, config(std::slice::from_ref(&region)))?;
+    sender.followers = Followers::Silent;
+    sender.lead()?;
+    sender.execute(&put_command(header(&region), b"a", b"1"))?;
+    sender.followers = Followers::Empty;
+    sender.tick(6)?;
+    let (messages, parts) = (sender.sent.clone(), sender.snapshot_parts.clone());
+    drop(sender);
+
+    let mut bench = Bench::new(run, parent())?;
+    bench.apply(&[change(3, RemoveNode, ME)])?;
+    bench.together(messages.iter().map(arrival).collect())?;
+    let part = |bytes| Event::Message { from: leader.store_id, channel: Channel::Snapshot, bytes };
+    bench.together(parts.into_iter().map(part).collect())?;
+    let fact = "the peer of r7 was destroyed; then r8 sent a snapshot inside r7's old range";
+    let before = digest(&mut bench)?;
+    ensure(before.is_some(), "a snapshot was not installed", fact, bench.shown(CHILD))?;
+    bench.power_cut()?;
+    ensure(
+        digest(&mut bench)? == before,
+        "a restart repeats a finished destruction, and deletes another region's data",
+        fact,
+        "after a restart, r8 no longer has the data of its snapshot",
+    )
+}
+
+/// Returns the digest of the child's data, if it has any.
+fn digest(bench: &mut Bench<'_, '_>) -> Outcome<Option<u64>> {
+    bench.input(Event::Look)?;
+    Ok(bench.view(CHILD).and_then(|view| view.digest))
+}

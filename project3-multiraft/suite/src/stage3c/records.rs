@@ -1,0 +1,210 @@
+//! The scheduler's records that no answer shows at once: the regions of each store, the saved
+//! state, and the terms of leaders.
+
+use proto::metapb::StoreState;
+use proto::pdpb::{AskBatchSplitRequest, GetStoreRequest, PutStoreRequest, ScanRegionsRequest};
+use sim::failure::{Failure, Outcome, expect_eq};
+use sim::harness::Test;
+
+use super::protocol::{Scheduler, Settings};
+use super::world::{Pd, Shape, World, store};
+use crate::notation;
+
+pub(super) fn tests() -> Vec<Test<Scheduler>> {
+    sim::tests!("records.rs":
+        a_moved_region_leaves_the_list_of_its_old_store,
+        a_replaced_region_leaves_the_lists_of_its_stores,
+        a_region_gives_up_its_old_start_key,
+        overlapping_regions_are_compared_by_version_only,
+        a_known_region_is_checked_for_overlaps_too,
+        a_report_with_only_a_new_term_is_recorded,
+        every_change_of_a_region_is_saved,
+        a_store_is_saved_with_the_state_that_the_scheduler_gave_it,
+        a_split_gets_ids_for_the_peers_in_its_request,
+    )
+}
+
+fn eight() -> Shape {
+    Shape::new(8, "c", "f").on(&[2]).at(3, 5)
+}
+
+/// Starts a cluster of two stores. Store 2 has only region 8.
+fn opened<'w, 'a>(run: &'w mut World<'a>) -> Outcome<Pd<'w, 'a>> {
+    let mut pd = Pd::start(run, Settings::default())?;
+    pd.open_with_tail(2)?;
+    pd.beat(&eight())?;
+    Ok(pd)
+}
+
+/// Checks the state of store 2.
+fn expect_state(pd: &mut Pd, wanted: StoreState, what: &str, fact: &str) -> Outcome {
+    let answer = pd.done(GetStoreRequest { store_id: 2, ..Default::default() })?;
+    let seen = answer.store.unwrap_or_default().state();
+    if seen == wanted {
+        return Ok(());
+    }
+    Err(Failure::broke(what, format!("{fact}; so s2 is {wanted:?}"), format!("s2 is {seen:?}")))
+}
+
+/// Checks that the scheduler accepts a report, or that it refuses the report.
+fn expect_accepted(pd: &mut Pd, shape: &Shape, wanted: bool, what: &str, fact: &str) -> Outcome {
+    let accepted = pd.beats(vec![shape.beat()])?.pop().flatten().is_none();
+    if accepted == wanted {
+        return Ok(());
+    }
+    let verdict = if accepted { "accepted" } else { "refused" };
+    Err(Failure::broke(what, fact, format!("{verdict}: {shape} in term {}", shape.term)))
+}
+
+/// Sends these reports and removes store 2. It becomes a tombstone exactly if its lists are empty.
+fn expect_removal(run: &mut World, reports: &[Shape], what: &str) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    pd.open_cluster(2)?;
+    pd.beats(reports.iter().map(Shape::beat).collect())?;
+    pd.remove_store(2)?;
+    pd.wait(1000)?;
+    let reports: Vec<String> = reports.iter().map(Shape::to_string).collect();
+    let fact =
+        format!("reported: {}; s2 is to be removed once it is empty", reports.join("; then "));
+    expect_state(&mut pd, StoreState::Tombstone, what, &fact)
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
+/// The map no longer lists a region for a store that the region has left.
+///
+/// Hint: `RegionMap::put` must `remove` the old entry with the same id, not only overwrite it.
+fn a_moved_region_leaves_the_list_of_its_old_store(run: &mut World) -> Outcome {
+    let what = "`RegionMap::put` leaves a moved region on the lists of its old store";
+    expect_removal(run, &[eight(), eight().on(&[1]).at(3, 7)], what)
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
+/// The map lists a replaced region for no store.
+///
+/// Hint: `remove` updates all three indexes.
+fn a_replaced_region_leaves_the_lists_of_its_stores(run: &mut World) -> Outcome {
+    let newer = Shape::new(9, "c", "f").on(&[1]).at(4, 7);
+    let what = "`RegionMap::put` leaves a replaced region on the lists of its stores";
+    expect_removal(run, &[eight(), newer], what)
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
+/// A region whose start key has moved is in the map only under its new start key.
+///
+/// This happens at every split in which the right part keeps the id.
+///
+/// Hint: does `by_start` still have the old start key?
+fn a_region_gives_up_its_old_start_key(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    pd.beat(&Shape::new(8, "e", "f").on(&[2]).at(4, 5))?;
+    let scanned = pd.done(ScanRegionsRequest::default())?.region_metas;
+    let listed = scanned.iter().filter(|region| region.id == 8).count();
+    expect_eq(
+        || "a region's old start key stays in the map: wrong number of r8 in a scan".into(),
+        &1,
+        &listed,
+    )
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
+/// The `conf_ver` and the term of another region never make a report stale.
+///
+/// Each region counts them on its own.
+///
+/// Hint: `is_older` compares two epochs of the *same* region.
+fn overlapping_regions_are_compared_by_version_only(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    let newer = Shape { term: 2, ..Shape::new(9, "c", "e").on(&[2]).at(4, 1) };
+    let what = "a report is refused because of the conf_ver or the term of another region";
+    expect_accepted(&mut pd, &newer, true, what, &format!("known: {} in term 5", eight()))
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
+/// The report of a known region is refused if it overlaps another region with a larger version.
+///
+/// Hint: the check of the region's own epoch does not replace the check of its range.
+fn a_known_region_is_checked_for_overlaps_too(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    let neighbour = Shape::new(9, "f", "h").on(&[2]).at(6, 5);
+    pd.beat(&neighbour)?;
+    let late = Shape::new(8, "c", "h").on(&[2]).at(4, 5);
+    let what = "the report of a known region is not compared with the regions that it overlaps";
+    expect_accepted(&mut pd, &late, false, what, &format!("known: {neighbour}"))
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
+/// Each accepted report replaces the known one, even if only its term is new.
+///
+/// Hint: an unchanged region need not be saved, but it still goes into the map.
+fn a_report_with_only_a_new_term_is_recorded(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    pd.beat(&Shape { term: 9, ..eight() })?;
+    let what = "the term of an otherwise unchanged report is not recorded, or not compared";
+    expect_accepted(
+        &mut pd,
+        &Shape { term: 7, ..eight() },
+        false,
+        what,
+        "r8 has reported in term 9",
+    )
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
+/// A region is saved when it is new, and whenever its range or its peers change.
+///
+/// Hint: compare the whole `region` with the known one.
+fn every_change_of_a_region_is_saved(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    let grown = eight().on(&[1, 2]).at(3, 6);
+    let split = Shape::new(8, "e", "f").on(&[1, 2]).at(4, 6);
+    for (shape, what) in
+        [(eight(), "a new region"), (grown, "a change of peers"), (split, "a change of a range")]
+    {
+        pd.beat(&shape)?;
+        pd.restore(pd.copy())?;
+        let seen = notation::regions(&pd.by_id(8)?.region);
+        expect_eq(
+            || format!("{what} is not saved, so a restart forgets it"),
+            &notation::regions([&shape.region()]),
+            &seen,
+        )?;
+    }
+    Ok(())
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
+/// A store's announcement does not change its saved state.
+///
+/// Hint: in `announce`, set the state before you encode the store.
+fn a_store_is_saved_with_the_state_that_the_scheduler_gave_it(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    pd.remove_store(2)?;
+    pd.done(PutStoreRequest { store: Some(store(2)), ..Default::default() })?;
+    pd.crash()?;
+    expect_state(
+        &mut pd,
+        StoreState::Offline,
+        "a store is saved with the state that it has announced",
+        "s2 is being emptied; it announced itself as Up, and the scheduler restarted",
+    )
+}
+
+// graded: 3C after 3C.split, chapter-3c.md#splits, since 0.1.4
+/// A split gets one peer id for each peer in its request, even if the map knows other peers.
+///
+/// The heartbeat with the last change of members may be late.
+///
+/// Hint: use the known region only to check the epoch.
+fn a_split_gets_ids_for_the_peers_in_its_request(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    let region = Some(eight().on(&[1, 2]).at(3, 6).region());
+    let ids = pd.done(AskBatchSplitRequest { region, split_count: 1, ..Default::default() })?.ids;
+    expect_eq(
+        || {
+            "wrong number of peer ids: the request's region has two peers, the known one has one"
+                .into()
+        },
+        &2,
+        &ids.first().map_or(0, |ids| ids.new_peer_ids.len()),
+    )
+}
