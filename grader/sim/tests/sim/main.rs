@@ -9,6 +9,7 @@ mod linear;
 mod monitors;
 mod program;
 mod replay;
+mod rounds;
 mod toy;
 
 use std::process::ExitCode;
@@ -89,6 +90,10 @@ fn main() -> ExitCode {
         a_nondeterministic_store_is_reported,
         a_failing_plan_is_made_shorter,
         the_trace_reads_back,
+    ));
+    trials.extend(trials!(rounds:
+        a_pause_gathers_events_and_a_failure_names_them,
+        stalls_gather_events_and_do_no_harm,
     ));
     trials.extend(trials!(program:
         a_failing_seed_is_shown_with_its_plan_and_its_trace,
