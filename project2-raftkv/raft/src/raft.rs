@@ -214,6 +214,7 @@ impl<S: Storage> Raft<S> {
     }
 
     /// Becomes a follower of `leader_id` in `term`. If `leader_id` is 0, waits for a leader.
+    /// After a restart or a lost election, `term` is the current term.
     ///
     /// You will need `reset`.
     pub(crate) fn become_follower(&mut self, term: u64, leader_id: u64) {

@@ -37,7 +37,7 @@ pub struct ReadGrant {
 pub struct Turned<R> {
     /// The reason.
     pub why: Refusal,
-    /// The unchanged request.
+    /// The request. Its ranges may already be shortened to the region.
     pub request: R,
 }
 

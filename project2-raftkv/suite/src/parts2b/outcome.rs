@@ -231,7 +231,7 @@ fn two_proposals_at_one_index_are_both_answered(run: &mut Tester<'_>) -> Outcome
     let answers = bench.settle()?.told;
     same(
         "two proposals for one index did not each get their own answer",
-        "writes wait for 9@6 and 9@8, and 9@8 is applied; their answers",
+        "this peer proposed an entry 9 in term 6 and another in term 8; the second is applied; the answers",
         &["StaleCommand", "written"],
         &[3, 4].map(|number| told(&answers, number).map_or("still waits", verdict)),
     )

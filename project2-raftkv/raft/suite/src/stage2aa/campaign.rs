@@ -18,6 +18,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
         a_vote_answer_of_an_older_term_does_not_count,
         votes_of_non_members_do_not_count,
         a_candidate_yields_to_the_leader_of_its_term,
+        a_refused_candidate_keeps_its_vote,
         campaigning_again_does_not_depose_a_leader,
     )
 }
@@ -221,4 +222,20 @@ fn campaigning_again_does_not_depose_a_leader(run: &mut World) -> Outcome {
         expect::role(&mut node, Role::Leader, 1, "it led term 1 and was told to campaign")?;
     }
     Ok(())
+}
+
+// graded: 2AA after 2AA.vote_response, chapter-2aa.md#votes, since 0.1.4
+/// A candidate that loses an election keeps its vote for itself until the term ends.
+///
+/// Otherwise it could vote twice in one term.
+///
+/// Hint: does the vote belong to the role or to the term? Check `become_follower` and `reset`.
+fn a_refused_candidate_keeps_its_vote(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3))?;
+    node.campaign()?;
+    for voter in [2, 3] {
+        node.tell(vote(voter, 1, 1, false))?;
+    }
+    expect::status(&mut node, "voting for n1", "n2 and n3 refused it in term 1", |s| s.vote == 1)
 }
