@@ -9,7 +9,7 @@ use sim::cluster::protocol::{Channel, Cluster, Event, Lane};
 use sim::failure::Outcome;
 use sim::harness::{Run, Test};
 
-use super::bench::{Bench, arrival, config, ensure};
+use super::bench::{Bench, Followers, arrival, config, ensure};
 use super::config::StoreConfig;
 use super::member_steps::learner;
 use super::pd::boundary;
@@ -172,6 +172,7 @@ fn all_parts_of_a_split_are_in_the_map(run: &mut Run<'_, Cluster>) -> Outcome {
 /// Hint: does this store lead the old region?
 fn only_the_old_leader_campaigns_after_a_split(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = Bench::new(run, parent())?;
+    bench.followers = Followers::Silent;
     bench.apply(&[split()])?;
     ensure(
         !bench.has_sent(MsgRequestVote),
