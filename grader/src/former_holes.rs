@@ -13,7 +13,8 @@ use crate::cut;
 use crate::tree::{self, Files};
 use crate::workspace::Workspace;
 
-/// The path of the list. Each line has the id of a hole, a file and a function.
+/// The path of the list. Each line has the id of a hole, a file, a function, and optionally the
+/// beginning of the names of its moved tests.
 pub const LIST: &str = "grader/former-holes.txt";
 
 /// The line above a copy that the compiler skips.
@@ -28,18 +29,26 @@ pub struct FormerHole {
     pub file: String,
     /// `Type::name` or `name`.
     pub function: String,
+    /// The beginning of the names of this hole's tests, if they need a later hole now.
+    pub moved_tests: Option<String>,
 }
 
 /// Reads the list of a workspace. A course without the file has no former holes.
 ///
 /// # Errors
-/// A line does not have three words.
+/// A line does not have three or four words.
 pub fn read(workspace: &Workspace) -> Result<Vec<FormerHole>> {
     let list = workspace.read(LIST).unwrap_or_default();
     let lines = list.lines().map(str::trim).filter(|l| !l.is_empty() && !l.starts_with('#'));
     let parse = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [id, file, function] => {
-            Ok(FormerHole { id: id.into(), file: file.into(), function: function.into() })
+        [id, file, function, ref tests @ ..] if tests.len() <= 1 => {
+            let moved_tests = tests.first().map(|&name| name.into());
+            Ok(FormerHole {
+                id: id.into(),
+                file: file.into(),
+                function: function.into(),
+                moved_tests,
+            })
         }
         _ => bail!("{LIST} has the line `{line}`; write a hole, a file and a function"),
     };
@@ -52,7 +61,7 @@ impl FormerHole {
     /// # Errors
     /// The file or the function does not exist.
     pub fn add_copy(&self, files: &mut Files) -> Result<()> {
-        let FormerHole { id, file, function } = self;
+        let FormerHole { id, file, function, .. } = self;
         let text = self.with_copy(tree::text(files, file)?).with_context(|| {
             format!("{file} has no function `{function}`; correct the line of {id} in {LIST}")
         })?;

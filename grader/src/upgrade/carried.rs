@@ -20,7 +20,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::{BASE, Base};
 use crate::course::Test;
-use crate::holes::{Holes, State};
+use crate::former_holes;
+use crate::holes::{self, Holes, State};
 use crate::workspace::Workspace;
 
 /// The path of the record, relative to the root of the workspace.
@@ -31,7 +32,8 @@ pub const CARRIED: &str = "grader/carried.json";
 pub struct Carried {
     /// The release that the workspace had when the record was written.
     pub course: String,
-    /// The id of each such hole, with the release that it was written for.
+    /// The id of each such hole, with the release that it was written for. If a written hole has
+    /// become given code, and its tests now need an unwritten one, their names are keys, too.
     pub holes: BTreeMap<String, String>,
 }
 
@@ -51,6 +53,9 @@ impl Carried {
 
     /// The release for which the test's hole was written, if the test is newer than that.
     pub fn older_than(&self, test: &Test) -> Option<&str> {
+        if let Some(written) = self.holes.get(&test.name) {
+            return Some(written);
+        }
         let (since, written) = (test.since.as_deref()?, self.holes.get(&test.after)?);
         (compare(written, since) == Ordering::Less).then_some(written)
     }
@@ -61,8 +66,8 @@ impl Carried {
 /// # Errors
 /// The workspace cannot be read, or the record cannot be written.
 pub fn record(workspace: &Workspace) -> Result<()> {
-    let replaced = workspace.scratch().join("upgrade/old").join(BASE);
-    let Ok(text) = fs::read_to_string(replaced) else { return Ok(()) };
+    let replaced = workspace.scratch().join("upgrade/old");
+    let Ok(text) = fs::read_to_string(replaced.join(BASE)) else { return Ok(()) };
     let Ok(before) = serde_json::from_str::<Base>(&text) else { return Ok(()) };
     let course = workspace.course()?;
     let mut carried = Carried::read(workspace)?;
@@ -73,6 +78,18 @@ pub fn record(workspace: &Workspace) -> Result<()> {
     let written = course.holes().filter(|(_, hole)| holes.state(&hole.id) == State::Written);
     for (_, hole) in written {
         carried.holes.entry(hole.id.clone()).or_insert_with(|| before.course.clone());
+    }
+    for former in former_holes::read(workspace)? {
+        let Some(prefix) = &former.moved_tests else { continue };
+        let is_open = |text: &String| holes::calls(text).iter().any(|(id, _)| *id == former.id);
+        let was_written = before.sources.get(&former.file).is_some_and(is_open)
+            && fs::read_to_string(replaced.join(&former.file)).is_ok_and(|text| !is_open(&text));
+        for test in course.stages.iter().flat_map(|stage| &stage.tests) {
+            let waits = holes.state(&test.after) == State::Unwritten;
+            if was_written && waits && test.name.starts_with(prefix) {
+                carried.holes.insert(test.name.clone(), before.course.clone());
+            }
+        }
     }
     carried.course = course.version;
     let text = serde_json::to_string_pretty(&carried)? + "\n";

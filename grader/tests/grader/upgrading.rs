@@ -100,7 +100,7 @@ fn a_written_hole_that_became_given_code_is_not_a_conflict() {
     let course = new.read("grader/course.toml");
     let tables: Vec<_> = course.split("\n\n").filter(|t| !t.contains("id = \"1.get\"")).collect();
     new.write("grader/course.toml", &tables.join("\n\n").replace("1.get", "1.put"));
-    new.write("grader/former-holes.txt", "1.get kv/src/lib.rs Store::get\n");
+    new.write("grader/former-holes.txt", "1.get kv/src/lib.rs Store::get stage2::scan::\n");
     let newer = handed_out(&new, "former-hole-newer-starter");
     let text = std::fs::read_to_string(format!("{newer}/{LIB}")).unwrap();
     let open: Vec<_> = grader::holes::calls(&text).into_iter().map(|(id, _)| id).collect();
@@ -109,6 +109,8 @@ fn a_written_hole_that_became_given_code_is_not_a_conflict() {
     old.grade(&["upgrade", &newer]).ends(0);
     assert!(old.read(LIB).contains("my_unfinished_attempt(key)"));
     old.grade(&["1"]).ends(0).says("1 A map 3/3 6.0/6");
+    // The list says that this test has moved from the former hole to one that is still empty.
+    old.grade(&["2"]).says("2 Scans 0/1 4.0/4");
     for command in ["hint", "solution", "reset"] {
         old.grade(&[command, "1.GET"]).ends(0).says("1.get is given code now").says(LIB);
     }
