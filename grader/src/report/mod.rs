@@ -260,7 +260,12 @@ impl TestReport {
 
     /// The weight that the test earned.
     pub fn earned_weight(&self) -> u32 {
-        let earned = self.outcome.status == Status::Pass || self.needs_another_look();
+        let earned = match self.outcome.status {
+            Status::Pass => true,
+            // After an upgrade, a test that used to pass may need a hole that is still empty.
+            Status::Fail | Status::NotWritten => self.carried_from.is_some(),
+            Status::Undecided | Status::NotRun => false,
+        };
         if earned { self.weight } else { 0 }
     }
 }
