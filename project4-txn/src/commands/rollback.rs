@@ -32,8 +32,8 @@ pub fn batch_rollback(
 ///
 /// You will need [`MvccReader::load_lock`], `remove_lock`, [`MvccReader::find_record`],
 /// `put_rollback` and `errors::already_committed`. The key may have this transaction's lock,
-/// another transaction's lock, or none. Another transaction's lock stays, and this transaction
-/// still gets its rollback record. A repeated rollback succeeds and changes nothing.
+/// another transaction's lock, or none. Write the rollback record in all three cases. Another
+/// transaction's lock stays. A repeated rollback succeeds and changes nothing.
 ///
 /// # Errors
 /// `abort`, if the transaction has committed the key.
@@ -69,7 +69,7 @@ pub(super) fn remove_lock(txn: &mut MvccTxn, key: &[u8], lock: &Lock) {
     // END SOLUTION
 }
 
-/// Records the rollback of the transaction on `key`. `protected` is for [`Write::rollback`].
+/// Records the rollback of the transaction on `key`. Set `protected` if it may be the primary.
 /// `other` is another transaction's lock on the key, if there is one.
 ///
 /// You will need [`Write::rollback`], [`MvccReader::seek_write`], and `put_write` at the

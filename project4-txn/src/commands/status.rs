@@ -36,7 +36,7 @@ pub const GRACE_MS: u64 = 3_000;
 /// - `rollback_if_not_exist` is false and the transaction is young: the primary may still arrive,
 ///   so the transaction counts as alive.
 /// - `resolving_pessimistic_lock` is true: write nothing. The action is `LockNotExistDoNothing`.
-/// - Otherwise, the transaction is rolled back for good. The action is `LockNotExistRollback`.
+/// - Otherwise, write a rollback record. The action is `LockNotExistRollback`.
 ///
 /// # Errors
 /// `primary_mismatch`, from `live_lock`.

@@ -220,7 +220,7 @@ fn a_rollback_does_not_overwrite_a_commit(run: &mut World) -> Outcome {
 }
 
 // graded: 4C after 4C.rollback, chapter-4c.md#rollback
-/// A rollback adds its `start_ts` to an async-commit lock that may later commit at that timestamp.
+/// A rollback stays recorded if an async-commit lock later commits at the rollback's timestamp.
 ///
 /// The commit would replace the rollback's record. With the timestamp in the lock, the commit
 /// record gets the flag that there was a rollback.
