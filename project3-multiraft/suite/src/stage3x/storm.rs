@@ -11,6 +11,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
         groups_move_over_an_unreliable_network,
         groups_move_in_a_storm,
         groups_move_while_leaders_hand_over_and_logs_are_short,
+        groups_move_with_many_events_per_ready,
     )
 }
 
@@ -54,4 +55,12 @@ fn groups_move_while_leaders_hand_over_and_logs_are_short(run: &mut World) -> Ou
         ..Plan::stormy(3, 400)
     };
     chaos::run(run, plan).map(drop)
+}
+
+// graded: 3X after 3X.auto_leave, seeds 4, chapter-3a.md#storms, since 0.1.4
+/// Groups can change several voters at once, even if many events gather before each Ready.
+///
+/// Hint: does your code assume that a Ready was taken since the last input?
+fn groups_move_with_many_events_per_ready(run: &mut World) -> Outcome {
+    chaos::run(run, Plan { joint: true, changes: 12, ..Plan::gathering(3, 300) }).map(drop)
 }
