@@ -63,7 +63,7 @@ fn other_stage(
         return Ok(None);
     };
     let holes = Holes::find(workspace, course)?;
-    let carried = Carried::read(workspace)?;
+    let carried = Carried::read(workspace)?.still_valid(course, &holes);
     let runner = Runner { give_up: true, ..grade::runner(course, options)? };
     let probe = |stage: &Stage| {
         let tests: Vec<&Test> = stage.tests.iter().filter(|test| test.seeds <= 1).collect();

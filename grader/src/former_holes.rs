@@ -14,7 +14,7 @@ use crate::tree::{self, Files};
 use crate::workspace::Workspace;
 
 /// The path of the list. Each line has the id of a hole, a file, a function, and optionally the
-/// beginning of the names of its moved tests.
+/// beginnings of the names of its moved tests.
 pub const LIST: &str = "grader/former-holes.txt";
 
 /// The line above a copy that the compiler skips.
@@ -29,20 +29,20 @@ pub struct FormerHole {
     pub file: String,
     /// `Type::name` or `name`.
     pub function: String,
-    /// The beginning of the names of this hole's tests, if they need a later hole now.
-    pub moved_tests: Option<String>,
+    /// The beginnings of the names of this hole's tests, if they need a later hole now.
+    pub moved_tests: Vec<String>,
 }
 
 /// Reads the list of a workspace. A course without the file has no former holes.
 ///
 /// # Errors
-/// A line does not have three or four words.
+/// A line has fewer than three words.
 pub fn read(workspace: &Workspace) -> Result<Vec<FormerHole>> {
     let list = workspace.read(LIST).unwrap_or_default();
     let lines = list.lines().map(str::trim).filter(|l| !l.is_empty() && !l.starts_with('#'));
     let parse = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [id, file, function, ref tests @ ..] if tests.len() <= 1 => {
-            let moved_tests = tests.first().map(|&name| name.into());
+        [id, file, function, ref tests @ ..] => {
+            let moved_tests = tests.iter().map(|&name| name.into()).collect();
             Ok(FormerHole {
                 id: id.into(),
                 file: file.into(),

@@ -21,6 +21,7 @@ use sim::harness::former_names;
 use crate::cargo_build::{self, Built, Wanted};
 use crate::course::{Course, Stage, Test};
 use crate::failures;
+use crate::holes::Holes;
 use crate::limits;
 use crate::process;
 use crate::report::progress::Progress;
@@ -154,7 +155,7 @@ pub(crate) fn with_programs(
         warnings: built.warnings.len(),
         stages: Vec::new(),
     };
-    let carried = Carried::read(workspace)?;
+    let carried = Carried::read(workspace)?.still_valid(course, &Holes::find(workspace, course)?);
     let mut used = BTreeMap::new();
     let mut stopped = false;
     for (stage, tests) in &selected {

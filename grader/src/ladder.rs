@@ -15,8 +15,6 @@
 //! names the hole. The first claim is checked only with tests of the hole's own stage, because
 //! earlier stages were already checked with all later holes cut.
 
-use std::collections::BTreeMap;
-
 use anyhow::Result;
 
 use crate::cargo_build;
@@ -111,19 +109,11 @@ impl Climber<'_> {
     /// Checks that no test passes before the stage's first hole is filled.
     fn ground(&self, climbed: &mut Climbed, progress: &Progress) {
         let Some(first) = self.stage.holes.first() else { return };
+        let all: Vec<&Test> = self.stage.tests.iter().collect();
+        progress.phase(&format!("before {}", first.id), all.len());
         let from = self.position(&first.id).unwrap_or_default();
-        // If a stage's first hole has become given code, its tests need only an earlier stage.
-        // They must still fail without the hole that they name.
-        let mut groups: BTreeMap<usize, Vec<&Test>> = BTreeMap::new();
-        for test in &self.stage.tests {
-            let from = self.position(&test.after).map_or(from, |at| at.min(from));
-            groups.entry(from).or_default().push(test);
-        }
-        progress.phase(&format!("before {}", first.id), self.stage.tests.len());
-        let outcomes =
-            groups.iter().flat_map(|(from, tests)| self.run(tests, &self.order[*from..], progress));
-        let all = groups.values().flatten();
-        for (test, _) in all.zip(outcomes).filter(|(_, o)| o.status == Status::Pass) {
+        let outcomes = self.run(&all, &self.order[from..], progress);
+        for (test, _) in all.iter().zip(outcomes).filter(|(_, o)| o.status == Status::Pass) {
             climbed.complaints.push(format!(
                 "test {}: passes although no hole of stage {} is filled, so it gives points for no work; change it so that it needs a hole",
                 test.name, self.stage.id

@@ -19,7 +19,7 @@ use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
 use crate::base::{BASE, Base};
-use crate::course::Test;
+use crate::course::{Course, Test};
 use crate::former_holes;
 use crate::holes::{self, Holes, State};
 use crate::workspace::Workspace;
@@ -33,7 +33,7 @@ pub struct Carried {
     /// The release that the workspace had when the record was written.
     pub course: String,
     /// The id of each such hole, with the release that it was written for. If a written hole has
-    /// become given code, and its tests now need an unwritten one, their names are keys, too.
+    /// become given code, and its tests now need a later one, their names are keys, too.
     pub holes: BTreeMap<String, String>,
 }
 
@@ -49,6 +49,18 @@ impl Carried {
             }),
             Err(_) => Ok(Carried::default()),
         }
+    }
+
+    /// Removes the entries that no longer describe the code: holes that were reset, and moved tests
+    /// whose new hole was written after the upgrade.
+    pub(crate) fn still_valid(mut self, course: &Course, holes: &Holes) -> Self {
+        self.holes.retain(|id, _| holes.state(id) != State::Unwritten);
+        for test in course.stages.iter().flat_map(|stage| &stage.tests) {
+            if holes.state(&test.after) == State::Written && !self.holes.contains_key(&test.after) {
+                self.holes.remove(&test.name);
+            }
+        }
+        self
     }
 
     /// The release for which the test's hole was written, if the test is newer than that.
@@ -80,13 +92,12 @@ pub fn record(workspace: &Workspace) -> Result<()> {
         carried.holes.entry(hole.id.clone()).or_insert_with(|| before.course.clone());
     }
     for former in former_holes::read(workspace)? {
-        let Some(prefix) = &former.moved_tests else { continue };
         let is_open = |text: &String| holes::calls(text).iter().any(|(id, _)| *id == former.id);
         let was_written = before.sources.get(&former.file).is_some_and(is_open)
             && fs::read_to_string(replaced.join(&former.file)).is_ok_and(|text| !is_open(&text));
         for test in course.stages.iter().flat_map(|stage| &stage.tests) {
-            let waits = holes.state(&test.after) == State::Unwritten;
-            if was_written && waits && test.name.starts_with(prefix) {
+            let moved = former.moved_tests.iter().any(|prefix| test.name.starts_with(prefix));
+            if was_written && moved {
                 carried.holes.insert(test.name.clone(), before.course.clone());
             }
         }

@@ -111,6 +111,8 @@ fn a_written_hole_that_became_given_code_is_not_a_conflict() {
     old.grade(&["1"]).ends(0).says("1 A map 3/3 6.0/6");
     // The list says that this test has moved from the former hole to one that is still empty.
     old.grade(&["2"]).says("2 Scans 0/1 4.0/4");
+    old.replace(LIB, "crate::hole(\"2.scan\", (self,))", "Vec::new()");
+    old.grade(&["2"]).says("2 Scans 0/1 0.0/4");
     for command in ["hint", "solution", "reset"] {
         old.grade(&[command, "1.GET"]).ends(0).says("1.get is given code now").says(LIB);
     }

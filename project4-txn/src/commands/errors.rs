@@ -15,7 +15,7 @@ pub fn locked(key: &[u8], lock: &Lock) -> KeyError {
 }
 
 /// Another transaction committed `key` after this one had started, so this transaction must
-/// restart.
+/// restart. `primary` and `start_ts` are those of the refused transaction.
 pub fn conflict(
     key: &[u8],
     primary: &[u8],

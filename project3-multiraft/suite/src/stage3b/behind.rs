@@ -73,7 +73,7 @@ fn a_store_that_lags_behind_a_split_still_votes(run: &mut Run<'_, Cluster>) -> O
 ///
 /// The empty peer exists next to the old region, which still covers its range.
 ///
-/// Hint: which messages may create a peer, even if another region covers its range?
+/// Hint: does `admit` pass a vote request on, even if another region covers its range?
 fn a_peer_without_data_votes_before_its_split(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     let leader = cluster.settle()?;
@@ -114,8 +114,7 @@ fn a_peer_without_data_votes_before_its_split(run: &mut Run<'_, Cluster>) -> Out
 /// The new region's snapshot comes first. It must wait until the old region has become smaller and
 /// no longer covers its range.
 ///
-/// Hint: which ranges overlap? And what must the sender and the receiver do after a snapshot was
-/// refused?
+/// Hint: `gate` is given, and reads the store's map. Is the map right after each split and removal?
 fn a_snapshot_waits_until_its_range_is_free(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { gc_entries: 6, ..StoreConfig::new(3, 3) };
     let mut cluster = TestCluster::new(run, &config)?;

@@ -279,7 +279,7 @@ fn leadership_goes_where_the_scheduler_wants_it(run: &mut Run<'_, Cluster>) -> O
 /// During a transfer the leader refuses proposals, so waiting for a silent member would stop all
 /// writes. The scheduler repeats its order. When the member is back, the leader hands over.
 ///
-/// Hint: `Replica::heard` is the time of the last message from each member, whatever its type.
+/// Hint: this code is given. Does `admit` let each member's messages pass?
 fn leadership_is_not_offered_to_a_silent_member(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     cluster.settle()?;

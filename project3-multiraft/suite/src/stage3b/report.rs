@@ -36,7 +36,7 @@ fn expect_pending(cluster: &TestCluster<'_, '_>, wanted: &[NodeId], why: &str) -
 /// load all members are always a few entries behind. If they counted as pending, the scheduler
 /// would stop moving peers and leaders.
 ///
-/// Hint: compare a member's match index with the start of the log, not with its end.
+/// Hint: this code is given. Does `admit` let each member's messages pass?
 fn a_member_that_needs_a_snapshot_is_pending(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { gc_entries: 20, ..StoreConfig::new(3, 3) };
     let mut cluster = TestCluster::new(run, &config)?;
@@ -68,8 +68,7 @@ fn a_member_that_needs_a_snapshot_is_pending(run: &mut Run<'_, Cluster>) -> Outc
 ///
 /// The scheduler itself may not notice a store that only this leader cannot reach.
 ///
-/// Hint: `Replica::heard`. If the leader has never heard from a member, count from the beginning of
-/// this leadership.
+/// Hint: this code is given. Does `admit` let each member's messages pass?
 fn a_member_that_stays_silent_is_down(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     let leader = cluster.settle()?;

@@ -95,8 +95,7 @@ fn versions_sort_by_key_and_then_the_newest_first(run: &mut World) -> Outcome {
 /// This also holds if one key is a prefix of the other. Otherwise a reader that walks over the
 /// versions of `a` would take a version of `a\xff` for one of `a`.
 ///
-/// Hint: the groups and their markers exist for this reason. A plain key followed by a timestamp
-/// does not have this property.
+/// Hint: start from `lock_key`, not from the plain key.
 fn no_key_gets_between_the_versions_of_another(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let keys: [&[u8]; 6] = [b"a", b"a\x00", b"a\xff", b"a\xff\xff\xff\xff\xff\xff\xff", b"", b"ab"];

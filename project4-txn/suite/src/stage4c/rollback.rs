@@ -35,7 +35,7 @@ fn succeed(store: &mut Store, start: u64, keys: &[&[u8]]) -> Outcome {
 }
 
 // graded: 4C after 4C.rollback, chapter-4c.md#rollback
-/// A rollback without keys succeeds and changes nothing.
+/// A rollback without keys changes nothing, but one of the empty key writes a record.
 ///
 /// The empty key is a key like any other: a rollback of it writes a record.
 fn an_empty_rollback_changes_nothing(run: &mut World) -> Outcome {
@@ -77,7 +77,7 @@ fn a_rollback_before_its_prewrite_leaves_a_record(run: &mut World) -> Outcome {
 }
 
 // graded: 4C after 4C.rollback, chapter-4c.md#rollback
-/// A rollback does not remove another transaction's lock.
+/// A rollback leaves another transaction's lock in place, and still writes its own record.
 ///
 /// The rollback still writes the record for its own transaction.
 fn a_rollback_leaves_the_lock_of_another_transaction(run: &mut World) -> Outcome {
