@@ -18,5 +18,6 @@ fn main() -> ExitCode {
         ),
         suite(multiraft_suite::stage3c::tests(), support::scheduler::Placement::default),
         suite(multiraft_suite::stage3x::tests(), support::joint::Member::default),
+        suite(multiraft_suite::seams::tests(), support::member::WithSeams::default),
     ])
 }

@@ -7,6 +7,11 @@ mod support;
 
 use std::process::ExitCode;
 
+use sim::harness::{run_suites, suite};
+
 fn main() -> ExitCode {
-    sim::harness::run_tests(raft_suite::tests(), support::subject::Node::default)
+    run_suites(vec![
+        suite(raft_suite::tests(), support::subject::Node::default),
+        suite(raft_suite::seams::tests(), support::seams::Node::default),
+    ])
 }

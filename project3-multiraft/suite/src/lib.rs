@@ -10,6 +10,7 @@
 //!   configurations.
 
 mod notation;
+pub mod seams;
 pub mod stage3a;
 pub mod stage3b;
 pub mod stage3c;

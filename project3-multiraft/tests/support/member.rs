@@ -8,6 +8,7 @@ use multiraft::membership::MemberNode;
 use prost::Message as _;
 use proto::eraftpb::{ConfChange, ConfState, Message};
 use raft_suite::protocol::{self, Durable, Effect, Input, RaftNode, ReadyOut};
+use raft_suite::seams::{self, Seams};
 use raft_suite::world::self_check;
 use raftcore::{MemStorage, RaftState, Ready, Role};
 use serde_bytes::ByteBuf;
@@ -38,6 +39,27 @@ impl Subject<RaftNode> for Member {
             self_check(|| node.check_invariants());
         }
         vec![effect]
+    }
+}
+
+/// The node of the seam tests, which also reports the state of its lease.
+#[derive(Default)]
+pub struct WithSeams(Member);
+
+impl Subject<Seams> for WithSeams {
+    fn handle(&mut self, input: seams::Input) -> Vec<seams::Effect> {
+        let input = match input {
+            seams::Input::Start(config, durable, settings) if settings.is_empty() => {
+                Input::Start(config, durable)
+            }
+            seams::Input::Node(input) => input,
+            seams::Input::IsLeaseSuspended => {
+                let node = self.0.node.as_ref().expect("the judge must start the node first");
+                return vec![seams::Effect::Flag(node.raft().lease_is_suspended())];
+            }
+            other => panic!("the tests of stage 3A do not use this input: {other:?}"),
+        };
+        self.0.handle(input).into_iter().map(seams::Effect::Node).collect()
     }
 }
 

@@ -3,6 +3,7 @@
 //! - [`protocol`]: the inputs that a suite sends to one Raft node, and the node's answers. Any Raft
 //!   with the Ready interface of raft-rs can take part: ours, the student's, or raft-rs itself (in
 //!   `grader/oracle`).
+//! - [`seams`]: a second protocol, for options and calls that only `raftcore` has.
 //! - [`world`]: the test environment: a node, scripted peers around it, a group on a network that
 //!   is controlled step by step, and a group under random faults.
 //! - [`monitor`]: the rules that hold across all nodes, checked after every event.
@@ -22,6 +23,7 @@ pub mod messages;
 pub mod monitor;
 pub mod notation;
 pub mod protocol;
+pub mod seams;
 pub mod stage2aa;
 pub mod stage2ab;
 pub mod stage2ac;
@@ -38,7 +40,7 @@ pub fn determinism_tests() -> Vec<Test<RaftNode>> {
     determinism::tests()
 }
 
-/// Returns all graded tests of Raft, including extra credit.
+/// Returns the graded tests that any Raft can run, including extra credit.
 pub fn tests() -> Vec<Test<RaftNode>> {
     [stage2aa::tests(), stage2ab::tests(), stage2ac::tests(), stage2c::tests(), stage2x::tests()]
         .into_iter()

@@ -16,7 +16,7 @@ use super::subject::{encode, log, status};
 
 /// A node without a `RawNode`.
 pub struct ByHand {
-    raft: Raft<MemStorage>,
+    pub raft: Raft<MemStorage>,
     /// With `Election`, the log is not used.
     level: Level,
     /// The number of the last Ready, the last hard state that a Ready contained, and the last index

@@ -48,8 +48,11 @@ impl Subject<RaftNode> for Node {
     }
 }
 
-fn start(config: protocol::Config, durable: Durable) -> Result<Node, Error> {
-    let level = config.level;
+/// Creates the configuration and the storage of a node from the judge's data.
+pub fn opened(
+    config: protocol::Config,
+    durable: Durable,
+) -> Result<(raftcore::Config, MemStorage), Error> {
     let config = raftcore::Config {
         id: config.id,
         election_tick: config.election_tick,
@@ -74,6 +77,12 @@ fn start(config: protocol::Config, durable: Durable) -> Result<Node, Error> {
         let data = Bytes::from(durable.snapshot_data.into_vec());
         store.create_snapshot(durable.truncated.0, data)?;
     }
+    Ok((config, store))
+}
+
+fn start(config: protocol::Config, durable: Durable) -> Result<Node, Error> {
+    let level = config.level;
+    let (config, store) = opened(config, durable)?;
     Ok(match level {
         Level::Election | Level::Log => Node::ByHand(Box::new(ByHand::new(config, store, level)?)),
         Level::Node => {

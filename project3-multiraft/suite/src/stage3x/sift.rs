@@ -1,7 +1,7 @@
 //! Changes that a follower forwards to its leader.
 
 use proto::eraftpb::{ConfChangeTransition, Entry, EntryType};
-use raft_suite::members::{Change, add, at_once, joint, remove};
+use raft_suite::members::{Change, add, add_learner, at_once, joint, remove};
 use raft_suite::messages::{accepted, entry};
 use raft_suite::notation;
 use raft_suite::protocol::RaftNode;
@@ -18,6 +18,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
         a_disallowed_joint_change_becomes_an_empty_entry,
         a_joint_configuration_refuses_other_forwarded_changes,
         a_forwarded_change_is_pending_at_its_own_index,
+        a_forwarded_change_cannot_take_the_leaders_vote,
     )
 }
 
@@ -118,4 +119,25 @@ fn a_forwarded_change_is_pending_at_its_own_index(run: &mut World) -> Outcome {
     node.tell(message)?;
     let why = "n2 forwarded x and a change; only x is applied, and the message arrived again";
     expect_changes(&mut node, &[Change::Many(the_move())], why)
+}
+
+// graded: 3X after 3X.sift, chapter-3a.md#joint-consensus, since 0.1.4
+/// A leader does not accept a forwarded change that takes away its own vote.
+///
+/// Another voter must take over first.
+///
+/// Hint: a change stays only if `must_go_to` returns `Ok(None)`.
+fn a_forwarded_change_cannot_take_the_leaders_vote(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for (change, effect) in [
+        (at_once([add(4), remove(1)]), "removes n1"),
+        (at_once([add(4), add_learner(1)]), "makes n1 a learner"),
+        (at_once([add(4), remove(1), remove(2), remove(3)]), "replaces all voters"),
+    ] {
+        let (mut node, _) = leader(&lab, &[2, 3])?;
+        node.deliver(&forward(2, 1, vec![joint_entry(&change)]).into())?;
+        let why = format!("n1 leads, and n2 forwarded a change that {effect}; see `must_go_to`");
+        expect_changes(&mut node, &[], &why)?;
+    }
+    Ok(())
 }

@@ -2,6 +2,8 @@
 
 use std::process::ExitCode;
 
+use sim::harness::{judged, run_judges};
+
 fn main() -> ExitCode {
-    sim::harness::run_judge(raft_suite::tests())
+    run_judges(&[judged(raft_suite::tests()), judged(raft_suite::seams::tests())])
 }
