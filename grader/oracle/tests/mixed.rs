@@ -8,8 +8,12 @@
 //! The usual monitors check the runs: one leader per term, equal entries at equal index and term,
 //! no committed entry lost, and no different entries applied at one index.
 
-#[path = "../../../project2-raftkv/raft/tests/support/mod.rs"]
-mod support;
+/// The parts of project 2's test adapter that run a whole node.
+#[path = "../../../project2-raftkv/raft/tests/support"]
+mod support {
+    mod by_hand;
+    pub mod subject;
+}
 
 use std::process::ExitCode;
 
