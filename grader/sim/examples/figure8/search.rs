@@ -33,7 +33,7 @@ fn failure(seed: u64, bug: Bug) -> Option<Failure> {
 /// none.
 pub fn show(seed: Option<u64>) -> bool {
     println!(
-        "Now the simulator runs the same five nodes with clients, without knowing the story. The seed"
+        "Now the simulator runs the same five nodes with clients, but without the script. The seed"
     );
     println!("decides the faults: crashes, power cuts, partitions, lost and late messages.\n");
     let is_it = |failure: &Failure| failure.what().contains("figure 8");

@@ -251,7 +251,7 @@ fn an_unknown_column_family_is_refused_as_a_whole(run: &mut World) -> Outcome {
             ));
         }
     }
-    expect_value(&mut kv, Cf::Default, b"k", None, "the batch was refused as a whole")?;
+    expect_value(&mut kv, Cf::Default, b"k", None, "a refused batch must change nothing")?;
     let reader = kv.open_reader(1)?;
     match kv.try_get(reader, Cf::Unknown, b"k")? {
         Err(_) => Ok(()),

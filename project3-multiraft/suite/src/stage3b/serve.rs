@@ -148,7 +148,8 @@ fn each_wrong_request_has_its_error(run: &mut Run<'_, Cluster>) -> Outcome {
 }
 
 // graded: 3B after 3B.admit, seeds 2, chapter-3b.md#serve
-/// A power cut between any two effects of a store loses no acknowledged write.
+/// No acknowledged write is lost if the power fails just before or after a store syncs, sends a
+/// message or answers a client.
 ///
 /// The test cuts the power at different points of a run on three stores.
 fn a_power_cut_at_any_point_loses_nothing(run: &mut Run<'_, Cluster>) -> Outcome {

@@ -1,4 +1,4 @@
-//! Simulated stores. They send heartbeats and follow orders, as far as a real group could.
+//! Simulated stores. They send heartbeats and follow the orders that a real group could follow.
 //!
 //! An order that no real group could survive ends the test. Examples are the removal of the leader,
 //! a second peer on one store, or a group without a live majority. So the tests check that

@@ -93,7 +93,7 @@ impl Sent {
 
 /// A failure with the situation, the expected behaviour of the client and the actual one.
 pub fn wrong(when: impl Display, right: impl Display, is: impl Display) -> Failure {
-    crate::world::wrong(format!("the client behaves incorrectly here: {when}"), right, is)
+    crate::world::wrong(format!("the client fails the step \"{when}\""), right, is)
 }
 
 /// The text form of several requests.

@@ -90,9 +90,9 @@ fn secondaries_are_committed_after_the_call_returns(run: &mut World) -> Verdict 
         let other = as_commit(part)?;
         if other.start_version != start || other.commit_version != commit.commit_version {
             return Err(wrong(
-                "the other keys are committed like the primary",
-                format!("of {start} at {}", commit.commit_version),
-                format!("of {} at {}", other.start_version, other.commit_version),
+                "the other keys are committed with the primary's timestamps",
+                format!("start_ts {start}, commit_ts {}", commit.commit_version),
+                format!("start_ts {}, commit_ts {}", other.start_version, other.commit_version),
             ));
         }
         keys.extend(part.keys());
