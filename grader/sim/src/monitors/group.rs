@@ -1,4 +1,5 @@
-//! One group of replicas: the properties of the paper's Figure 3, checked over the whole run.
+//! One group of replicas: passes its views to the [`rules`] of the paper's Figure 3, and describes
+//! their failures.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,52 +7,29 @@ use std::fmt;
 use serde_bytes::ByteBuf;
 
 use super::peer::{Peer, Standing};
+use super::rules::{self, Applied, Commit, Commits, Entries, Leaders, Witness};
 use super::{broke, entry};
 use crate::cluster::protocol::{Member, Micros, NodeId, RegionView, Role};
 use crate::coverage::{self, Coverage};
 use crate::failure::Outcome;
 use crate::history::{at as when, plain};
 
-#[derive(Debug, Clone, Copy)]
-struct Known {
-    digest: u64,
-    before: u64,
-    node: NodeId,
-}
-
-#[derive(Debug, Clone, Copy)]
-struct Committed {
-    term: u64,
-    digest: u64,
-    node: NodeId,
-    at: Micros,
-    // The lowest term in which a peer knew that the entry is committed. Leaders of later terms must
-    // have it.
-    in_term: u64,
-}
-
 /// The range and the epoch of a region.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Shape {
     range: (ByteBuf, ByteBuf),
     epoch: (u64, u64),
 }
 
-#[derive(Debug, Clone)]
-struct Applied {
-    digest: u64,
-    node: NodeId,
-    at: Micros,
-}
-
 /// The known history of a group.
 #[derive(Debug, Default)]
 pub(super) struct Group {
-    leaders: BTreeMap<u64, (NodeId, Micros)>,
-    entries: BTreeMap<(u64, u64), Known>,
-    committed: BTreeMap<u64, Committed>,
-    states: BTreeMap<u64, Applied>,
-    shapes: BTreeMap<u64, (NodeId, Shape)>,
+    leaders: Leaders,
+    // Entries and states are known by their digests.
+    entries: Entries<u64>,
+    commits: Commits,
+    states: Applied<u64>,
+    shapes: Applied<Shape>,
     last_leader: NodeId,
     // The new commit index of a leader, until its majority is checked.
     counted: Option<u64>,
@@ -70,59 +48,47 @@ impl Group {
         if view.role != Role::Leader {
             return Ok(());
         }
-        if let Some((leader, since)) = self.leaders.get(&view.term) {
-            if *leader == node {
-                return Ok(());
+        match self.leaders.record(view.term, Witness { node, at }) {
+            Ok(true) => {}
+            Ok(false) => return Ok(()),
+            Err(first) => {
+                return broke(
+                    "Election Safety: two leaders in one term (5.2)",
+                    format!(
+                        "region {}: n{} became leader of term {} at {}",
+                        view.region,
+                        first.node,
+                        view.term,
+                        when(first.at)
+                    ),
+                    format!("n{node} is leader of term {}, too, at {}", view.term, when(at)),
+                );
             }
-            return broke(
-                "Election Safety: two leaders in one term (5.2)",
-                format!(
-                    "region {}: n{leader} became leader of term {} at {}",
-                    view.region,
-                    view.term,
-                    when(*since)
-                ),
-                format!("n{node} is leader of term {}, too, at {}", view.term, when(at)),
-            );
         }
-        self.leaders.insert(view.term, (node, at));
         coverage.hit(coverage::ELECTIONS);
         if self.last_leader != 0 && self.last_leader != node {
             coverage.hit(coverage::LEADER_CHANGES);
         }
         self.last_leader = node;
-        for (&index, committed) in self.committed.range(view.truncated.0.max(1)..) {
-            if committed.in_term >= view.term {
-                continue;
-            }
-            let has = peer.log.get(&index);
-            let same = match has {
-                Some(has) => *has == (committed.term, committed.digest),
-                None => peer.term_at(index) == Some(committed.term),
-            };
-            if !same {
-                let has =
-                    peer.term_at(index).map_or("nothing there".into(), |term| entry(index, term));
-                return broke(
-                    "Leader Completeness: a leader lacks an entry that was committed in an earlier term (5.4)",
-                    format!(
-                        "region {}: n{} knew {} to be committed at {}, in term {}",
-                        view.region,
-                        committed.node,
-                        entry(index, committed.term),
-                        when(committed.at),
-                        committed.in_term
-                    ),
-                    format!(
-                        "n{node}, leader of term {} since {}, has {has}; its log ends at {}",
-                        view.term,
-                        when(at),
-                        view.last
-                    ),
-                );
-            }
-        }
-        Ok(())
+        let mut missing = self.commits.missing(view.term, view.truncated.0, |i| peer.term_at(i));
+        let Some(Commit { index, term, in_term, by }) = missing.next() else { return Ok(()) };
+        let has = peer.term_at(index).map_or("nothing there".into(), |term| entry(index, term));
+        broke(
+            "Leader Completeness: a leader lacks an entry that was committed in an earlier term (5.4)",
+            format!(
+                "region {}: n{} knew {} to be committed at {}, in term {in_term}",
+                view.region,
+                by.node,
+                entry(index, term),
+                when(by.at)
+            ),
+            format!(
+                "n{node}, leader of term {} since {}, has {has}; its log ends at {}",
+                view.term,
+                when(at),
+                view.last
+            ),
+        )
     }
 
     /// Checks Leader Append-Only (5.3).
@@ -134,17 +100,14 @@ impl Group {
         if !leads {
             return Ok(());
         }
-        let changed = view
-            .entries
-            .iter()
-            .find(|e| old.log.get(&e.index).is_some_and(|had| *had != (e.term, e.digest)))
-            .map(|e| {
-                let same = old.term_at(e.index) == Some(e.term);
-                let other = if same { ", with other data" } else { "" };
-                (e.index, format!("{}{other}", entry(e.index, e.term)))
-            });
-        let cut = (view.last < old.view.last).then(|| (view.last + 1, "nothing".into()));
-        let Some((index, now)) = changed.or(cut) else { return Ok(()) };
+        let replaced = view.entries.iter().filter(|e| old.conflicts_with(e)).map(|e| e.index);
+        let Some(index) = rules::first_lost(replaced, old.view.last, view.last) else {
+            return Ok(());
+        };
+        let now = view.entries.iter().find(|e| e.index == index).map_or("nothing".into(), |e| {
+            let other = if old.term_at(index) == Some(e.term) { ", with other data" } else { "" };
+            format!("{}{other}", entry(index, e.term))
+        });
         broke(
             "Leader Append-Only: a leader overwrote or deleted an entry of its own log (5.3)",
             format!(
@@ -161,9 +124,11 @@ impl Group {
     pub fn matches(&mut self, node: NodeId, at: Micros, view: &RegionView) -> Outcome {
         let mut before = view.before;
         for e in &view.entries {
-            let here = Known { digest: e.digest, before, node };
-            let known = *self.entries.entry((e.index, e.term)).or_insert(here);
-            if known.digest != e.digest {
+            let Err(known) = self.entries.record(node, (e.index, e.term), &e.digest, before) else {
+                before = e.term;
+                continue;
+            };
+            if known.content != e.digest {
                 return broke(
                     "Log Matching: one index and term, two different entries (5.3)",
                     format!(
@@ -175,21 +140,18 @@ impl Group {
                     format!("n{node} holds it with another, at {}", when(at)),
                 );
             }
-            if known.before != before {
-                let previous = |term| entry(e.index - 1, term);
-                return broke(
-                    "Log Matching: the same entry has different predecessors in two logs (5.3)",
-                    format!(
-                        "region {}: on n{}, {} follows {}",
-                        view.region,
-                        known.node,
-                        entry(e.index, e.term),
-                        previous(known.before)
-                    ),
-                    format!("on n{node}, it follows {}, at {}", previous(before), when(at)),
-                );
-            }
-            before = e.term;
+            let previous = |term| entry(e.index - 1, term);
+            return broke(
+                "Log Matching: the same entry has different predecessors in two logs (5.3)",
+                format!(
+                    "region {}: on n{}, {} follows {}",
+                    view.region,
+                    known.node,
+                    entry(e.index, e.term),
+                    previous(known.before)
+                ),
+                format!("on n{node}, it follows {}, at {}", previous(before), when(at)),
+            );
         }
         Ok(())
     }
@@ -206,18 +168,19 @@ impl Group {
         let from = old.filter(|old| old.known).map_or(0, |old| old.commit);
         // Entries up to `from` were compared when the commit index reached them. If the old view is
         // not `known`, all entries are compared again.
-        for (&index, &(term, digest)) in
+        for (&index, &(term, _)) in
             new.log.range(from + 1..).take_while(|(index, _)| **index <= view.commit)
         {
-            let here = Committed { term, digest, node, at, in_term: view.term };
-            let known = self.committed.entry(index).or_insert(here);
-            known.in_term = known.in_term.min(view.term);
-            if (known.term, known.digest) != (term, digest) {
-                return Self::two_commits(view, (index, term), known, node, at);
+            let commit = Commit { index, term, in_term: view.term, by: Witness { node, at } };
+            match self.commits.record(commit) {
+                // The lowest term binds the most leaders.
+                Ok(Some(known)) => known.in_term = known.in_term.min(view.term),
+                Ok(None) => {}
+                Err(known) => return Self::two_commits(view, (index, term), known, node, at),
             }
         }
         let (index, term) = view.truncated;
-        if let Some(known) = self.committed.get(&index)
+        if let Some(known) = self.commits.get(index)
             && known.term != term
         {
             return Self::two_commits(view, (index, term), known, node, at);
@@ -246,7 +209,7 @@ impl Group {
     fn two_commits(
         view: &RegionView,
         (index, term): (u64, u64),
-        known: &Committed,
+        known: Commit,
         node: NodeId,
         at: Micros,
     ) -> Outcome {
@@ -255,9 +218,9 @@ impl Group {
             format!(
                 "region {}: n{} committed {} at {}",
                 view.region,
-                known.node,
+                known.by.node,
                 entry(index, known.term),
-                when(known.at)
+                when(known.by.at)
             ),
             format!("n{node} has committed {} there, at {}", entry(index, term), when(at)),
         )
@@ -278,7 +241,7 @@ impl Group {
         let has = |peer: &Peer, durable: u64| {
             peer.view.truncated.0 >= index || (durable >= index && peer.term_at(index) == term)
         };
-        let holds = |member: &&Member| {
+        let holds = |member: &Member| {
             let here = peers.get(&(member.store, region));
             // After a crash between two effects, a peer may have stored more than its last view
             // shows. Until there is a new view, the peer is assumed to have the entry.
@@ -292,31 +255,28 @@ impl Group {
                 has(peer, if peer.known { peer.view.persisted } else { peer.view.last })
             })
         };
-        for voters in [&leader.view.voters, &leader.view.outgoing] {
-            let count = voters.iter().filter(holds).count();
-            // The event may have committed the entry before it changed the members. Then the
-            // majority of the previous members counts.
-            let enough = before.iter().filter(holds).count() > before.len() / 2;
-            if !voters.is_empty() && count <= voters.len() / 2 && !enough {
-                let names: Vec<String> =
-                    voters.iter().filter(holds).map(|m| format!("n{}", m.store)).collect();
-                return broke(
-                    "a leader committed an entry that no majority has on disk (5.3)",
-                    format!(
-                        "region {region}: n{node}, leader of term {}, moved its commit index to {}",
-                        leader.view.term,
-                        entry(index, term.unwrap_or_default())
-                    ),
-                    format!(
-                        "of {} voters only {} hold it durably: {}",
-                        voters.len(),
-                        names.len(),
-                        if names.is_empty() { "none".into() } else { names.join(", ") }
-                    ),
-                );
-            }
+        let halves = [&leader.view.voters[..], &leader.view.outgoing];
+        let Some(minority) = rules::minority(halves, holds) else { return Ok(()) };
+        // The event may have committed the entry before it changed the members. Then the majority
+        // of the previous members counts.
+        if !before.is_empty() && rules::minority([before, &[]], holds).is_none() {
+            return Ok(());
         }
-        Ok(())
+        let names: Vec<String> = minority.holders.iter().map(|m| format!("n{}", m.store)).collect();
+        broke(
+            "a leader committed an entry that no majority has on disk (5.3)",
+            format!(
+                "region {region}: n{node}, leader of term {}, moved its commit index to {}",
+                leader.view.term,
+                entry(index, term.unwrap_or_default())
+            ),
+            format!(
+                "of {} voters only {} hold it durably: {}",
+                minority.voters,
+                names.len(),
+                if names.is_empty() { "none".into() } else { names.join(", ") }
+            ),
+        )
     }
 
     /// Checks that replicas with an equal applied index have equal data, ranges and epochs.
@@ -327,12 +287,14 @@ impl Group {
         view: &RegionView,
         coverage: &mut Coverage,
     ) -> Outcome {
+        let by = Witness { node, at };
         if let Some(digest) = view.digest {
-            let known = self.states.entry(view.applied).or_insert(Applied { digest, node, at });
+            let recorded = self.states.record(view.applied, &digest, by);
+            let (Ok(known) | Err(&(_, known))) = recorded;
             if known.node != node {
                 coverage.hit(coverage::DIGESTS);
             }
-            if known.digest != digest {
+            if recorded.is_err() {
                 return broke(
                     "State Machine Safety: two replicas applied the same log and hold different data (5.4.3)",
                     format!(
@@ -352,14 +314,12 @@ impl Group {
         }
         let Some(range) = view.range.clone() else { return Ok(()) };
         let here = Shape { range, epoch: view.epoch };
-        let (known_by, known) =
-            self.shapes.entry(view.applied).or_insert_with(|| (node, here.clone()));
-        if *known != here {
+        if let Err((known, first)) = self.shapes.record(view.applied, &here, by) {
             return broke(
                 "two replicas applied the same log and disagree about their region",
                 format!(
-                    "region {} at applied {}: n{known_by} says {known}",
-                    view.region, view.applied
+                    "region {} at applied {}: n{} says {known}",
+                    view.region, view.applied, first.node
                 ),
                 format!("n{node} says {here}, at {}", when(at)),
             );

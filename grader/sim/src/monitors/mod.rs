@@ -20,6 +20,9 @@
 //!   destroyed peer never returns, with one exception: a crash may undo its destruction. Then the
 //!   peer must have all of its earlier data, or be gone.
 //!
+//! The Raft suite checks many of the same rules on bare nodes. [`rules`] implements those for both,
+//! and lists the rules that are not shared. The other modules here feed it with a store's views.
+//!
 //! These checks are cheap. A peer shows its log only from the last known entry on, with the term of
 //! the entry before. If this part matches the known log, everything before it matches, too. This is
 //! Log Matching: an index and a term identify one entry and one predecessor. The monitors check
@@ -33,6 +36,7 @@ mod group;
 mod peer;
 mod promises;
 mod regions;
+pub mod rules;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use super::rules::{HardState, Regression};
 use super::{Change, broke, entry};
-use crate::cluster::protocol::{Look, NodeId, RegionView, Role};
+use crate::cluster::protocol::{EntryView, Look, NodeId, RegionView, Role};
 use crate::coverage::{self, Coverage};
 use crate::failure::Outcome;
 
@@ -30,15 +31,17 @@ impl Peer {
         self.log.get(&index).map(|(term, _)| *term)
     }
 
+    /// Returns true if the known log has a different entry at the index of `new`.
+    pub fn conflicts_with(&self, new: &EntryView) -> bool {
+        self.log.get(&new.index).is_some_and(|had| *had != (new.term, new.digest))
+    }
+
     /// Returns true if a view with only the end of the log matches the known log. Its first entry
     /// must follow a known one, and no known entry may have changed.
     pub fn fits(&self, view: &RegionView) -> bool {
         let before = view.entries.first().map_or(view.last, |first| first.index - 1);
         let anchored = before < view.truncated.0 || self.term_at(before) == Some(view.before);
-        let overlap = view
-            .entries
-            .iter()
-            .all(|e| self.log.get(&e.index).is_none_or(|known| *known == (e.term, e.digest)));
+        let overlap = !view.entries.iter().any(|e| self.conflicts_with(e));
         anchored && overlap && view.last >= self.view.last
     }
 
@@ -51,24 +54,28 @@ impl Peer {
         if !self.known {
             return self.survived(node, view);
         }
-        for (name, before, now) in [
-            ("term", old.term, view.term),
-            ("commit index", old.commit, view.commit),
-            ("applied index", old.applied, view.applied),
-            ("first index", old.truncated.0 + 1, view.truncated.0 + 1),
-        ] {
-            if now < before {
-                return broke(
-                    format!("the {name} of n{node} decreased; it must never do so"),
-                    format!("region {}: it was {before}", view.region),
-                    format!("after its next event it is {now}"),
-                );
-            }
+        let decreased = |name: &str, before: u64, now: u64| {
+            broke(
+                format!("the {name} of n{node} decreased; it must never do so"),
+                format!("region {}: it was {before}", view.region),
+                format!("after its next event it is {now}"),
+            )
+        };
+        let hard = |v: &RegionView| HardState { term: v.term, vote: v.vote, commit: v.commit };
+        let regression = hard(old).regression(hard(view));
+        match regression {
+            Some(Regression::Term) => return decreased("term", old.term, view.term),
+            Some(Regression::Commit) => return decreased("commit index", old.commit, view.commit),
+            Some(Regression::Vote) | None => {}
         }
-        let rewritten = view.entries.iter().find(|e| {
-            e.index <= old.commit
-                && self.log.get(&e.index).is_some_and(|had| *had != (e.term, e.digest))
-        });
+        if view.applied < old.applied {
+            return decreased("applied index", old.applied, view.applied);
+        }
+        if view.truncated.0 < old.truncated.0 {
+            return decreased("first index", old.truncated.0 + 1, view.truncated.0 + 1);
+        }
+        let rewritten =
+            view.entries.iter().find(|e| e.index <= old.commit && self.conflicts_with(e));
         if let Some(e) = rewritten {
             return broke(
                 format!("n{node} replaced an entry of its log that it knew to be committed"),
@@ -81,7 +88,7 @@ impl Peer {
                 format!("now it has {} there", entry(e.index, e.term)),
             );
         }
-        if old.term == view.term && old.vote != 0 && old.vote != view.vote {
+        if regression == Some(Regression::Vote) {
             return broke(
                 format!("n{node} changed its vote within a term"),
                 format!(

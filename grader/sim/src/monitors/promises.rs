@@ -3,28 +3,29 @@
 
 use std::collections::BTreeMap;
 
+use super::rules::{Acknowledged, SentVote, Votes};
 use super::{broke, entry};
 use crate::cluster::dialect::MessageInfo;
 use crate::cluster::protocol::{Micros, NodeId, RegionView};
 use crate::failure::Outcome;
 use crate::history::at as when;
 
-/// All promises so far, by region and node.
+/// All promises so far, by region, node and peer. The peer id is included because a peer that is
+/// removed and added again is a new member.
 #[derive(Debug, Default)]
 pub(super) struct Promises {
-    // (region, node, peer, term) -> (candidate, time). The peer id is included because a peer that
-    // is removed and added again is a new member.
-    votes: BTreeMap<(u64, NodeId, u64, u64), (u64, Micros)>,
-    // (region, node, peer) -> (term, highest index acknowledged in it, time)
-    acks: BTreeMap<(u64, NodeId, u64), (u64, u64, Micros)>,
+    votes: BTreeMap<(u64, NodeId, u64), Votes>,
+    acks: BTreeMap<(u64, NodeId, u64), Acknowledged>,
 }
 
 impl Promises {
     pub fn made(&mut self, node: NodeId, peer: u64, at: Micros, message: &MessageInfo) -> Outcome {
+        let key = (message.region, node, peer);
         if let Some(vote) = &message.vote {
-            let key = (message.region, node, peer, vote.term);
-            let (candidate, since) = *self.votes.entry(key).or_insert((vote.candidate, at));
-            if candidate != vote.candidate {
+            let sent = SentVote { term: vote.term, candidate: vote.candidate, at };
+            if let Err(SentVote { candidate, at: since, .. }) =
+                self.votes.entry(key).or_default().record(sent)
+            {
                 return broke(
                     "one node gave two votes in one term (5.2)",
                     format!(
@@ -41,10 +42,8 @@ impl Promises {
             }
         }
         if let Some(ack) = &message.ack {
-            let acked = self.acks.entry((message.region, node, peer)).or_insert((0, 0, at));
-            if (ack.term, ack.index) > (acked.0, acked.1) {
-                *acked = (ack.term, ack.index, at);
-            }
+            let sent = Acknowledged { term: ack.term, index: ack.index, at };
+            self.acks.entry(key).or_default().record(sent);
         }
         Ok(())
     }
@@ -54,32 +53,29 @@ impl Promises {
         if known {
             return Ok(());
         }
-        if let Some((&(.., term), (candidate, at))) = self
-            .votes
-            .range(
-                (view.region, node, view.peer, view.term)
-                    ..=(view.region, node, view.peer, u64::MAX),
-            )
-            .next_back()
-            && (term > view.term || view.vote != *candidate)
+        let key = (view.region, node, view.peer);
+        if let Some(vote) = self.votes.get(&key).and_then(Votes::latest)
+            && !vote.is_kept_by(view.term, view.vote)
         {
+            let SentVote { term, candidate, at } = vote;
             return broke(
                 "a node forgot its vote: the vote was sent before it was durable (5.2)",
                 format!(
                     "n{node} granted its vote of term {term} to peer {candidate} at {}",
-                    when(*at)
+                    when(at)
                 ),
                 format!("after a crash it is in term {} with vote {}", view.term, view.vote),
             );
         }
-        if let Some((term, index, at)) = self.acks.get(&(view.region, node, view.peer))
-            && (*term > view.term || (*term == view.term && *index > view.last))
+        if let Some(ack) = self.acks.get(&key)
+            && (ack.term > view.term || ack.protects(view.term, view.last + 1))
         {
+            let Acknowledged { term, index, at } = *ack;
             return broke(
                 "a node forgot entries that it had acknowledged: the answer was sent before they were durable (5.3)",
                 format!(
                     "n{node} acknowledged everything up to {index} in term {term} at {}",
-                    when(*at)
+                    when(at)
                 ),
                 format!(
                     "after a crash it is in term {} and its log ends at {}",

@@ -83,6 +83,15 @@ fn main() -> ExitCode {
         destroyed_peers_stay_destroyed,
         snapshots_and_compactions_are_not_violations,
         regions_do_not_overlap_and_leave_no_gap,
+        a_term_keeps_its_first_leader,
+        a_sent_vote_binds_its_term,
+        the_hard_state_only_moves_forward,
+        an_index_and_a_term_identify_one_entry,
+        overwritten_and_deleted_entries_are_lost,
+        an_acknowledgement_protects_entries_in_its_term,
+        a_commit_binds_its_index_and_later_leaders,
+        a_commit_needs_a_majority_of_both_halves,
+        an_applied_index_has_one_result,
     ));
     trials.extend(trials!(replay:
         the_same_seed_is_the_same_run,

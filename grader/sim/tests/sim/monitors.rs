@@ -1,10 +1,14 @@
 //! Tests of the monitors with artificial views. Each rule is broken once, and the failure must name
-//! it.
+//! it. The tests at the end call the shared rules directly.
 
 use sim::cluster::dialect::{Ack, MessageInfo, Vote};
 use sim::cluster::protocol::{EntryView, Inspected, Look, Member, RegionView, Role};
 use sim::coverage::{self, Coverage};
 use sim::monitors::Monitors;
+use sim::monitors::rules::{
+    self, Acknowledged, Applied, Commit, Commits, Entries, HardState, KnownEntry, Leaders,
+    Minority, Regression, SentVote, Votes, Witness,
+};
 
 #[derive(Default)]
 struct Watch {
@@ -270,4 +274,100 @@ pub fn regions_do_not_overlap_and_leave_no_gap() {
     let mut watch = Watch::default();
     watch.try_see(vec![region(1, "", "m")]).unwrap();
     assert!(watch.monitors.covers_all_keys().unwrap_err().to_string().contains("gap"));
+}
+
+pub fn a_term_keeps_its_first_leader() {
+    let mut leaders = Leaders::default();
+    let first = Witness { node: 1, at: 10 };
+    assert_eq!(leaders.record(3, first), Ok(true));
+    assert_eq!(leaders.record(3, Witness { node: 1, at: 20 }), Ok(false));
+    assert_eq!(leaders.record(4, Witness::untimed(2)), Ok(true));
+    assert_eq!(leaders.record(3, Witness::untimed(2)), Err(first));
+    assert_eq!((leaders.of(3), leaders.of(5)), (Some(1), None));
+}
+
+pub fn a_sent_vote_binds_its_term() {
+    let vote = |term, candidate| SentVote { term, candidate, at: 0 };
+    let mut votes = Votes::default();
+    for sent in [vote(4, 1), vote(3, 2), vote(3, 2)] {
+        assert_eq!(votes.record(sent), Ok(()));
+    }
+    assert_eq!(votes.record(vote(3, 1)), Err(vote(3, 2)));
+    assert_eq!((votes.candidate(3), votes.latest()), (Some(2), Some(vote(4, 1))));
+    let disks = [(3, 2), (4, 0), (3, 0), (3, 1), (2, 2)];
+    let kept = disks.map(|(term, stored)| vote(3, 2).is_kept_by(term, stored));
+    assert_eq!(kept, [true, true, false, false, false]);
+}
+
+pub fn the_hard_state_only_moves_forward() {
+    let state = |term, vote, commit| HardState { term, vote, commit };
+    let old = state(3, 2, 5);
+    assert_eq!(old.regression(old), None);
+    assert_eq!(old.regression(state(4, 0, 6)), None);
+    assert_eq!(state(3, 0, 5).regression(old), None);
+    assert_eq!(old.regression(state(3, 2, 4)), Some(Regression::Commit));
+    assert_eq!(old.regression(state(2, 2, 5)), Some(Regression::Term));
+    assert_eq!(old.regression(state(3, 1, 5)), Some(Regression::Vote));
+    assert_eq!(old.regression(state(3, 0, 5)), Some(Regression::Vote));
+}
+
+pub fn an_index_and_a_term_identify_one_entry() {
+    let mut entries = Entries::default();
+    let first = KnownEntry { content: "x", before: 1, node: 1 };
+    assert_eq!(entries.record(1, (5, 3), &"x", 1), Ok(()));
+    assert_eq!(entries.record(2, (5, 3), &"x", 1), Ok(()));
+    assert_eq!(entries.record(2, (5, 4), &"y", 2), Ok(()));
+    assert_eq!(entries.record(3, (5, 3), &"y", 1), Err(&first));
+    assert_eq!(entries.record(3, (5, 3), &"x", 2), Err(&first));
+}
+
+pub fn overwritten_and_deleted_entries_are_lost() {
+    assert_eq!(rules::first_lost([], 5, 5), None);
+    assert_eq!(rules::first_lost([], 5, 7), None);
+    assert_eq!(rules::first_lost([], 5, 4), Some(5));
+    assert_eq!(rules::first_lost([2, 3], 5, 3), Some(2));
+}
+
+pub fn an_acknowledgement_protects_entries_in_its_term() {
+    let mut acked = Acknowledged::default();
+    for (term, index) in [(2, 9), (3, 5), (3, 4), (2, 10)] {
+        acked.record(Acknowledged { term, index, at: 0 });
+    }
+    let protected = [(3, 5), (3, 6), (4, 5)].map(|(term, index)| acked.protects(term, index));
+    assert_eq!(protected, [true, false, false]);
+}
+
+pub fn a_commit_binds_its_index_and_later_leaders() {
+    let commit = |index, term| Commit { index, term, in_term: term, by: Witness::untimed(1) };
+    let mut commits = Commits::default();
+    assert_eq!(commits.record(commit(1, 2)), Ok(None));
+    assert_eq!(commits.record(commit(2, 4)), Ok(None));
+    assert_eq!(commits.record(commit(2, 4)), Ok(Some(&mut commit(2, 4))));
+    assert_eq!(commits.record(commit(2, 5)), Err(commit(2, 4)));
+    assert_eq!(commits.highest(), 2);
+    // The leader's log has entries of one term at all indexes from `from` on.
+    let missing = |term, from, has| -> Vec<u64> {
+        commits.missing(term, from, |_| has).map(|commit| commit.index).collect()
+    };
+    assert_eq!(missing(5, 1, None), [1, 2]);
+    assert_eq!(missing(5, 1, Some(2)), [2]);
+    assert_eq!(missing(4, 1, None), [1]);
+    assert!(missing(5, 2, Some(4)).is_empty());
+}
+
+pub fn a_commit_needs_a_majority_of_both_halves() {
+    let check = |halves| rules::minority(halves, |voter: &u64| *voter <= 2);
+    assert_eq!(check([&[1, 2, 3], &[]]), None);
+    assert_eq!(check([&[1, 2, 3], &[1, 2, 4]]), None);
+    assert_eq!(check([&[1, 2, 3, 4], &[]]), Some(Minority { voters: 4, holders: vec![1, 2] }));
+    assert_eq!(check([&[1, 2, 3], &[2, 4, 5]]), Some(Minority { voters: 3, holders: vec![2] }));
+}
+
+pub fn an_applied_index_has_one_result() {
+    let mut applied = Applied::default();
+    let [n1, n2] = [1, 2].map(Witness::untimed);
+    assert_eq!(applied.record(7, &"x", n1), Ok(n1));
+    assert_eq!(applied.record(7, &"x", n2), Ok(n1));
+    assert_eq!(applied.record(8, &"y", n2), Ok(n2));
+    assert_eq!(applied.record(7, &"y", n2), Err(&("x", n1)));
 }

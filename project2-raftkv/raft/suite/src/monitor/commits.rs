@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proto::eraftpb::Entry;
 use sim::failure::{Failure, Outcome, show};
+use sim::monitors::rules::{self, Applied, Commit, Witness};
 
 use super::Nodes;
 use crate::members;
@@ -15,10 +16,8 @@ use crate::world::{Taken, When};
 /// All commits of all nodes.
 #[derive(Debug, Default)]
 pub struct Commits {
-    // index -> the entry's term, the first node that considered it committed, and that node's term.
-    history: BTreeMap<u64, (u64, u64, u64)>,
-    // index -> the first entry that was applied there, and the node that applied it.
-    applied: BTreeMap<u64, (Entry, u64)>,
+    history: rules::Commits,
+    applied: Applied<Entry>,
     // node -> the commit index up to which it was checked.
     seen: BTreeMap<u64, u64>,
     // The (node, term) of every leader so far.
@@ -30,12 +29,12 @@ pub struct Commits {
 impl Commits {
     /// Returns the highest index that any node knows to be committed.
     pub fn highest(&self) -> u64 {
-        self.history.last_key_value().map_or(0, |(index, _)| *index)
+        self.history.highest()
     }
 
     /// Returns the entry that was applied at this index, if there was one.
     pub fn entry(&self, index: u64) -> Option<&Entry> {
-        self.applied.get(&index).map(|(entry, _)| entry)
+        self.applied.history().get(&index).map(|(entry, _)| entry)
     }
 
     pub(super) fn on_crash(&mut self, id: u64) {
@@ -45,14 +44,13 @@ impl Commits {
     pub(super) fn on_apply(&mut self, when: When, id: u64, taken: &Taken) -> Outcome {
         for entry in &taken.committed {
             self.handed_out += 1;
-            let (first, who) =
-                self.applied.entry(entry.index).or_insert_with(|| (entry.clone(), id));
-            if first != entry {
+            if let Err((first, by)) = self.applied.record(entry.index, entry, Witness::untimed(id))
+            {
                 let tell =
                     |e: &Entry| format!("{} with data {}", at(e.index, e.term), show(&e.data));
                 return Err(Failure::broke(
                     "two nodes apply different entries at one index: State Machine Safety is broken",
-                    format!("n{who} applied {}", tell(first)),
+                    format!("n{} applied {}", by.node, tell(first)),
                     format!("{when}n{id} applies {}", tell(entry)),
                 ));
             }
@@ -71,14 +69,13 @@ impl Commits {
             return Ok(());
         }
         let log = nodes[&id].disk.written();
-        let earlier = self.history.iter().rev().find(|(_, (_, _, by))| *by < term);
-        if let Some((&index, &(entry_term, who, by))) = earlier
-            && !log.holds(index, entry_term)
-        {
+        let mut missing = self.history.missing(term, log.truncated.0 + 1, |index| log.term(index));
+        if let Some(commit) = missing.next_back() {
+            let index = commit.index;
             let there = log.term(index).map_or("nothing".into(), |t| at(index, t));
             return Err(Failure::broke(
                 "a leader lacks an entry that was committed in an earlier term: Leader Completeness is broken",
-                format!("n{who}, in term {by}, considered {} committed", at(index, entry_term)),
+                describe(commit),
                 format!("{when}n{id} leads term {term}, and its log has {there} at that index"),
             ));
         }
@@ -99,12 +96,14 @@ impl Commits {
         let from = self.seen.insert(id, upto).unwrap_or(0).max(log.truncated.0) + 1;
         for index in from..=upto {
             let Some(term) = log.term(index) else { continue };
-            match self.history.get(&index) {
-                Some(&(known, _, _)) if known == term => {}
-                Some(&(known, who, by)) => {
+            let commit = Commit { index, term, in_term: status.term, by: Witness::untimed(id) };
+            match self.history.record(commit) {
+                Ok(Some(_)) => {}
+                Ok(None) => has_majority(when, nodes, (id, status), (index, term))?,
+                Err(known) => {
                     return Err(Failure::broke(
                         "two nodes consider different entries at one index committed: State Machine Safety is broken",
-                        format!("n{who}, in term {by}, considered {} committed", at(index, known)),
+                        describe(known),
                         format!(
                             "{when}{} considers {} committed",
                             notation::status(id, status),
@@ -112,14 +111,14 @@ impl Commits {
                         ),
                     ));
                 }
-                None => {
-                    has_majority(when, nodes, (id, status), (index, term))?;
-                    self.history.insert(index, (term, id, status.term));
-                }
             }
         }
         Ok(())
     }
+}
+
+fn describe(Commit { index, term, in_term, by }: Commit) -> String {
+    format!("n{}, in term {in_term}, considered {} committed", by.node, at(index, term))
 }
 
 fn has_majority(
@@ -129,30 +128,19 @@ fn has_majority(
     (index, term): (u64, u64),
 ) -> Outcome {
     let conf = nodes[&id].conf();
-    // Both halves of a joint configuration must agree.
-    let halves = [&conf.voters, &conf.voters_outgoing].into_iter().filter(|half| !half.is_empty());
-    for voters in halves {
-        let has_it =
-            |voter: &&u64| nodes.get(voter).is_some_and(|n| n.disk.durable().holds(index, term));
-        let holders: Vec<String> =
-            voters.iter().filter(has_it).map(|voter| notation::node(*voter)).collect();
-        if holders.len() > voters.len() / 2 {
-            continue;
-        }
-        return Err(Failure::broke(
-            "a node considers an entry committed, but no majority has it on disk",
-            format!(
-                "{when}{} considers {} committed",
-                notation::status(id, status),
-                at(index, term)
-            ),
-            format!(
-                "of {} voters{}, only these have it on disk: {}",
-                voters.len(),
-                if members::is_joint(conf) { " of one half" } else { "" },
-                if holders.is_empty() { "none".into() } else { holders.join(", ") }
-            ),
-        ));
-    }
-    Ok(())
+    let holds = |voter: &u64| nodes.get(voter).is_some_and(|n| n.disk.durable().holds(index, term));
+    let Some(minority) = rules::minority([&conf.voters, &conf.voters_outgoing], holds) else {
+        return Ok(());
+    };
+    let holders: Vec<String> = minority.holders.into_iter().map(notation::node).collect();
+    Err(Failure::broke(
+        "a node considers an entry committed, but no majority has it on disk",
+        format!("{when}{} considers {} committed", notation::status(id, status), at(index, term)),
+        format!(
+            "of {} voters{}, only these have it on disk: {}",
+            minority.voters,
+            if members::is_joint(conf) { " of one half" } else { "" },
+            if holders.is_empty() { "none".into() } else { holders.join(", ") }
+        ),
+    ))
 }

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proto::eraftpb::ConfState;
 use sim::failure::{Failure, Outcome};
+use sim::monitors::rules::{Applied, Witness};
 
 use crate::members;
 use crate::notation;
@@ -20,8 +21,8 @@ use crate::world::{Node, When};
 pub struct Groups {
     // The members at the start.
     first: BTreeSet<u64>,
-    // index of a change -> the members from there on, and the first node that reported them.
-    history: BTreeMap<u64, (ConfState, u64)>,
+    // The members after each change, by the index of the change.
+    confs: Applied<ConfState>,
     // node -> the number of its changes that were checked.
     seen: BTreeMap<u64, usize>,
     // The (node, term, index of its last change) of every leader so far.
@@ -40,7 +41,7 @@ impl Groups {
     /// Returns whether this node was a member earlier and is not a member after the change at
     /// `index`.
     pub fn removed(&self, id: u64, index: u64) -> bool {
-        let mut until = self.history.range(..=index).map(|(_, (conf, _))| conf).rev();
+        let mut until = self.confs.history().range(..=index).map(|(_, (conf, _))| conf).rev();
         let Some(last) = until.next() else { return false };
         let was = self.first.contains(&id) || until.any(|conf| members::has(conf, id));
         was && !members::has(last, id)
@@ -48,12 +49,12 @@ impl Groups {
 
     /// Returns the index of the last change that any node has applied, or 0.
     pub fn last_change(&self) -> u64 {
-        self.history.keys().next_back().copied().unwrap_or(0)
+        self.confs.history().keys().next_back().copied().unwrap_or(0)
     }
 
     /// Returns the members after the last change up to `index`, if there was one.
     pub fn members_at(&self, index: u64) -> Option<&ConfState> {
-        self.history.range(..=index).next_back().map(|(_, (conf, _))| conf)
+        self.confs.history().range(..=index).next_back().map(|(_, (conf, _))| conf)
     }
 
     // A restarted node starts a new list.
@@ -65,16 +66,15 @@ impl Groups {
         let seen = self.seen.entry(node.id).or_default();
         let from = std::mem::replace(seen, node.confs.len());
         for (index, conf) in &node.confs[from..] {
-            if !self.history.contains_key(index) {
+            if !self.confs.history().contains_key(index) {
                 self.changes += 1;
             }
-            let (first, who) =
-                self.history.entry(*index).or_insert_with(|| (conf.clone(), node.id));
-            if first != conf {
+            if let Err((first, by)) = self.confs.record(*index, conf, Witness::untimed(node.id)) {
                 return Err(Failure::broke(
                     "two nodes have different members after the same change",
                     format!(
-                        "on n{who}, the members after index {index} are {}",
+                        "on n{}, the members after index {index} are {}",
+                        by.node,
                         members::show(first)
                     ),
                     format!("{when}on n{}: {}", node.id, members::show(conf)),
@@ -89,17 +89,18 @@ impl Groups {
         if !self.leaders.insert((node.id, status.term, mine)) {
             return Ok(());
         }
-        let newer: Vec<_> = self.history.range(mine + 1..).collect();
+        let newer: Vec<_> = self.confs.history().range(mine + 1..).collect();
         // A leader may lack one change that another node has applied. A deposed leader may lack
         // more.
         if newer.len() < 2 || self.leaders.iter().any(|&(_, term, _)| term > status.term) {
             return Ok(());
         }
-        let (index, (conf, who)) = newer[newer.len() - 1];
+        let (index, (conf, by)) = newer[newer.len() - 1];
         Err(Failure::broke(
             "a leader uses a configuration that is two changes old: two majorities may have no common node",
             format!(
-                "n{who} has applied the change at {index}; the members are {}",
+                "n{} has applied the change at {index}; the members are {}",
+                by.node,
                 members::show(conf)
             ),
             format!(

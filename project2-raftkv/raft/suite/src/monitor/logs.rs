@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use proto::eraftpb::{Entry, MessageType};
 use sim::failure::{Failure, Outcome, show};
+use sim::monitors::rules::{self, Acknowledged, Entries};
 
 use crate::messages::Packet;
 use crate::notation::{self, at};
@@ -14,15 +15,13 @@ use crate::world::{Node, Taken, When};
 /// The logs of all nodes, now and earlier.
 #[derive(Debug, Default)]
 pub struct Logs {
-    // (index, term) -> the only valid entry there, the term of the entry before it, and the first
-    // node that had it.
-    known: BTreeMap<(u64, u64), (Entry, u64, u64)>,
+    known: Entries<Entry>,
     // node -> its log as last written: its base and the terms after it.
     views: BTreeMap<u64, View>,
     // term -> the leader and its log.
     leaders: BTreeMap<u64, (u64, View)>,
-    // node -> its last acknowledgement: (term, index).
-    acked: BTreeMap<u64, (u64, u64)>,
+    // node -> its highest acknowledgement.
+    acked: BTreeMap<u64, Acknowledged>,
     /// The number of times that a node dropped uncommitted entries.
     pub truncations: u64,
 }
@@ -67,22 +66,17 @@ impl Logs {
         self.views.insert(node.id, View::of(node.disk.durable()));
     }
 
-    // Log Matching: if two entries have the same index and term, they are equal, and so are the
-    // entries before them. By induction, the logs have the same prefix.
     fn matches(&mut self, when: When, id: u64, entry: &Entry, before: u64) -> Outcome {
-        let key = (entry.index, entry.term);
-        let (known, known_before, who) =
-            self.known.entry(key).or_insert_with(|| (entry.clone(), before, id));
-        if known == entry && *known_before == before {
+        let Err(known) = self.known.record(id, (entry.index, entry.term), entry, before) else {
             return Ok(());
-        }
+        };
         let tell = |who: u64, e: &Entry, before: u64| {
             let base = at(e.index.saturating_sub(1), before);
             format!("on n{who}: {} after {base}, data {}", at(e.index, e.term), show(&e.data))
         };
         Err(Failure::broke(
             "two logs disagree although index and term are the same: Log Matching is broken",
-            tell(*who, known, *known_before),
+            tell(known.node, &known.content, known.before),
             format!("{when}{}", tell(id, entry, before)),
         ))
     }
@@ -98,52 +92,38 @@ impl Logs {
         if let Some(place) = taken.snapshot.as_ref().and_then(|s| s.metadata.as_ref()) {
             view = View { base: (place.index, place.term), terms: Vec::new() };
         }
+        // Other data in the same term is an overwrite on a leader. On a follower, Log Matching
+        // reports it.
+        let rewrites = |entry: &Entry| {
+            status.role == Role::Leader
+                && self.known.content(entry.index, entry.term).is_some_and(|had| had != entry)
+        };
+        let replaced = taken.entries.iter().filter(|entry| match view.term(entry.index) {
+            Some(old) => old != entry.term || rewrites(entry),
+            None => entry.index <= view.last(),
+        });
+        // The entries of a Ready end the log. Older entries after them are gone, even if their
+        // terms match.
+        let last = taken.entries.last().map_or(view.last(), |entry| entry.index);
+        if let Some(index) = rules::first_lost(replaced.map(|e| e.index), view.last(), last) {
+            self.overwrites(when, id, status, &view, index)?;
+            self.truncations += u64::from(index <= last);
+            let keep = index.saturating_sub(view.base.0 + 1);
+            view.terms.truncate(usize::try_from(keep).unwrap_or(0));
+        }
         for entry in &taken.entries {
-            let old = view.term(entry.index);
-            if status.role == Role::Leader
-                && let Some(old) = old
-                && let Some((mine, _, _)) = self.known.get(&(entry.index, old))
-                && mine != entry
-            {
-                self.overwrites(when, id, status, &view, entry)?;
-            }
-            if old.is_some_and(|old| old != entry.term)
-                || (old.is_none() && entry.index <= view.last())
-            {
-                self.overwrites(when, id, status, &view, entry)?;
-                self.truncations += 1;
-                let keep = entry.index.saturating_sub(view.base.0 + 1);
-                view.terms.truncate(usize::try_from(keep).unwrap_or(0));
-            }
             let before = view.term(entry.index.saturating_sub(1)).unwrap_or(0);
             self.matches(when, id, entry, before)?;
             if entry.index > view.last() {
                 view.terms.push(entry.term);
             }
         }
-        // The entries of a Ready end the log. Older entries after them are gone, even if their
-        // terms match.
-        if let Some(last) = taken.entries.last()
-            && view.last() > last.index
-        {
-            let next = Entry { index: last.index + 1, ..Entry::default() };
-            self.overwrites(when, id, status, &view, &next)?;
-            let keep = last.index.saturating_sub(view.base.0);
-            view.terms.truncate(usize::try_from(keep).unwrap_or(0));
-        }
         self.views.insert(id, view);
         Ok(())
     }
 
-    fn overwrites(
-        &self,
-        when: When,
-        id: u64,
-        status: &Status,
-        view: &View,
-        entry: &Entry,
-    ) -> Outcome {
-        let was = at(entry.index, view.term(entry.index).unwrap_or(0));
+    fn overwrites(&self, when: When, id: u64, status: &Status, view: &View, index: u64) -> Outcome {
+        let was = at(index, view.term(index).unwrap_or(0));
         let now = format!("{when}its log is cut at that index: {}", notation::status(id, status));
         if status.role == Role::Leader {
             return Err(Failure::broke(
@@ -153,15 +133,14 @@ impl Logs {
             ));
         }
         match self.acked.get(&id) {
-            Some(&(term, index)) if index >= entry.index && term == status.term => {
-                Err(Failure::broke(
-                    "an acknowledged entry is dropped within the term of its acknowledgement",
-                    format!(
-                        "n{id} told the leader of term {term} that it has all entries up to {index}"
-                    ),
-                    format!("{now}; its log had {was}"),
-                ))
-            }
+            Some(acked) if acked.protects(status.term, index) => Err(Failure::broke(
+                "an acknowledged entry is dropped within the term of its acknowledgement",
+                format!(
+                    "n{id} told the leader of term {} that it has all entries up to {}",
+                    acked.term, acked.index
+                ),
+                format!("{now}; its log had {was}"),
+            )),
             _ => Ok(()),
         }
     }
@@ -212,8 +191,8 @@ impl Logs {
                 format!("the durable log on n{} has {}", node.id, at(m.index, there)),
             ));
         }
-        let acked = self.acked.entry(node.id).or_default();
-        *acked = (*acked).max((m.term, m.index));
+        let ack = Acknowledged { term: m.term, index: m.index, at: 0 };
+        self.acked.entry(node.id).or_default().record(ack);
         Ok(())
     }
 }

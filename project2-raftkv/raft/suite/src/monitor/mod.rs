@@ -13,6 +13,10 @@
 //! | the configurations that any two nodes use are at most one change apart | [`groups`] |
 //! | a read sees every write that was committed when the read was requested | [`reads`] |
 //!
+//! The simulator checks many of the same rules on whole stores. [`sim::monitors::rules`] implements
+//! those for both, and lists the rules that are not shared. The modules here feed it with messages,
+//! Readys and disks, and describe its failures.
+//!
 //! The rules for a single node are in [`Discipline`](crate::world::node::Discipline).
 
 pub mod commits;

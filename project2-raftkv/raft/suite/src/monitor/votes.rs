@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use proto::eraftpb::MessageType;
 use sim::failure::{Failure, Outcome};
+use sim::monitors::rules::{self, Leaders, SentVote, Witness};
 
 use crate::messages::Packet;
 use crate::notation;
@@ -14,10 +15,9 @@ use crate::world::{Node, When};
 /// The votes and the leaders of each term.
 #[derive(Debug, Default)]
 pub struct Votes {
-    // (voter, term) -> the candidate, taken from messages that were sent. A candidate's vote
-    // request shows its own vote.
-    told: BTreeMap<(u64, u64), u64>,
-    leaders: BTreeMap<u64, u64>,
+    // voter -> the votes in its messages. A candidate's vote request shows its own vote.
+    told: BTreeMap<u64, rules::Votes>,
+    leaders: Leaders,
     /// The number of terms that had a leader.
     pub elections: u64,
 }
@@ -25,7 +25,7 @@ pub struct Votes {
 impl Votes {
     /// Returns the leader of this term, if there was one.
     pub fn leader(&self, term: u64) -> Option<u64> {
-        self.leaders.get(&term).copied()
+        self.leaders.of(term)
     }
 
     pub(super) fn on_status(&mut self, when: When, id: u64, status: &Status) -> Outcome {
@@ -33,15 +33,15 @@ impl Votes {
     }
 
     fn leads(&mut self, when: When, id: u64, term: u64) -> Outcome {
-        match self.leaders.insert(term, id) {
-            None => self.elections += 1,
-            Some(other) if other != id => {
+        match self.leaders.record(term, Witness::untimed(id)) {
+            Ok(elected) => self.elections += u64::from(elected),
+            Err(Witness { node: other, .. }) => {
                 let voters = |of: u64| {
                     let all: Vec<String> = self
                         .told
                         .iter()
-                        .filter(|((_, t), candidate)| *t == term && **candidate == of)
-                        .map(|((voter, _), _)| notation::node(*voter))
+                        .filter(|(_, votes)| votes.candidate(term) == Some(of))
+                        .map(|(voter, _)| notation::node(*voter))
                         .collect();
                     if all.is_empty() { "none, not even its own".into() } else { all.join(", ") }
                 };
@@ -57,7 +57,6 @@ impl Votes {
                     ),
                 ));
             }
-            Some(_) => {}
         }
         Ok(())
     }
@@ -85,16 +84,16 @@ impl Votes {
         packet: &Packet,
     ) -> Outcome {
         let voter = node.id;
-        let before = self.told.insert((voter, term), candidate);
-        if let Some(other) = before.filter(|other| *other != candidate) {
+        let vote = SentVote { term, candidate, at: 0 };
+        if let Err(first) = self.told.entry(voter).or_default().record(vote) {
             return Err(Failure::broke(
                 format!("n{voter} voted twice in term {term}"),
-                format!("an earlier message shows its vote for n{other}"),
+                format!("an earlier message shows its vote for n{}", first.candidate),
                 format!("{when}it votes for n{candidate}: {}", packet.show()),
             ));
         }
         let hard = &node.disk.durable().hard;
-        if hard.term < term || (hard.term == term && hard.vote != candidate) {
+        if !vote.is_kept_by(hard.term, hard.vote) {
             return Err(Failure::broke(
                 "a node sent a vote that is not durable there",
                 format!("{when}sent: {}", packet.show()),

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 
 use sim::failure::{Failure, Outcome, show};
+use sim::monitors::rules::{HardState, Regression};
 
 use crate::notation;
 use crate::protocol::{Role, Status};
@@ -135,14 +136,12 @@ impl Discipline {
                     ),
                 ))
             };
-            if new.committed < old.committed {
-                return broke("the commit index fell");
-            }
-            if new.term < old.term {
-                return broke("the term fell");
-            }
-            if new.term == old.term && old.vote != 0 && new.vote != old.vote {
-                return broke("a node changed its vote within a term");
+            let hard = |s: &Status| HardState { term: s.term, vote: s.vote, commit: s.committed };
+            match hard(old).regression(hard(new)) {
+                Some(Regression::Commit) => return broke("the commit index fell"),
+                Some(Regression::Term) => return broke("the term fell"),
+                Some(Regression::Vote) => return broke("a node changed its vote within a term"),
+                None => {}
             }
         }
         if new.role == Role::Leader {
