@@ -17,6 +17,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
+use author::{handout, zoo};
 use class::run::load;
 use grader::course::Course;
 use grader::cut::{self, Cut};
@@ -27,7 +28,7 @@ use grader::run::HANGING;
 use grader::tree::{self, Files};
 use grader::verdict::Status;
 use grader::workspace::Workspace;
-use grader::{handout, limits, submission, zoo};
+use grader::{limits, submission};
 
 /// The stages that are graded. Their packages depend on no other package that students write.
 const STAGES: [&str; 4] = ["1", "2AA", "2AB", "2AC"];

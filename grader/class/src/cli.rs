@@ -11,11 +11,12 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
+use author::handout;
 use clap::{Args, Parser, Subcommand};
 use grader::limits::Limits;
 use grader::report::progress::Progress;
 use grader::workspace::Workspace;
-use grader::{given, handout, tree};
+use grader::{given, tree};
 
 use crate::gradebook::{self, Gradebook};
 use crate::intake::Intake;

@@ -17,10 +17,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use author::handout;
 use grader::cargo_build::{self, Built, Wanted};
 use grader::course::{Course, Stage};
 use grader::given::Given;
-use grader::handout;
 use grader::manifest;
 use grader::report::progress::Progress;
 use grader::tree::{self, Files};

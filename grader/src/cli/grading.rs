@@ -66,6 +66,10 @@ impl Grade {
         if self.isolate {
             return class::hand_over(app, &self.isolated());
         }
+        if !self.stages.is_empty() {
+            // A misspelled command arrives here as a stage.
+            app.workspace.course()?.select_or_suggest(&self.stages, &super::commands())?;
+        }
         let options = Options {
             stages: self.stages,
             test: self.test,

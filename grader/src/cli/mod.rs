@@ -1,7 +1,6 @@
 //! The command line. Each command is a few lines here; other modules do the work. This file lists
-//! the commands. Their options are in four files, grouped by user: [`grading`] (the daily loop),
-//! [`student`], [`instructor`] and [`author`]. A command with many options defines them in its own
-//! module.
+//! the commands. Their options are grouped by user: [`grading`] (the daily loop), [`student`],
+//! [`author`] and [`class`]. A command with many options defines them in its own module.
 //!
 //! Exit codes:
 //!
@@ -10,9 +9,9 @@
 //! - 2: the grader could not do its work. Examples are a misspelled argument, a workspace that
 //!   cargo cannot read, and a full disk.
 
-mod author;
+pub mod author;
+pub mod class;
 mod grading;
-mod instructor;
 mod student;
 
 use std::ffi::OsString;
@@ -23,7 +22,8 @@ use std::process::ExitCode;
 use anyhow::{Context, Result};
 use clap::{Args, CommandFactory, Parser, Subcommand};
 
-use crate::class;
+use self::author::{RunTool, Tool};
+use crate::cargo_build;
 use crate::limits::{self, Limits};
 use crate::report::Report;
 use crate::report::paint::Paint;
@@ -63,8 +63,8 @@ enum Command {
     Tidy(student::Tidy),
     Bughunt(student::Bughunt),
     Upgrade(student::Upgrade),
-    Similar(instructor::Similar),
-    Viva(instructor::Viva),
+    Similar(author::Similar),
+    Viva(author::Viva),
     Check(author::Check),
     Handout(author::Handout),
     Demo(grading::Demo),
@@ -97,7 +97,17 @@ impl Limited {
 
 /// Runs the command line and returns the exit code.
 pub fn main() -> ExitCode {
-    match run(Cli::parse()) {
+    #[cfg(feature = "former-paths")]
+    #[allow(deprecated)]
+    let run_tool = crate::former::commands::run;
+    #[cfg(not(feature = "former-paths"))]
+    let run_tool = author::hand_over;
+    main_with(run_tool)
+}
+
+/// Works like [`main`], but `run_tool` runs the commands for authors and instructors.
+pub fn main_with(run_tool: RunTool) -> ExitCode {
+    match run(Cli::parse(), run_tool) {
         Ok(code) => code,
         Err(e) => {
             eprintln!("error: {e:#}");
@@ -112,7 +122,7 @@ pub fn commands() -> Vec<String> {
     Cli::command().get_subcommands().filter(visible).map(|c| c.get_name().to_owned()).collect()
 }
 
-fn run(cli: Cli) -> Result<ExitCode> {
+fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
     // A limited process does not run inside a course and does not need one.
     if let Some(Command::Limited(limited)) = cli.command {
         return Ok(limited.exec());
@@ -130,6 +140,9 @@ fn run(cli: Cli) -> Result<ExitCode> {
         Some(Command::Explain(explain)) => explain.run(&app),
         Some(Command::Hint(hint)) => hint.run(&app),
         Some(Command::Replay(replay)) => replay.run(&app),
+        Some(Command::View(view::View { gallery: Some(folder), .. })) => {
+            run_tool(Tool::Gallery(folder), &app)
+        }
         Some(Command::View(view)) => {
             say(&view.run(&app.workspace, &app.here, app.progress())?);
             Ok(ExitCode::SUCCESS)
@@ -139,13 +152,13 @@ fn run(cli: Cli) -> Result<ExitCode> {
         Some(Command::Tidy(tidy)) => tidy.run(&app),
         Some(Command::Bughunt(bughunt)) => bughunt.run(&app),
         Some(Command::Upgrade(upgrade)) => upgrade.run(&app),
-        Some(Command::Similar(similar)) => similar.run(&app),
-        Some(Command::Viva(viva)) => viva.run(&app),
-        Some(Command::Check(check)) => check.run(&app),
-        Some(Command::Handout(handout)) => handout.run(&app),
+        Some(Command::Similar(similar)) => run_tool(Tool::Similar(similar), &app),
+        Some(Command::Viva(viva)) => run_tool(Tool::Viva(viva), &app),
+        Some(Command::Check(check)) => run_tool(Tool::Check(check), &app),
+        Some(Command::Handout(handout)) => run_tool(Tool::Handout(handout), &app),
         Some(Command::Demo(demo)) => demo.run(&app),
-        Some(Command::Sweep(sweep)) => sweep.run(&app),
-        Some(Command::Zoo(zoo)) => zoo.run(&app),
+        Some(Command::Sweep(sweep)) => run_tool(Tool::Sweep(sweep), &app),
+        Some(Command::Zoo(zoo)) => run_tool(Tool::Zoo(zoo), &app),
         Some(Command::Class(class)) => class.run(&app),
         Some(Command::Limited(limited)) => Ok(limited.exec()),
     }
@@ -175,10 +188,22 @@ impl App {
     }
 
     /// Shows a progress line during work that prints nothing itself.
-    fn during<T>(&self, what: &str, work: impl FnOnce() -> T) -> T {
+    pub fn during<T>(&self, what: &str, work: impl FnOnce() -> T) -> T {
         let progress = Progress::detect(self.plain);
         progress.phase(what, 0);
         work()
+    }
+
+    /// Builds the program of another package of the workspace, runs it, and returns its exit code.
+    fn run_package(&self, package: &str, arguments: &[OsString]) -> Result<ExitCode> {
+        let status = cargo_build::command(&self.here)
+            .args(["run", "--package", package, "--manifest-path"])
+            .arg(self.workspace.root.join("Cargo.toml"))
+            .arg("--")
+            .args(arguments)
+            .status()
+            .context("cargo cannot be started; is it on the PATH?")?;
+        Ok(ExitCode::from(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(2)))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tests that anchors are the same as mdBook's.
 
-use grader::anchors::anchors;
+use author::anchors::anchors;
 
 #[test]
 fn headings_become_anchors_as_in_the_book() {

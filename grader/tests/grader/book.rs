@@ -10,13 +10,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use grader::anchors::anchors;
+use author::anchors::anchors;
 use grader::course::Course;
 use grader::tree;
 use grader::workspace::Workspace;
 
 /// The crates that the book mentions, with the folders of their sources.
-const CRATES: [(&str, &str); 14] = [
+const CRATES: [(&str, &str); 15] = [
     ("warmup", "project1-standalone/warmup/src"),
     ("standalone", "project1-standalone/src"),
     ("standalone_suite", "project1-standalone/suite/src"),
@@ -31,6 +31,7 @@ const CRATES: [(&str, &str); 14] = [
     ("txn_suite", "project4-txn/suite/src"),
     ("sim", "grader/sim/src"),
     ("grader", "grader/src"),
+    ("author", "grader/author/src"),
 ];
 
 /// Returns true if the name is that of a test. It begins with the module of the suite: `stage2ab`,

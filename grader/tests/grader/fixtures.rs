@@ -6,7 +6,7 @@
 
 use std::path::{Path, PathBuf};
 
-use grader::handout::{Scope, starter};
+use author::handout::{Scope, starter};
 use grader::tree::{self, Files};
 use grader::workspace::Workspace;
 

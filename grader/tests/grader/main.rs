@@ -8,7 +8,7 @@ mod browser;
 mod support;
 
 mod anchors;
-mod author;
+mod authoring;
 mod book;
 mod bughunt;
 mod build_folders;
@@ -19,6 +19,7 @@ mod daily_loop;
 mod first_failure;
 mod fixtures;
 mod former_names;
+mod former_paths;
 mod given;
 mod handouts;
 mod manifests;

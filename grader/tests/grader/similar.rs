@@ -1,8 +1,8 @@
 //! Tests the search for similar submissions and the viva. A copy is found even if names differ, and
 //! code that all students need is ignored. The answer of a viva question is the real behaviour.
 
-use grader::similar::tokens::{names, tokens};
-use grader::similar::winnow::{RUN, WINDOW, prints};
+use author::similar::tokens::{names, tokens};
+use author::similar::winnow::{RUN, WINDOW, prints};
 
 use crate::support::Course;
 

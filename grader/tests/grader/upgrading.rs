@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use grader::handout::{Scope, starter};
+use author::handout::{Scope, starter};
 use grader::tree;
 use grader::upgrade;
 use grader::workspace::Workspace;

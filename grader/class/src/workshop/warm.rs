@@ -37,7 +37,8 @@ impl Workshop {
     /// # Errors
     /// The course's own sources do not build in the sandbox.
     pub fn warm(&self, packages: &[&str], progress: &Progress) -> Result<()> {
-        let code = self.hash_without(&[grader::workspace::COURSE, "grader/src/"]);
+        let code =
+            self.hash_without(&[&[grader::workspace::COURSE][..], &grader::tree::TOOLS].concat());
         let starter =
             crate::seeds::hash(self.starter.values().flatten().map(|(_, text)| &text[..]));
         let stamp =

@@ -41,10 +41,10 @@ impl Class {
         let reference = tree::read_course(&toy).unwrap();
         tree::sync(&course, &reference).unwrap();
         let workspace = Workspace::find(&course).unwrap();
-        let starter = grader::handout::starter(
+        let starter = author::handout::starter(
             &workspace,
             &workspace.course().unwrap(),
-            &grader::handout::Scope::default(),
+            &author::handout::Scope::default(),
         )
         .unwrap();
         fs::create_dir(home.path().join("in")).unwrap();

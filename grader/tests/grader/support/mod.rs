@@ -5,9 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
+use author::handout::{Scope, starter};
 use grader::build_folders::BuildFolders;
 use grader::cut;
-use grader::handout::{Scope, starter};
 use grader::tree::{self, Files};
 
 /// A scratch copy of a course.

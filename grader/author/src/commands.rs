@@ -1,0 +1,218 @@
+//! Runs each command: calls the module that does its work, and prints the result.
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Context, Result, bail};
+use grader::cli::author::{Check, Handout, Similar, Sweep, Tool, Viva, Zoo};
+use grader::cli::{App, say, success};
+use grader::course::Course;
+use grader::grade::Options;
+use grader::list::{self, count};
+use grader::{class, tree};
+
+use crate::handout::Scope;
+use crate::{check, gallery, handout, ladder, similar, sweep, viva, zoo};
+
+/// Runs a command, and returns its exit code.
+///
+/// # Errors
+/// The command could not do its work, for example because the course cannot be read.
+pub fn run(tool: Tool, app: &App) -> Result<ExitCode> {
+    match tool {
+        Tool::Check(args) => check(args, app),
+        Tool::Handout(args) => handout(args, app),
+        Tool::Sweep(args) => sweep(args, app),
+        Tool::Zoo(args) => zoo(args, app),
+        Tool::Similar(args) => similar(args, app),
+        Tool::Viva(args) => viva(args, app),
+        Tool::Gallery(folder) => gallery(&folder, app),
+    }
+}
+
+fn check(args: Check, app: &App) -> Result<ExitCode> {
+    let mut complaints = app.during("checking the course", || check::check(&app.workspace))?;
+    let course = app.workspace.course()?;
+    if !args.quick && complaints.is_empty() {
+        complaints = check::check_programs(&app.workspace, &course, &app.progress())?;
+    }
+    for complaint in &complaints {
+        say(&format!("{complaint}\n"));
+    }
+    if complaints.is_empty() {
+        let tests: usize = course.stages.iter().map(|s| s.tests.len()).sum();
+        say(&format!(
+            "The course is consistent: {}, {}, {}.\n",
+            list::count(course.stages.len(), "stage"),
+            list::count(course.holes().count(), "hole"),
+            list::count(tests, "test")
+        ));
+    } else {
+        say(&format!("\n{} to fix.\n", complaints.len()));
+    }
+    if !args.ladder {
+        return Ok(success(complaints.is_empty()));
+    }
+    let options =
+        Options { stages: args.stages, colours: app.paint().colours(), ..Options::default() };
+    let progress = app.progress();
+    let climbed = ladder::climb(&app.workspace, &course, &options, &progress)?;
+    drop(progress);
+    say(&format!("\n{}", ladder::render(&climbed, app.paint())));
+    Ok(success(complaints.is_empty() && climbed.complaints.is_empty()))
+}
+
+fn handout(args: Handout, app: &App) -> Result<ExitCode> {
+    let course = app.workspace.course()?;
+    let dir = app.here.join(args.dir);
+    let scope = Scope {
+        until: args.until,
+        stages: args.stages,
+        checkpoint: args.checkpoint,
+        assistant: args.assistant,
+    };
+    let files = app
+        .during("making the starter", || handout::handout(&app.workspace, &course, &dir, &scope))?;
+    let solved: Vec<&str> = scope.solved(&course)?.iter().map(|s| s.id.as_str()).collect();
+    let what = if scope.checkpoint.is_some() {
+        let solved = if solved.is_empty() { "none".into() } else { solved.join(", ") };
+        format!("The checkpoint is in {}: {files} files. Solved: {solved}", dir.display())
+    } else {
+        format!("The starter is in {}: {files} files, none with a solution", dir.display())
+    };
+    say(&format!("{what}.\nNext: cd into that folder and run cargo grade.\n"));
+    let missing = scope.missing(&course)?;
+    if !missing.is_empty() {
+        say(&format!(
+            "note: {} {} left out and not solved. Tests that need this code fail until you add its source; --checkpoint adds it.\n",
+            missing.join(", "),
+            if missing.len() == 1 { "is" } else { "are" }
+        ));
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn sweep(args: Sweep, app: &App) -> Result<ExitCode> {
+    let course = app.workspace.course()?;
+    let options =
+        Options { stages: args.stages, judge: args.judge, jobs: args.jobs, ..Options::default() };
+    let progress = app.progress();
+    let how = (args.seeds, args.fresh);
+    let swept = sweep::sweep(&app.workspace, &course, &options, how, &progress)?;
+    drop(progress);
+    let stages = course.select(&options.stages)?;
+    let (text, good) = sweep::render(&swept, &stages, args.seeds, app.paint());
+    say(&text);
+    Ok(success(good))
+}
+
+fn zoo(args: Zoo, app: &App) -> Result<ExitCode> {
+    let course = app.workspace.course()?;
+    let (all, broken) = match &args.mutants {
+        None => zoo::load(&app.workspace)?,
+        Some(list) => (mutants_in(&app.here.join(list), app, &course)?, Vec::new()),
+    };
+    for complaint in &broken {
+        say(&format!("{complaint}\n"));
+    }
+    let bugs = zoo::select(&all, &args.what)?;
+    if args.list {
+        say(&zoo::list(&bugs, app.paint()));
+        return Ok(success(broken.is_empty()));
+    }
+    let options = Options { jobs: args.jobs, ..Options::default() };
+    let progress = app.progress();
+    let findings = zoo::hunt(&app.workspace, &course, &bugs, &options, args.fresh, &progress)?;
+    drop(progress);
+    say(&zoo::render(&findings, &bugs, app.paint()));
+    if let Some(file) = args.json {
+        zoo::json(&findings, &file)?;
+    }
+    let is_good = match &args.mutants {
+        None => broken.is_empty() && findings.iter().all(zoo::Finding::is_good),
+        Some(_) => zoo::mutants::open(&app.workspace, &findings, &bugs)? == 0,
+    };
+    if let Some(file) = args.matrix {
+        let page = match &args.mutants {
+            None => zoo::matrix(&findings, &bugs, &course.version),
+            Some(_) => zoo::mutants::page(&app.workspace, &findings, &bugs, &course)?,
+        };
+        let file = app.here.join(file);
+        std::fs::write(&file, page).with_context(|| format!("cannot write {}", file.display()))?;
+    }
+    Ok(success(is_good))
+}
+
+/// Reads a list of mutants and keeps those in the bodies of holes.
+fn mutants_in(list: &Path, app: &App, course: &Course) -> Result<Vec<zoo::Bug>> {
+    let json =
+        std::fs::read_to_string(list).with_context(|| format!("cannot read {}", list.display()))?;
+    let files = tree::read_course(&app.workspace.root)?;
+    let (bugs, others) =
+        app.during("reading the mutants", || zoo::mutants::read(&json, &files, course))?;
+    let others = count(others, "other");
+    say(&format!("{} in the bodies of holes; {others} skipped.\n", count(bugs.len(), "mutant")));
+    Ok(bugs)
+}
+
+fn similar(args: Similar, app: &App) -> Result<ExitCode> {
+    let course = app.workspace.course()?;
+    let scratch = app.workspace.scratch().join(format!("similar-{}", std::process::id()));
+    let folders = [&args.class].into_iter().chain(&args.against).enumerate();
+    let found = folders
+        .map(|(at, dir)| unpacked(app, &app.here.join(dir), &scratch.join(at.to_string())))
+        .collect::<Result<Vec<_>>>()
+        .and_then(|all| {
+            app.during("comparing", || {
+                similar::similar(&app.workspace, &course, &all[0], &all[1..])
+            })
+        });
+    let _ = std::fs::remove_dir_all(&scratch);
+    let found = found?;
+    say(&similar::report::text(&found, app.paint()));
+    if let Some(file) = args.out {
+        let file = app.here.join(file);
+        std::fs::write(&file, similar::report::page(&found))
+            .with_context(|| format!("cannot write {}", file.display()))?;
+    }
+    if let Some(file) = args.json {
+        similar::report::json(&found, &app.here.join(file))?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn viva(args: Viva, app: &App) -> Result<ExitCode> {
+    let course = app.workspace.course()?;
+    let folder = app.here.join(&args.submission);
+    let options = Options { stages: args.stages, ..Options::default() };
+    let progress = app.progress();
+    let (questions, left_out) =
+        viva::viva(&app.workspace, &course, &folder, &options, args.seed, &progress)?;
+    drop(progress);
+    let name = folder.file_name().map_or_else(String::new, |n| n.to_string_lossy().into_owned());
+    say(&viva::render(&name, &questions, &left_out, app.paint()));
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Returns a folder with one plain folder for each submission. If `folder` has other entries, the
+/// class program unpacks it below `scratch`. A starter lacks that program.
+fn unpacked(app: &App, folder: &Path, scratch: &Path) -> Result<PathBuf> {
+    let packages = app.workspace.student_folders(&app.workspace.course()?)?;
+    let (_, others) = similar::corpus::members(folder, &Vec::from_iter(packages.into_values()))?;
+    if others.is_empty() || !app.workspace.root.join("grader/class").is_dir() {
+        return Ok(folder.to_owned());
+    }
+    let out = scratch.join(folder.file_name().unwrap_or_default());
+    let code = class::hand_over(app, &["unpack".into(), folder.into(), out.clone().into()])?;
+    if ![ExitCode::SUCCESS, ExitCode::FAILURE].contains(&code) {
+        bail!("the submissions in {} cannot be unpacked; see the error above", folder.display());
+    }
+    Ok(out)
+}
+
+fn gallery(folder: &Path, app: &App) -> Result<ExitCode> {
+    let course = app.workspace.course()?;
+    let text = gallery::make(&app.workspace, &course, &app.here.join(folder), &app.progress())?;
+    say(&text);
+    Ok(ExitCode::SUCCESS)
+}

@@ -1,0 +1,183 @@
+//! Creates the pictures of the book's gallery with `cargo grade view --gallery DIR`. Each shows a
+//! famous failure in a real run of a test on the reference, with or without a planted bug of the
+//! zoo.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use anyhow::{Context, Result};
+use grader::course::Course;
+use grader::report::progress::Progress;
+use grader::verdict::Status;
+use grader::view;
+use grader::viewer::page;
+use grader::workspace::Workspace;
+
+pub use grader::view::planted;
+
+/// A picture.
+#[derive(Debug, Clone, Copy)]
+pub struct Picture {
+    /// The name of its files, without extension.
+    pub name: &'static str,
+    /// The planted bug of the zoo, or `None` for the unchanged reference.
+    pub bug: Option<&'static str>,
+    /// The test.
+    pub test: &'static str,
+    /// The seed.
+    pub seed: u64,
+    /// A description for readers who do not know the failure.
+    pub about: &'static str,
+    /// The position at which the page opens: the part of its address after `#`. If empty, the page
+    /// opens at the violation.
+    pub position: &'static str,
+}
+
+/// All pictures, in the order of the book.
+pub const PICTURES: [Picture; 9] = [
+    Picture {
+        name: "figure-8",
+        bug: Some("2AB-01"),
+        test: "stage2ab::figures::figure_8_an_old_entry_on_a_majority_is_not_committed",
+        seed: 1,
+        about: "A leader counts the copies of an entry of an earlier term and treats it as committed (figure 8 of the paper).",
+        position: "",
+    },
+    Picture {
+        name: "short-append",
+        bug: Some("2AB-03"),
+        test: "stage2ab::append::a_late_short_append_removes_nothing",
+        seed: 1,
+        about: "A late append that is shorter than the log removes entries that were acknowledged since.",
+        position: "",
+    },
+    Picture {
+        name: "stale-vote",
+        bug: Some("2AA-01"),
+        test: "stage2aa::campaign::a_vote_answer_of_an_older_term_does_not_count",
+        seed: 1,
+        about: "A candidate counts a vote from an earlier term.",
+        position: "",
+    },
+    Picture {
+        name: "unsynced-append",
+        bug: Some("2B-58"),
+        test: "stage2b::cluster::acknowledged_writes_survive_a_power_cut_on_all_stores",
+        seed: 1,
+        about: "A follower acknowledges entries that its disk has not synced. Then its power fails.",
+        position: "find=n1@6%20-%3E%20n3%20AppendResponse&z=84,181",
+    },
+    Picture {
+        name: "snapshot-over-a-sibling",
+        bug: Some("3B-12"),
+        test: "stage3b::behind::a_snapshot_waits_until_its_range_is_free",
+        seed: 2,
+        about: "A store that missed a split gets a snapshot that also covers the other half.",
+        position: "",
+    },
+    Picture {
+        name: "two-node-removal",
+        bug: Some("3A-59"),
+        test: "stage3a::leave::a_leader_of_two_hands_over_before_it_leaves",
+        seed: 1,
+        about: "One of two members is removed, and the other one cannot know it.",
+        position: "",
+    },
+    Picture {
+        name: "split-under-partition",
+        bug: None,
+        test: "stage3b::split::only_one_split_commits_during_a_partition",
+        seed: 1,
+        about: "The leader of a region with five members splits the region while it is cut off with one follower. The others elect a leader, which splits the region at another key. Only one of the two splits may take effect.",
+        position: "to=birth",
+    },
+    Picture {
+        name: "dying-client",
+        bug: None,
+        test: "stage4c::bank::money_survives_clients_that_die",
+        seed: 1,
+        about: "A Percolator client dies after it has committed its primary key and before its secondary. Another client finds the lock, looks at the primary, and completes the transaction.",
+        position: "text=277&find=commit%20the%20locks%20of%20txn%20277",
+    },
+    Picture {
+        name: "dying-coordinator",
+        bug: Some("4D-51"),
+        test: "stage4d::scenes::a_coordinator_may_die_after_any_message",
+        seed: 1,
+        about: "A coordinator commits both keys at once and dies when only the second one is committed. Another client finds the first one and rolls it back.",
+        position: "text=95944704&find=KvCommit&z=296,1362",
+    },
+];
+
+/// Creates all pages in `folder`, and a picture of each.
+///
+/// # Errors
+/// A bug is not in the zoo or does not apply, a program does not build, or a test writes no trace.
+pub fn make(
+    workspace: &Workspace,
+    course: &Course,
+    folder: &Path,
+    progress: &Progress,
+) -> Result<String> {
+    let chromium = chromium();
+    let mut told = String::new();
+    for picture in &PICTURES {
+        let (_, test) = course.test(picture.test)?;
+        let command = match picture.bug {
+            Some(bug) => {
+                format!("cargo grade view {} --seed {} --bug {bug}", test.name, picture.seed)
+            }
+            None => format!("cargo grade view {} --seed {}", test.name, picture.seed),
+        };
+        let about = (picture.about, &*command);
+        let mut recorded =
+            planted(workspace, course, (picture.bug, &test.name, picture.seed), about, progress)?;
+        picture.name.replace('-', " ").clone_into(&mut recorded.shown.title);
+        let file = folder.join(format!("{}.html", picture.name));
+        view::write(&file, &page(&recorded.shown))?;
+        let ended = match recorded.outcome.status {
+            Status::Fail => recorded.outcome.broke.as_str(),
+            Status::Pass => "no rule is broken",
+            _ => "no verdict",
+        };
+        let photo = match &chromium {
+            Some(program) => photograph(program, &file, picture)?,
+            None => " (no Chromium on the PATH, so no picture)".to_owned(),
+        };
+        told += &format!("{}: {ended}{photo}\n", file.display());
+    }
+    Ok(told)
+}
+
+/// Takes a picture of the page in a browser window of 1280 by 860 pixels.
+fn photograph(program: &Path, page: &Path, picture: &Picture) -> Result<String> {
+    let image = page.with_extension("png");
+    let profile = page.with_extension("profile");
+    let quiet = || Stdio::null();
+    let status = Command::new(program)
+        .args(["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run"])
+        .args(["--disable-background-networking", "--disable-component-update", "--disable-sync"])
+        .args(["--hide-scrollbars", "--window-size=1280,860", "--virtual-time-budget=5000"])
+        .args(["--run-all-compositor-stages-before-draw"])
+        .arg(format!("--user-data-dir={}", profile.display()))
+        .arg(format!("--screenshot={}", image.display()))
+        .arg(format!("file://{}#{}", page.display(), picture.position))
+        .stdin(quiet())
+        .stdout(quiet())
+        .stderr(quiet())
+        .status()
+        .with_context(|| format!("{} does not start", program.display()))?;
+    let _ = std::fs::remove_dir_all(&profile);
+    if !status.success() || !image.is_file() {
+        return Ok(format!(" (no picture: Chromium ended with {status})"));
+    }
+    Ok(format!(", {}", image.display()))
+}
+
+fn chromium() -> Option<PathBuf> {
+    let path = std::env::var_os("PATH")?;
+    let names = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
+    std::env::split_paths(&path)
+        .flat_map(|folder| names.map(|name| folder.join(name)))
+        .find(|program| program.is_file())
+}

@@ -1,0 +1,327 @@
+//! `cargo grade handout DIR`: makes a starter, the workspace that students get.
+//!
+//! The starter is created in memory from the reference, checked, and only then written. The same
+//! input gives the same bytes. These are the rules for each file:
+//!
+//! - Sources of student packages: the solutions are [cut](grader::cut). The crate's root gets the function
+//!   `hole` and the few `allow`s that cut code needs.
+//! - Files that only authors need are left out, and so are projects without a graded stage. The
+//!   workspace's manifest, its lock file and the book's summary are changed accordingly.
+//! - `README.md` and `AGENTS.md` are written for the student. `grader/base.json` records the files
+//!   (see [`grader::base`]). All other files are copied byte for byte.
+//!
+//! A [`Scope`] makes smaller starters: with fewer stages, or as a *checkpoint*, whose earlier
+//! stages are already solved. A checkpoint keeps the markers in its solved sources, so that
+//! `grade solution` can find the solutions.
+//!
+//! The last check does not rely on the cutting. It takes the lines between the markers as plain
+//! text, and searches the whole result for each of them. A line that also appears outside of
+//! markers in some source is not a secret. Any other line is a leak, and then nothing is written.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use aho_corasick::{AhoCorasick, PatternID};
+use anyhow::{Context, Result, bail};
+use grader::base::{BASE, Base};
+use grader::cargo_build;
+use grader::course::{Course, Stage};
+use grader::cut::Cut;
+use grader::former_holes;
+use grader::manifest;
+use grader::markers;
+use grader::tree::{self, Files};
+use grader::workspace::{COURSE, Workspace};
+use toml_edit::{DocumentMut, Item, Table};
+
+use crate::zoo;
+
+pub use grader::cli::author::Assistant;
+pub use grader::packages::{ALLOW, cut_package};
+pub use grader::tree::{leave_out_authors_parts, refuse_occupied};
+
+const README: &str = include_str!("templates/README.md");
+
+/// The book's table of contents.
+const SUMMARY: &str = "docs/src/SUMMARY.md";
+
+/// Lines up to this length (in characters) are too common to identify a solution.
+const TELLING: usize = 24;
+
+/// The part of the course to hand out. The default is all of it.
+#[derive(Debug, Clone, Default)]
+pub struct Scope {
+    /// Include only the stages up to this one.
+    pub until: Option<String>,
+    /// Include only these stages (empty: all).
+    pub stages: Vec<String>,
+    /// The first unsolved stage. Earlier stages come solved, with their bugs for `grade bughunt`.
+    pub checkpoint: Option<String>,
+    /// The rules for coding assistants.
+    pub assistant: Assistant,
+}
+
+impl Scope {
+    /// The stages in the starter's course.
+    ///
+    /// # Errors
+    /// A name matches no stage.
+    pub fn graded<'a>(&self, course: &'a Course) -> Result<Vec<&'a Stage>> {
+        let mut stages = course.select(&self.stages)?;
+        if let Some(until) = &self.until {
+            let last = course.select(std::slice::from_ref(until))?;
+            let last = last.last().map(|s| s.id.as_str());
+            let keep =
+                1 + course.stages.iter().position(|s| Some(s.id.as_str()) == last).unwrap_or(0);
+            let within = |id: &str| course.stages[..keep].iter().any(|s| s.id == id);
+            stages.retain(|s| within(&s.id));
+        }
+        Ok(stages)
+    }
+
+    /// The stages that are already solved: those before the checkpoint.
+    ///
+    /// # Errors
+    /// A name matches no stage.
+    pub fn solved<'a>(&self, course: &'a Course) -> Result<&'a [Stage]> {
+        let Some(checkpoint) = &self.checkpoint else { return Ok(&[]) };
+        let first = course.select(std::slice::from_ref(checkpoint))?;
+        let first = first.first().map(|s| s.id.as_str());
+        let at = course.stages.iter().position(|s| Some(s.id.as_str()) == first);
+        Ok(&course.stages[..at.unwrap_or(0)])
+    }
+
+    /// The stages before the last graded one that are neither graded nor solved. Tests that need
+    /// their code fail until the student adds it.
+    ///
+    /// # Errors
+    /// A name matches no stage.
+    pub fn missing<'a>(&self, course: &'a Course) -> Result<Vec<&'a str>> {
+        let graded: BTreeSet<&str> = self.graded(course)?.iter().map(|s| s.id.as_str()).collect();
+        let solved = self.solved(course)?.len();
+        let last = course.stages.iter().rposition(|s| graded.contains(s.id.as_str())).unwrap_or(0);
+        let before = course.stages.iter().take(last).skip(solved);
+        Ok(before
+            .filter(|s| !s.extra)
+            .map(|s| s.id.as_str())
+            .filter(|id| !graded.contains(id))
+            .collect())
+    }
+}
+
+/// Makes a starter and writes it to `folder`.
+///
+/// # Errors
+/// The folder is not empty, the workspace is not a reference, a marker is wrong, or a solution
+/// would leak. Nothing is written in these cases.
+pub fn handout(
+    workspace: &Workspace,
+    course: &Course,
+    folder: &Path,
+    scope: &Scope,
+) -> Result<usize> {
+    refuse_occupied(folder)?;
+    let files = starter(workspace, course, scope)?;
+    tree::write(folder, &files)?;
+    Ok(files.len())
+}
+
+/// Returns the files of a starter.
+///
+/// # Errors
+/// See [`handout`].
+pub fn starter(workspace: &Workspace, course: &Course, scope: &Scope) -> Result<Files> {
+    let original = tree::read_course(&workspace.root)?;
+    let mut files = original.clone();
+    let folders = workspace.student_folders(course)?;
+    let solved = scope.solved(course)?;
+    let is_cut = |id: &str| !solved.iter().flat_map(|s| &s.holes).any(|hole| hole.id == id);
+    let mut blocks = 0;
+    for folder in folders.values() {
+        blocks += cut_package(&mut files, folder, Cut::Starter, &is_cut)?;
+    }
+    if blocks == 0 {
+        bail!(
+            "no source has a `BEGIN SOLUTION` marker, so there is nothing to cut. This workspace is a starter; make starters from the reference."
+        );
+    }
+    for former in former_holes::read(workspace)? {
+        former.add_copy(&mut files)?;
+    }
+    leave_out_authors_parts(&mut files)?;
+    leave_out_ungraded_projects(&mut files, folders.values().map(String::as_str))?;
+    let course = keep_stages(&mut files, course, &scope.graded(course)?)?;
+    trim_summary(&mut files)?;
+    files.insert("README.md".into(), readme(&course).into());
+    files.insert("AGENTS.md".into(), agents_file(scope.assistant).into());
+    settle_lock(workspace, &mut files)?;
+    let sources = folders.values().cloned().collect();
+    let leaks = leaks(&original, &files, &sources, &is_cut)?;
+    if !leaks.is_empty() {
+        bail!(
+            "the starter would contain these lines of solutions, so it was not written:\n{}",
+            leaks.join("\n")
+        );
+    }
+    files.extend(zoo_of(workspace, solved)?);
+    let base = Base::of(&course.version, &files, &sources);
+    files.insert(BASE.into(), base.json().into());
+    Ok(files)
+}
+
+/// The zoo's patches for the solved stages. `grade bughunt` plants them.
+fn zoo_of(workspace: &Workspace, solved: &[Stage]) -> Result<Files> {
+    let (bugs, _) = zoo::load(workspace)?;
+    let bugs = bugs.iter().filter(|bug| solved.iter().any(|stage| stage.id == bug.stage));
+    bugs.map(|bug| Ok((bug.file.clone(), workspace.read(&bug.file)?.into()))).collect()
+}
+
+/// Removes projects without a graded stage. There are no tests for them, and their solutions would
+/// be visible.
+fn leave_out_ungraded_projects<'a>(
+    files: &mut Files,
+    graded: impl Iterator<Item = &'a str>,
+) -> Result<()> {
+    let graded: BTreeSet<&str> = graded.map(tree::top_of).collect();
+    let left_out = |path: &str| {
+        let top = tree::top_of(path);
+        top != path && top.starts_with("project") && !graded.contains(top)
+    };
+    let manifest = tree::text(files, "Cargo.toml")?.to_owned();
+    let packages: Vec<String> = files
+        .keys()
+        .filter(|path| left_out(path) && path.ends_with("/Cargo.toml"))
+        .filter_map(|path| manifest::package_name(tree::text(files, path).ok()?))
+        .collect();
+    files.retain(|path, _| !left_out(path));
+    // A member's own path may be the top-level folder itself.
+    let manifest = manifest::without_members(&manifest, |m| left_out(&format!("{m}/")))?;
+    let manifest = manifest::without_profiles(&manifest, &packages)?;
+    files.insert("Cargo.toml".into(), manifest.into());
+    Ok(())
+}
+
+/// Removes pages that are not in the starter from the book's summary, and then any part that has no
+/// pages left.
+fn trim_summary(files: &mut Files) -> Result<()> {
+    if !files.contains_key(SUMMARY) {
+        return Ok(());
+    }
+    let summary = tree::text(files, SUMMARY)?;
+    let page = |line: &str| {
+        let (_, rest) = line.split_once("](")?;
+        rest.split_once(')').map(|(page, _)| format!("docs/src/{page}"))
+    };
+    let mut parts = Vec::new();
+    for part in summary.split("\n# ") {
+        let lines = part.lines().filter(|line| page(line).is_none_or(|p| files.contains_key(&p)));
+        let lines: Vec<&str> = lines.collect();
+        if parts.is_empty() || lines.iter().any(|line| page(line).is_some()) {
+            parts.push(lines.join("\n").trim_end().to_owned());
+        }
+    }
+    let summary = parts.join("\n\n# ") + "\n";
+    files.insert(SUMMARY.into(), summary.into());
+    Ok(())
+}
+
+/// Updates the lock file, so that the starter builds with `--locked`. Cargo does the update,
+/// because the needed packages depend on the enabled features. It runs offline, because nothing new
+/// is needed.
+fn settle_lock(workspace: &Workspace, files: &mut Files) -> Result<()> {
+    const LOCK: &str = "Cargo.lock";
+    if !files.contains_key(LOCK) {
+        return Ok(());
+    }
+    let folder = workspace.scratch().join("handout");
+    tree::sync(&folder, files)?;
+    let output = cargo_build::command(&folder)
+        .args(["update", "--workspace", "--offline"])
+        .output()
+        .context("cargo cannot be started; is it on the PATH?")?;
+    if !output.status.success() {
+        let told = String::from_utf8_lossy(&output.stderr);
+        bail!("cargo could not update the starter's lock file:\n{}", told.trim_end());
+    }
+    let lock = fs::read(folder.join(LOCK)).context("the starter's lock file is gone")?;
+    files.insert(LOCK.into(), lock);
+    Ok(())
+}
+
+/// Removes all other stages from the course file. Their code stays as it is.
+fn keep_stages(files: &mut Files, course: &Course, keep: &[&Stage]) -> Result<Course> {
+    if keep.len() == course.stages.len() {
+        return Ok(course.clone());
+    }
+    let mut text: DocumentMut = tree::text(files, COURSE)?.parse().context("course.toml")?;
+    if let Some(stages) = text.get_mut("stage").and_then(Item::as_array_of_tables_mut) {
+        let id = |stage: &Table| stage.get("id").and_then(Item::as_str).map(str::to_owned);
+        stages.retain(|stage| id(stage).is_some_and(|id| keep.iter().any(|s| s.id == id)));
+    }
+    files.insert(COURSE.into(), text.to_string().into());
+    let stages = keep.iter().map(|stage| (*stage).clone()).collect();
+    Ok(Course { stages, ..course.clone() })
+}
+
+fn agents_file(assistant: Assistant) -> &'static str {
+    match assistant {
+        Assistant::Tutor => include_str!("templates/agents-tutor.md"),
+        Assistant::Off => include_str!("templates/agents-off.md"),
+        Assistant::Allowed => include_str!("templates/agents-allowed.md"),
+    }
+}
+
+fn readme(course: &Course) -> String {
+    let stages: Vec<String> = course
+        .stages
+        .iter()
+        .map(|s| format!("- stage {}: {} ({}), `docs/src/{}`", s.id, s.title, s.worth(), s.chapter))
+        .collect();
+    README.replace("{version}", &course.version).replace("{stages}", &stages.join("\n"))
+}
+
+/// Returns the lines of the result that contain parts of solutions.
+fn leaks(
+    original: &Files,
+    result: &Files,
+    folders: &BTreeSet<String>,
+    is_cut: &dyn Fn(&str) -> bool,
+) -> Result<Vec<String>> {
+    let (mut secrets, mut public) = (BTreeSet::new(), Vec::new());
+    for (path, content) in original {
+        let Ok(text) = std::str::from_utf8(content) else { continue };
+        if Path::new(path).extension().is_none_or(|e| e != "rs") {
+            continue;
+        }
+        // In other packages, a marker is ordinary text. The grader's own sources contain it.
+        let of_student =
+            folders.iter().any(|folder| tree::is_source(path, &format!("{folder}/src/")));
+        let (inside, outside) = if of_student {
+            markers::inside_and_outside(text, is_cut)
+        } else {
+            (Vec::new(), text.lines().map(str::trim).collect())
+        };
+        secrets.extend(inside.into_iter().filter(|line| line.chars().count() > TELLING));
+        public.extend(outside);
+    }
+    let secrets: Vec<&str> = secrets.into_iter().collect();
+    // Search for all lines at once: there are thousands of them, and the course has a hundred
+    // thousand lines.
+    let finder = AhoCorasick::new(&secrets).context("the solutions' lines cannot be searched")?;
+    // Text that appears outside of solutions, even as a part of a line, is not a secret.
+    let open: BTreeSet<PatternID> =
+        finder.find_overlapping_iter(&public.join("\n")).map(|found| found.pattern()).collect();
+    let mut leaks = Vec::new();
+    for (path, content) in result {
+        let text = String::from_utf8_lossy(content);
+        let told = finder.find_overlapping_iter(&*text).filter(|m| !open.contains(&m.pattern()));
+        let lines: BTreeSet<usize> =
+            told.map(|found| text[..found.start()].matches('\n').count()).collect();
+        for line in lines {
+            let content = text.lines().nth(line).unwrap_or_default();
+            leaks.push(format!("{path}:{}: {}", line + 1, content.trim()));
+        }
+    }
+    Ok(leaks)
+}

@@ -1,0 +1,269 @@
+//! Reads the works to compare: the class, the reference, older works, and the zoo.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use anyhow::{Context, Result, bail};
+use grader::course::Course;
+use grader::markers;
+use grader::tree::{self, Files};
+use grader::workspace::Workspace;
+
+use super::tokens::{Token, names, tokens};
+use super::winnow::{Print, prints, runs};
+use crate::handout::{self, Scope};
+use crate::zoo;
+
+/// The maximum size of a source file, in bytes. Larger files are skipped.
+const LARGEST: u64 = 1 << 20;
+
+/// A source file.
+#[derive(Debug)]
+pub struct Source {
+    /// The path, relative to the root of the workspace.
+    pub path: String,
+    /// The text of the file.
+    pub text: String,
+    /// The tokens, which are compared.
+    pub tokens: Vec<Token>,
+    /// The fingerprints, which are searched for in other works.
+    pub prints: Vec<Print>,
+}
+
+/// The origin of a work.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    /// The published solution.
+    Reference,
+    /// A work that was given with `--against`, such as an older release or a submission from
+    /// another year.
+    Other,
+    /// A submission of the class.
+    Submission,
+}
+
+/// All files of one author.
+#[derive(Debug)]
+pub struct Work {
+    /// The name of the folder. No other personal data is read or written.
+    pub name: String,
+    /// The origin of the work.
+    pub kind: Kind,
+    /// The files that students write.
+    pub sources: Vec<Source>,
+    /// The files that could not be read, with the reasons.
+    pub unread: Vec<String>,
+}
+
+/// A mistake of the zoo, with the code that is not in the reference.
+#[derive(Debug)]
+pub struct Mistake {
+    /// The id of the bug.
+    pub id: String,
+    /// The mistake.
+    pub what: String,
+    /// The hashes of the token sequences that only the bug has.
+    pub runs: BTreeSet<u64>,
+}
+
+/// All data to compare.
+#[derive(Debug, Default)]
+pub struct Corpus {
+    /// The class, sorted by name, followed by the other works.
+    pub works: Vec<Work>,
+    /// The mistakes of the zoo.
+    pub mistakes: Vec<Mistake>,
+    /// The names of other files and folders next to the submissions. Most of them are archives.
+    pub left_out: Vec<String>,
+}
+
+/// The content of the starter. Every student has it, so it proves nothing.
+pub struct Starter {
+    names: BTreeSet<String>,
+    runs: BTreeSet<u64>,
+}
+
+impl Starter {
+    fn of(workspace: &Workspace, course: &Course) -> Result<(Self, Files)> {
+        let reference = student_files(workspace, course, &tree::read_course(&workspace.root)?)?;
+        let marked = |content: &Vec<u8>| {
+            String::from_utf8_lossy(content).lines().any(|line| markers::begin(line).is_some())
+        };
+        // A workspace without solutions is a starter itself.
+        let cut = if reference.values().any(marked) {
+            let files = handout::starter(workspace, course, &Scope::default())
+                .context("the starter cannot be created, so the works cannot be compared")?;
+            student_files(workspace, course, &files)?
+        } else {
+            reference.clone()
+        };
+        let texts = || cut.values().filter_map(|content| std::str::from_utf8(content).ok());
+        let names: BTreeSet<String> = texts().flat_map(names).collect();
+        let known = |text| tokens(text, &names).unwrap_or_default();
+        let runs = texts().flat_map(|text| runs(&known(text))).collect();
+        Ok((Starter { names, runs }, reference))
+    }
+
+    fn source(&self, path: &str, text: &str) -> Result<Source, String> {
+        let tokens = tokens(text, &self.names)?;
+        let prints = prints(&tokens, &self.runs);
+        Ok(Source { path: path.into(), text: text.into(), tokens, prints })
+    }
+
+    fn work(&self, name: String, kind: Kind, files: &Files) -> Work {
+        let mut work = Work { name, kind, sources: Vec::new(), unread: Vec::new() };
+        for (path, content) in files {
+            let read = std::str::from_utf8(content)
+                .map_err(|_| "it is not valid UTF-8 text".to_owned())
+                .and_then(|text| self.source(path, text));
+            match read {
+                Ok(source) => work.sources.push(source),
+                Err(why) => work.unread.push(format!("{path}: {why}")),
+            }
+        }
+        work
+    }
+}
+
+/// The name of a submission, and the folder with its course.
+type Member = (String, std::path::PathBuf);
+
+/// Reads the class in `class`, the `others` (each a workspace or a folder of workspaces), the
+/// reference and the zoo.
+///
+/// # Errors
+/// A folder cannot be read, or the class has no submissions.
+pub fn read(
+    workspace: &Workspace,
+    course: &Course,
+    class: &Path,
+    others: &[std::path::PathBuf],
+) -> Result<Corpus> {
+    let (starter, reference) = Starter::of(workspace, course)?;
+    let folders: Vec<String> = workspace.student_folders(course)?.into_values().collect();
+    let given: BTreeSet<&str> =
+        course.stages.iter().flat_map(|s| s.given.iter().map(String::as_str)).collect();
+    let mut corpus = Corpus::default();
+    let (found, left_out) = members(class, &folders)?;
+    corpus.left_out = left_out;
+    for (name, root) in found {
+        let files = theirs(&root, &folders, &given)?;
+        corpus.works.push(starter.work(name, Kind::Submission, &files));
+    }
+    if corpus.works.is_empty() {
+        bail!(
+            "{} contains no submission: a submission is a folder that contains {} or another project folder{}",
+            class.display(),
+            folders.first().map_or("", String::as_str),
+            if corpus.left_out.is_empty() { "" } else { "; unpack archives first" }
+        );
+    }
+    for other in others {
+        for (name, root) in members(other, &folders)?.0 {
+            let files = theirs(&root, &folders, &given)?;
+            let name = format!("{}/{name}", file_name(other));
+            corpus.works.push(starter.work(name, Kind::Other, &files));
+        }
+    }
+    let solution = starter.work("reference".into(), Kind::Reference, &reference);
+    corpus.mistakes = mistakes(workspace, &reference, &starter, &solution)?;
+    corpus.works.push(solution);
+    Ok(corpus)
+}
+
+/// Returns the workspaces in a folder, which may be a workspace itself. Also returns the names of
+/// all other entries.
+pub(crate) fn members(folder: &Path, student: &[String]) -> Result<(Vec<Member>, Vec<String>)> {
+    let is_workspace = |root: &Path| student.iter().any(|s| root.join(s).join("src").is_dir());
+    if is_workspace(folder) {
+        return Ok((vec![(file_name(folder), folder.to_owned())], Vec::new()));
+    }
+    let listed = std::fs::read_dir(folder)
+        .with_context(|| format!("the folder {} cannot be read", folder.display()))?;
+    let (mut found, mut left_out) = (Vec::new(), Vec::new());
+    for entry in listed {
+        let entry = entry.with_context(|| format!("cannot list {}", folder.display()))?;
+        let kind = entry.file_type().context("cannot read the type of an entry")?;
+        let name = file_name(&entry.path());
+        if kind.is_dir() && is_workspace(&entry.path()) {
+            found.push((name, entry.path()));
+        } else if !name.starts_with('.') {
+            left_out.push(name);
+        }
+    }
+    found.sort();
+    left_out.sort();
+    Ok((found, left_out))
+}
+
+fn file_name(path: &Path) -> String {
+    path.file_name()
+        .map_or_else(|| path.display().to_string(), |n| n.to_string_lossy().into_owned())
+}
+
+fn theirs(root: &Path, folders: &[String], given: &BTreeSet<&str>) -> Result<Files> {
+    let mut files = Files::new();
+    for folder in folders {
+        for path in tree::rust_files(root, &format!("{folder}/src"))? {
+            let file = root.join(&path);
+            let size = file.metadata().with_context(|| format!("cannot read {path}"))?.len();
+            if size <= LARGEST && !given.contains(path.as_str()) {
+                files.insert(
+                    path.clone(),
+                    std::fs::read(&file).with_context(|| format!("cannot read {path}"))?,
+                );
+            }
+        }
+    }
+    Ok(files)
+}
+
+fn student_files(workspace: &Workspace, course: &Course, files: &Files) -> Result<Files> {
+    let given: BTreeSet<&str> =
+        course.stages.iter().flat_map(|s| s.given.iter().map(String::as_str)).collect();
+    let sources: Vec<String> =
+        workspace.student_folders(course)?.values().map(|f| format!("{f}/src/")).collect();
+    let ours = |path: &str| {
+        Path::new(path).extension().is_some_and(|e| e == "rs")
+            && sources.iter().any(|s| path.starts_with(s.as_str()))
+            && !given.contains(path)
+    };
+    Ok(files.iter().filter(|(p, _)| ours(p)).map(|(p, c)| (p.clone(), c.clone())).collect())
+}
+
+/// Returns the code that each bug has and the reference does not. Skips bugs that only remove code.
+fn mistakes(
+    workspace: &Workspace,
+    reference: &Files,
+    starter: &Starter,
+    solution: &Work,
+) -> Result<Vec<Mistake>> {
+    let known: BTreeSet<u64> = solution.sources.iter().flat_map(|s| runs(&s.tokens)).collect();
+    let mut found = Vec::new();
+    for bug in zoo::load(workspace)?.0 {
+        let Ok(changed) = bug.patch.apply(reference) else { continue };
+        let mut own = BTreeSet::new();
+        for content in changed.values() {
+            let text = String::from_utf8_lossy(content);
+            let all = runs(&tokens(&text, &starter.names).unwrap_or_default());
+            own.extend(all.into_iter().filter(|r| !known.contains(r) && !starter.runs.contains(r)));
+        }
+        if !own.is_empty() {
+            found.push(Mistake { id: bug.id, what: bug.mistake, runs: own });
+        }
+    }
+    Ok(found)
+}
+
+/// For each fingerprint, counts how many works of the class have it.
+pub fn frequency(works: &[Work]) -> BTreeMap<u64, usize> {
+    let mut count = BTreeMap::new();
+    for work in works.iter().filter(|w| w.kind == Kind::Submission) {
+        let own: BTreeSet<u64> =
+            work.sources.iter().flat_map(|s| &s.prints).map(|p| p.hash).collect();
+        for hash in own {
+            *count.entry(hash).or_insert(0) += 1;
+        }
+    }
+    count
+}

@@ -1,0 +1,53 @@
+//! `cargo grade similar DIR`: finds submissions that share code.
+//!
+//! The sources of a class are compared with each other, with the public reference, and with the
+//! works given by `--against` (older releases, other years). They are also compared with the bugs
+//! of the zoo, because a student may hand in the code of a bug hunt. Each file is [turned into
+//! tokens](tokens), so that renaming, formatting and comments make no difference. The code of the
+//! starter is removed. [Winnowing](winnow) selects some fingerprints of the rest. A fingerprint
+//! that most of the class has [counts less](compare). The [`report`] shows the lines side by side.
+//!
+//! The result is not a verdict. Students who worked together at a whiteboard, copied from each
+//! other, or read the same book all look the same. The report only shows where a person should
+//! look. Two methods are left out, because they cost more than they find in a course of this size.
+//! One compares syntax trees, which detects reordered statements (MOSS and JPlag do this). The
+//! other examines the history of a student's commits (course platforms do this).
+
+pub mod compare;
+pub mod corpus;
+pub mod report;
+pub mod tokens;
+pub mod winnow;
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Result;
+use grader::course::Course;
+use grader::workspace::Workspace;
+
+/// The result of a comparison.
+#[derive(Debug)]
+pub struct Similar {
+    /// The works that were compared.
+    pub corpus: corpus::Corpus,
+    /// The pairs of works that share code.
+    pub pairs: Vec<compare::Pair>,
+    /// The works that contain a mistake of the zoo.
+    pub carriers: Vec<compare::Carrier>,
+}
+
+/// Compares the submissions of a class.
+///
+/// # Errors
+/// A folder cannot be read, or contains no submission.
+pub fn similar(
+    workspace: &Workspace,
+    course: &Course,
+    class: &Path,
+    against: &[PathBuf],
+) -> Result<Similar> {
+    let corpus = corpus::read(workspace, course, class, against)?;
+    let pairs = compare::pairs(&corpus);
+    let carriers = compare::carriers(&corpus);
+    Ok(Similar { corpus, pairs, carriers })
+}

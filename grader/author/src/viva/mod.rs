@@ -1,0 +1,200 @@
+//! `cargo grade viva SUBMISSION`: creates three questions about a student's own code, with answers
+//! for the examiner.
+//!
+//! The author of a function can predict its next step, and can say which rule breaks without one of
+//! its lines. Each question is made from the submission and tested before it is asked. So the
+//! answer is the real behaviour, not an assumption.
+//!
+//! - [*What is sent next?*](next) Runs a passing test with a trace, and stops the trace where a
+//!   message arrives.
+//! - [*Which rule breaks?*](broken) Negates a condition in a hole that the student wrote, and runs
+//!   the stage's tests.
+//! - [*What would users see?*](users) Describes a mistake of the zoo in a function that the student
+//!   wrote.
+//!
+//! A seed selects the questions. So two students can get different ones, and an examiner can print
+//! the same sheet again. The code runs without a sandbox, as with `--submission`.
+
+mod broken;
+mod next;
+mod users;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use anyhow::{Result, bail};
+use grader::course::{Course, Hole, Stage};
+use grader::cut::{self, Function};
+use grader::grade::Options;
+use grader::holes::{Holes, State};
+use grader::report::explain::wrap;
+use grader::report::paint::Paint;
+use grader::report::progress::Progress;
+use grader::submission;
+use grader::tree;
+use grader::workspace::Workspace;
+
+/// A question and its answer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Question {
+    /// The question, in one or two sentences.
+    pub ask: String,
+    /// The material for the student: code, or the end of a trace.
+    pub show: Vec<String>,
+    /// The answer, and how it was found.
+    pub answer: Vec<String>,
+}
+
+/// A function of the submission that is a hole in the reference.
+#[derive(Debug, Clone)]
+struct Own<'a> {
+    stage: &'a Stage,
+    hole: &'a Hole,
+    file: String,
+    function: Function,
+}
+
+/// The submission and the settings for its questions.
+struct Exam<'a> {
+    workspace: &'a Workspace,
+    copy: &'a Workspace,
+    course: &'a Course,
+    own: Vec<Own<'a>>,
+    options: &'a Options,
+    progress: &'a Progress,
+    seed: u64,
+}
+
+/// Creates the questions. Also returns the reasons for questions that could not be created, for
+/// example because no test passes.
+///
+/// # Errors
+/// The folder is not a submission, or contains no written hole.
+pub fn viva(
+    workspace: &Workspace,
+    course: &Course,
+    folder: &Path,
+    options: &Options,
+    seed: u64,
+    progress: &Progress,
+) -> Result<(Vec<Question>, Vec<String>)> {
+    let (copy, _) = submission::prepare(workspace, course, folder, "viva")?;
+    let stages = course.select(&options.stages)?;
+    let own = own(workspace, &copy, course, &stages)?;
+    if own.is_empty() {
+        bail!(
+            "no hole of these stages is written in {}, so there are no questions",
+            folder.display()
+        );
+    }
+    let exam = Exam { workspace, copy: &copy, course, own, options, progress, seed };
+    let (mut questions, mut left_out) = (Vec::new(), Vec::new());
+    for made in [next::ask(&exam), broken::ask(&exam), users::ask(&exam)] {
+        match made {
+            Ok(question) => questions.push(question),
+            Err(why) => left_out.push(format!("{why:#}")),
+        }
+    }
+    Ok((questions, left_out))
+}
+
+/// Returns the written functions of a submission that are holes in the reference.
+fn own<'a>(
+    workspace: &Workspace,
+    copy: &Workspace,
+    course: &'a Course,
+    stages: &[&'a Stage],
+) -> Result<Vec<Own<'a>>> {
+    let holes = Holes::find(copy, course)?;
+    let names = hole_functions(workspace, course)?;
+    let mut functions: Vec<(String, Function)> = Vec::new();
+    for folder in copy.student_folders(course)?.values() {
+        for file in tree::rust_files(&copy.root, &format!("{folder}/src"))? {
+            // Skip files that do not parse.
+            let found = copy.read(&file).map(|text| cut::functions(&text).unwrap_or_default());
+            functions.extend(found.unwrap_or_default().into_iter().map(|f| (file.clone(), f)));
+        }
+    }
+    let mut own = Vec::new();
+    for stage in stages {
+        for hole in stage.holes.iter().filter(|h| holes.state(&h.id) != State::Unwritten) {
+            let Some(path) = names.get(&hole.id) else { continue };
+            let here = functions.iter().filter(|(_, f)| f.path == *path);
+            // The student may have moved the function. Prefer the original file.
+            let best = here.min_by_key(|(file, _)| *file != hole.file);
+            if let Some((file, function)) = best {
+                own.push(Own { stage, hole, file: file.clone(), function: function.clone() });
+            }
+        }
+    }
+    Ok(own)
+}
+
+/// Returns the path of the function for each hole, from the reference.
+fn hole_functions(workspace: &Workspace, course: &Course) -> Result<BTreeMap<String, String>> {
+    let mut names = BTreeMap::new();
+    let mut files: Vec<&str> = course.holes().map(|(_, h)| h.file.as_str()).collect();
+    files.sort_unstable();
+    files.dedup();
+    for file in files {
+        let Ok(text) = workspace.read(file) else { continue };
+        for (block, place) in cut::places(&text).unwrap_or_default() {
+            if let cut::Place::Body(function) = place {
+                names.entry(block.id).or_insert(function.path);
+            }
+        }
+    }
+    if names.is_empty() {
+        bail!(
+            "this workspace has no markers of the holes; run the command in a clone of the whole course"
+        );
+    }
+    Ok(names)
+}
+
+impl Exam<'_> {
+    /// Draws a number below `of`. The same seed and question give the same number.
+    fn draw(&self, question: u64, of: usize) -> usize {
+        // One step of SplitMix64, so that neighbouring seeds give unrelated numbers.
+        let mut z = self.seed.wrapping_add(question << 32).wrapping_add(0x9e37_79b9_7f4a_7c15);
+        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        usize::try_from((z ^ (z >> 31)) % (of.max(1) as u64)).unwrap_or(0)
+    }
+}
+
+impl Own<'_> {
+    fn place(&self) -> String {
+        format!("`{}` ({}:{})", self.function.path, self.file, self.function.open)
+    }
+
+    /// Returns the lines of the function, with numbers.
+    fn lines(&self, text: &str) -> Vec<String> {
+        let inside = |number: &usize| (self.function.open..=self.function.close).contains(number);
+        let lines = (1..).zip(text.lines()).filter(|(n, _)| inside(n));
+        lines.map(|(n, line)| format!("{n:>4}  {line}")).collect()
+    }
+}
+
+/// Renders the sheet for the examiner.
+pub fn render(name: &str, questions: &[Question], left_out: &[String], paint: Paint) -> String {
+    let mut text = format!("{}\n", paint.strong(format!("Questions for {name}")));
+    for (number, question) in (1..).zip(questions) {
+        text += "\n";
+        let lines = wrap(&question.ask, 96).join("\n   ");
+        text += &format!("{number}. {lines}\n\n");
+        for line in &question.show {
+            text += &format!("   {line}\n");
+        }
+        text += &format!("\n   {}\n", paint.dim("For the examiner:"));
+        for line in &question.answer {
+            for part in wrap(line, 96) {
+                text += &format!("   {part}\n");
+            }
+        }
+    }
+    for why in left_out {
+        text += &format!("\n{}\n", paint.dim(format!("One question is missing: {why}")));
+    }
+    text
+}

@@ -1,0 +1,41 @@
+//! *What would users see?* Describes a mistake of the zoo in a function that the student wrote.
+
+use anyhow::{Context, Result};
+use grader::cut;
+
+use super::{Exam, Question};
+use crate::zoo;
+
+pub(super) fn ask(exam: &Exam<'_>) -> Result<Question> {
+    let mut fitting = Vec::new();
+    for bug in zoo::load(exam.workspace)?.0 {
+        for own in exam.own.iter().filter(|own| own.stage.id == bug.stage) {
+            let Ok(text) = exam.workspace.read(&own.hole.file) else { continue };
+            let there = bug.patch.lines_in(&own.hole.file, &text);
+            let functions = cut::functions(&text).unwrap_or_default();
+            let of = functions.iter().find(|f| f.path == own.function.path);
+            if of.is_some_and(|f| there.iter().any(|line| (f.open..=f.close).contains(line))) {
+                fitting.push((bug.clone(), own));
+            }
+        }
+    }
+    let at = exam.draw(3, fitting.len());
+    let (bug, own) =
+        fitting.get(at).context("the zoo has no mistake in any of the written functions")?;
+    let text = exam.copy.read(&own.file)?;
+    let tests = own.stage.tests.iter().filter(|t| t.after == own.hole.id);
+    let mut answer = vec![
+        bug.users.clone(),
+        format!("(This is bug {} of the zoo.) The function must keep these rules:", bug.id),
+    ];
+    answer.extend(tests.take(4).map(|t| format!("- {}", t.rule)));
+    Ok(Question {
+        ask: format!(
+            "Look at your {}. Suppose that it had this mistake: \"{}\" Which of your lines prevents it? Describe a scene with three machines in which a user would notice the mistake.",
+            own.place(),
+            bug.mistake
+        ),
+        show: own.lines(&text),
+        answer,
+    })
+}

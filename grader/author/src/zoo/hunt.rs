@@ -1,0 +1,284 @@
+//! Plants each bug and runs the tests until one fails.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::time::Instant;
+
+use anyhow::Result;
+use grader::cargo_build;
+use grader::course::{Course, Stage, Test};
+use grader::grade::{Options, Programs, runner, seeds, wanted};
+use grader::report::progress::Progress;
+use grader::run::{Job, Runner};
+use grader::tree::{self, Files, leave_out_authors_parts};
+use grader::verdict::{Outcome, Status};
+use grader::workspace::Workspace;
+use serde::{Deserialize, Serialize};
+
+use super::Bug;
+
+/// The result for a bug.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "fate", rename_all = "snake_case")]
+pub enum HuntResult {
+    /// A test failed.
+    Caught {
+        /// The name of the test.
+        test: String,
+        /// Its failure text.
+        broke: String,
+        /// The seed with which it failed.
+        seed: u64,
+    },
+    /// No test failed.
+    Survived {
+        /// The number of tests that ran.
+        tests: usize,
+        /// The number of tests without a verdict. The most likely reason is an endless loop.
+        undecided: usize,
+    },
+    /// The code that the bug changes no longer exists.
+    DoesNotApply {
+        /// The place and the reason.
+        why: String,
+    },
+    /// The code with the bug does not compile.
+    DoesNotCompile {
+        /// The first error of the compiler.
+        error: String,
+    },
+    /// A test does not pass without the bug either, so its failure would prove nothing.
+    ReferenceIsRed {
+        /// The name of that test.
+        test: String,
+    },
+    /// The stage of the bug is not in the course yet.
+    Waits,
+}
+
+/// The result for one bug, with details.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Finding {
+    /// The bug.
+    pub bug: String,
+    /// The stage that must catch the bug.
+    pub stage: String,
+    /// The result.
+    #[serde(flatten)]
+    pub result: HuntResult,
+    /// The duration of the hunt for this bug, in seconds.
+    pub seconds: f64,
+    /// True if the result comes from an earlier run with the same sources.
+    #[serde(default, skip_deserializing)]
+    pub remembered: bool,
+}
+
+impl Finding {
+    /// Returns true if the suite caught the bug or need not catch it yet.
+    pub fn is_good(&self) -> bool {
+        matches!(self.result, HuntResult::Caught { .. } | HuntResult::Waits)
+    }
+}
+
+/// The results that are saved between runs.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Memory {
+    #[serde(default)]
+    caught: BTreeMap<String, Remembered>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Remembered {
+    /// The fingerprint of the sources and the bug.
+    fingerprint: u64,
+    finding: Finding,
+}
+
+/// Plants each of these bugs and runs the tests.
+///
+/// # Errors
+/// The copy cannot be created, or cargo cannot build the reference.
+pub fn hunt(
+    workspace: &Workspace,
+    course: &Course,
+    bugs: &[&Bug],
+    options: &Options,
+    fresh: bool,
+    progress: &Progress,
+) -> Result<Vec<Finding>> {
+    let mut files = tree::read_course(&workspace.root)?;
+    leave_out_authors_parts(&mut files)?;
+    let copy = workspace.copy("zoo", files.clone())?;
+    let mut runner = runner(course, options)?;
+    (runner.give_up, runner.stop_at_red) = (true, true);
+    let state = workspace.scratch().join("zoo.json");
+    let memory = fs::read(&state).ok().and_then(|text| serde_json::from_slice(&text).ok());
+    let mut hunter = Hunter {
+        course,
+        folders: workspace.student_folders(course)?,
+        files,
+        copy,
+        runner,
+        options,
+        fingerprints: BTreeMap::new(),
+        planted: Vec::new(),
+        reference: BTreeMap::new(),
+        progress,
+    };
+    let mut memory: Memory = memory.unwrap_or_default();
+    let mut findings = Vec::new();
+    for (at, bug) in bugs.iter().enumerate() {
+        let fingerprint = match course.stages.iter().find(|s| s.id == bug.stage) {
+            Some(stage) => hunter.fingerprint(workspace, stage)? ^ bug_fingerprint(bug, stage),
+            None => 0,
+        };
+        let known = memory.caught.get(&bug.id);
+        if let Some(known) = known.filter(|k| !fresh && k.fingerprint == fingerprint) {
+            findings.push(Finding { remembered: true, ..known.finding.clone() });
+            continue;
+        }
+        let last = known.and_then(|known| match &known.finding.result {
+            HuntResult::Caught { test, .. } => Some(test.clone()),
+            _ => None,
+        });
+        let started = Instant::now();
+        let what = format!("{} ({} of {})", bug.id, at + 1, bugs.len());
+        let result = hunter.one(bug, last.as_deref(), &what)?;
+        let seconds = started.elapsed().as_secs_f64();
+        let (id, stage) = (bug.id.clone(), bug.stage.clone());
+        let finding = Finding { bug: id, stage, result, seconds, remembered: false };
+        if let HuntResult::Caught { .. } = finding.result {
+            let remembered = Remembered { fingerprint, finding: finding.clone() };
+            memory.caught.insert(bug.id.clone(), remembered);
+            // Ignore errors: a result that cannot be saved is recomputed in the next run.
+            let _ = fs::write(&state, serde_json::to_vec_pretty(&memory).unwrap_or_default());
+        }
+        findings.push(finding);
+    }
+    hunter.plant(&Files::new())?;
+    Ok(findings)
+}
+
+fn bug_fingerprint(bug: &Bug, stage: &Stage) -> u64 {
+    let tests: Vec<_> = stage.tests.iter().map(|t| (&t.name, t.seeds)).collect();
+    let text = format!("{}{}{tests:?}", bug.stage, bug.patch.identity());
+    tree::fingerprint(&[(bug.id.clone(), text.into_bytes())].into())
+}
+
+struct Hunter<'a> {
+    course: &'a Course,
+    folders: BTreeMap<String, String>,
+    /// The files of the reference. The manifests of the copy also have a mark in their version.
+    files: Files,
+    /// The fingerprint of the sources that each package's tests depend on.
+    fingerprints: BTreeMap<String, u64>,
+    copy: Workspace,
+    runner: Runner,
+    options: &'a Options,
+    /// The files that are currently changed in the copy.
+    planted: Vec<String>,
+    /// The stages that ran without a bug, each with the first test that did not pass.
+    reference: BTreeMap<String, Option<String>>,
+    progress: &'a Progress,
+}
+
+impl Hunter<'_> {
+    /// Returns a fingerprint that changes when the tests of this stage may have different results.
+    fn fingerprint(&mut self, workspace: &Workspace, stage: &Stage) -> Result<u64> {
+        if let Some(known) = self.fingerprints.get(&stage.package) {
+            return Ok(*known);
+        }
+        let of_package = tree::fingerprint(&workspace.sources(&stage.package)?);
+        self.fingerprints.insert(stage.package.clone(), of_package);
+        Ok(of_package)
+    }
+
+    fn one(&mut self, bug: &Bug, last: Option<&str>, what: &str) -> Result<HuntResult> {
+        let course = self.course;
+        let Some(at) = course.stages.iter().position(|s| s.id == bug.stage) else {
+            return Ok(HuntResult::Waits);
+        };
+        let changed = match bug.patch.apply(&self.files) {
+            Ok(changed) => changed,
+            Err(e) => {
+                let why = format!("{}:{}: {}; {}", bug.file, e.line, e.what, e.mend);
+                return Ok(HuntResult::DoesNotApply { why });
+            }
+        };
+        let package = &course.stages[at].package;
+        // Run the bug's own stage first, then the earlier ones, nearest first.
+        let earlier = course.stages[..=at].iter().rev();
+        let later = course.stages[at + 1..].iter().filter(|_| bug.is_mutant);
+        let stages: Vec<&Stage> = earlier.chain(later).filter(|s| s.package == *package).collect();
+        if let Some(test) = self.red_without(&stages)? {
+            return Ok(HuntResult::ReferenceIsRed { test });
+        }
+        self.plant(&changed)?;
+        let programs = match self.build(stages[0], what)? {
+            Ok(programs) => programs,
+            Err(error) => return Ok(HuntResult::DoesNotCompile { error }),
+        };
+        let mut tests: Vec<&Test> = stages.iter().flat_map(|s| &s.tests).collect();
+        // The sort is stable, so the other tests stay in order.
+        tests.sort_by_key(|test| Some(test.name.as_str()) != last);
+        let outcomes = self.run(&tests, &programs, what);
+        let red = tests.iter().zip(&outcomes).find(|(_, o)| o.status == Status::Fail);
+        Ok(match red {
+            Some((test, outcome)) => HuntResult::Caught {
+                test: test.name.clone(),
+                broke: outcome.broke.clone(),
+                seed: outcome.seed.unwrap_or(1),
+            },
+            None => HuntResult::Survived {
+                tests: tests.len(),
+                undecided: outcomes.iter().filter(|o| o.status == Status::Undecided).count(),
+            },
+        })
+    }
+
+    /// Returns a test in these stages that does not pass even when no bug is planted.
+    fn red_without(&mut self, stages: &[&Stage]) -> Result<Option<String>> {
+        let new: Vec<&Stage> =
+            stages.iter().copied().filter(|s| !self.reference.contains_key(&s.id)).collect();
+        if !new.is_empty() {
+            self.plant(&Files::new())?;
+            let programs = self.build(stages[0], "without a bug")?.map_err(anyhow::Error::msg)?;
+            for stage in new {
+                let tests: Vec<&Test> = stage.tests.iter().collect();
+                let what = format!("stage {} without a bug", stage.id);
+                let outcomes = self.run(&tests, &programs, &what);
+                let red = tests.iter().zip(outcomes).find(|(_, o)| o.status != Status::Pass);
+                self.reference.insert(stage.id.clone(), red.map(|(test, _)| test.name.clone()));
+            }
+        }
+        Ok(stages.iter().find_map(|s| self.reference.get(&s.id).cloned().flatten()))
+    }
+
+    /// Writes these files into the copy and restores the files that were changed before.
+    fn plant(&mut self, changed: &Files) -> Result<()> {
+        let mut write = changed.clone();
+        for path in std::mem::take(&mut self.planted) {
+            if let (false, Some(old)) = (write.contains_key(&path), self.files.get(&path)) {
+                write.insert(path, old.clone());
+            }
+        }
+        self.planted = changed.keys().cloned().collect();
+        tree::write(&self.copy.root, &write)
+    }
+
+    fn build(&self, stage: &Stage, what: &str) -> Result<std::result::Result<Programs, String>> {
+        let colours = self.options.colours;
+        let built =
+            cargo_build::build(&self.copy, &wanted(&[stage], false), colours, self.progress)?;
+        self.progress.step(what);
+        let folder = self.copy.root.join(&self.folders[&stage.package]);
+        Ok(Programs::of(stage, &folder, &built, false))
+    }
+
+    fn run(&self, tests: &[&Test], programs: &Programs, what: &str) -> Vec<Outcome> {
+        self.progress.phase(what, tests.len());
+        let job = |test: &&Test| Job { brief: true, ..programs.job(&test.name, seeds(test, None)) };
+        let jobs: Vec<Job> = tests.iter().map(job).collect();
+        self.runner.run(&jobs, self.progress)
+    }
+}

@@ -1,0 +1,26 @@
+//! `cargo grade zoo`: plants mistakes that the test suites must catch.
+//!
+//! The quality of a suite depends on the mistakes that it misses. Each bug of `grader/zoo` plants
+//! one mistake in the reference, and one stage must find it. Most bugs are [find and
+//! replace](Edit), in one file per stage. A [diff](Diff) works too. The bugs must be caught with
+//! the *public* seeds, so that students can see the failure.
+//!
+//! The zoo uses one scratch copy of the workspace. For each bug, cargo rebuilds the crate with the
+//! mistake and the crates that depend on it. Then the tests run until one fails. The test that
+//! caught the bug last time runs first. Then come the tests of the bug's own stage, and those of
+//! earlier stages of the same package, nearest first. A test that also fails without the bug proves
+//! nothing, so all these stages first run once on the reference.
+//!
+//! Caught bugs are saved in `target/grade/zoo.json`, with a fingerprint of the bug and of the
+//! sources of the stage's tests. So an interrupted run continues where it stopped, and a change in
+//! project 4 does not repeat the bugs of project 2. A bug that survived is tried again each time.
+
+mod hunt;
+pub mod mutants;
+mod table;
+
+pub use grader::bugs::{
+    Bug, Diff, Edit, FOLDER, Patch, Wrong, check, load, parse, parse_stage, select,
+};
+pub use hunt::{Finding, HuntResult, hunt};
+pub use table::{json, list, matrix, render};

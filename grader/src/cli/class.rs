@@ -1,0 +1,45 @@
+//! `cargo grade class ...`: starts the program of the crate `grader/class`.
+//!
+//! Only instructors need archives, sandboxes and class reports. Their libraries would make a
+//! student's first build longer. So they are in a separate program, which is built when it is first
+//! used and is not part of a starter.
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use anyhow::{Result, bail};
+use clap::Args;
+
+use super::App;
+
+/// For instructors: grade many submissions in a sandbox
+#[derive(Debug, Args)]
+#[command(disable_help_flag = true)]
+pub struct Class {
+    /// The arguments of the class program, such as a folder of submissions; see --help
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    arguments: Vec<OsString>,
+}
+
+impl Class {
+    /// Runs the command.
+    ///
+    /// # Errors
+    /// See [`hand_over`].
+    pub fn run(self, app: &App) -> Result<ExitCode> {
+        hand_over(app, &self.arguments)
+    }
+}
+
+/// Builds the class program and runs it with these arguments.
+///
+/// # Errors
+/// The workspace is a starter, or cargo cannot be started.
+pub fn hand_over(app: &App, arguments: &[OsString]) -> Result<ExitCode> {
+    if !app.workspace.root.join("grader/class/Cargo.toml").is_file() {
+        bail!(
+            "this workspace cannot grade a class, because it is a starter; use a clone of the whole course"
+        );
+    }
+    app.run_package("class", arguments)
+}

@@ -1,0 +1,21 @@
+//! Describes the course and the workspace that contains it.
+//!
+//! [`course`] reads `grader/course.toml`, which defines the stages, holes and weights. [`suites`]
+//! reads the descriptions of the tests. [`holes`] finds the holes and whether they are written, and
+//! [`former_holes`] lets a hole become given code.
+//!
+//! [`workspace`] finds files and packages, and [`build_folders`] finds cargo's output. [`base`]
+//! stores a starter's original files, and [`given`] decides which of a student's files count.
+//! [`tree`] copies files, [`manifest`] edits manifests, and [`suggest`] corrects misspelled names.
+
+pub mod base;
+pub mod build_folders;
+pub mod course;
+pub mod former_holes;
+pub mod given;
+pub mod holes;
+pub mod manifest;
+pub mod suggest;
+pub mod suites;
+pub mod tree;
+pub mod workspace;

@@ -1,0 +1,30 @@
+//! Runs the tests and reports the results.
+//!
+//! [`cargo_build`] builds the programs. [`process`] runs one of them under [`limits`], and
+//! [`verdict`] interprets its output. [`run`] runs many at once, [`grade`] combines them into
+//! stages, and [`results`] stores them. [`watch`] repeats this after each change.
+//!
+//! [`focus`] chooses the failure to explain, and [`failures`] remembers it for the hints. [`lint`]
+//! finds likely causes when two runs differ. [`report`] prints the table, the explanation and the
+//! JSON file.
+//!
+//! [`replay`] repeats one run, and [`debugger`] prepares it for a debugger. [`view`] and [`viewer`]
+//! show it as a page. [`demo`] plays a famous failure.
+
+pub mod cargo_build;
+pub mod debugger;
+pub mod demo;
+pub(crate) mod failures;
+pub(crate) mod focus;
+pub mod grade;
+pub mod limits;
+pub mod lint;
+pub mod process;
+pub mod replay;
+pub mod report;
+pub mod results;
+pub mod run;
+pub mod verdict;
+pub mod view;
+pub mod viewer;
+pub mod watch;

@@ -1,0 +1,12 @@
+//! Helps a student between two runs.
+//!
+//! [`list`] shows the progress. [`hint`], [`solution`] and [`reset`] work on one hole, and [`tidy`]
+//! on one crate. [`bughunt`] plants a bug in working code, and [`upgrade`] installs a newer release.
+
+pub mod bughunt;
+pub mod hint;
+pub mod list;
+pub mod reset;
+pub mod solution;
+pub mod tidy;
+pub mod upgrade;
