@@ -155,7 +155,10 @@ pub fn with_change(region: &Region, change: &ChangePeerRequest) -> Result<Region
 ///   empty region.
 /// - Each key must be a boundary ([`is_boundary`]).
 /// - Each new region needs an id of its own (not 0, not the old region's), and one peer id for each
-///   peer of the old region.
+///   peer of the old region. The scheduler issues unique ids, so you need not compare them with
+///   each other.
+///
+/// You will need `region::position_not_in_region`.
 ///
 /// # Errors
 /// `KeyNotInRegion` for a key that is not inside the region or not ascending; otherwise

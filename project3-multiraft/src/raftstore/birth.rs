@@ -12,7 +12,7 @@
 //! |---|---|
 //! | for a peer destroyed here, or an earlier one | drop it; if the sender was removed, tell it |
 //! | for a newer peer than the one here | destroy the obsolete peer here |
-//! | the same, but for a region with another range | drop it: two regions have one id (`ids`) |
+//! | the same, but for a region with another range | the caller has dropped it; see `ids` |
 //! | from a peer that was removed before our epoch | send the sender a *tombstone message* |
 //! | a tombstone message for our peer, with a newer epoch | destroy our peer |
 //! | a first message for an unknown region | create a peer, if there is room |
@@ -62,17 +62,18 @@ impl<N: MembershipNode> MultiStore<N> {
     /// The table of this module lists the cases. Also note:
     ///
     /// - Drop a message without a sender or a receiver, and one for another store.
-    /// - The sender was removed if a local peer or tombstone has a newer `conf_ver` than the
-    ///   message and does not list the sender as a member. The peer must be initialized, and the
-    ///   tombstone must know its members (`knows_members`).
+    /// - The sender was removed if our peer has a newer `conf_ver` than the message and does not
+    ///   list the sender as a member. The peer must be initialized. If there is no peer, check the
+    ///   tombstone in the same way, if it knows its members (`knows_members`).
     /// - The message of a removed sender does not reach our peer.
     /// - If a newer peer has replaced ours, destroy ours with the epoch of the message, and drop
     ///   the message.
     /// - A message for our peer passes only if `has_room` allows it.
     ///
-    /// You will need `self.destroy_if_told` for tombstone messages, `self.extra` for messages
-    /// between stores, `self.destroy` for an obsolete peer, `self.tell_removed` for a removed
-    /// sender, `self.has_room`, and `self.maybe_born` for a region without a peer here.
+    /// You will need `self.destroy_if_told` for tombstone messages, `self.extra` for messages with
+    /// `extra_msg` (they do not reach the peer), `self.destroy` for an obsolete peer,
+    /// `self.tell_removed` for a removed sender, `self.has_room`, and `self.maybe_born` for a
+    /// region without a peer here.
     pub(super) fn admit(&mut self, message: RaftMessage) -> Result<Option<RaftMessage>> {
         // BEGIN SOLUTION 3B.admit
         let (Some(from), Some(to)) = (message.from_peer, message.to_peer) else { return Ok(None) };

@@ -269,9 +269,9 @@ impl<N: MembershipNode> MultiStore<N> {
     /// unique number) and the number 0 to `self.born`.
     ///
     /// The new peer replaces an uninitialized one, and must keep its term and vote. The term and
-    /// vote are in the old peer's storage if that peer exists, otherwise in the log. If the old
-    /// peer has not answered a vote request yet, the new peer keeps the request (`asked`). Create
-    /// the new node before you close the old peer: `self.node` looks at the old peer's promises.
+    /// vote are in the old peer's storage if that peer exists, otherwise in the log. Move the old
+    /// peer's last vote request (`asked`) to the new peer. Create the new node before you close the
+    /// old peer: `self.node` looks at the old peer's promises.
     ///
     /// You will need `peer_storage::create_from_split`, `self.node`, `self.close_peer` and
     /// `Replica::new`. Afterward, the region is in `replicas`, the map and `busy`, and no longer in

@@ -23,16 +23,16 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Destroys this peer. `told` is the epoch of the message that caused the removal, or `None` if
     /// a log entry caused it.
     ///
-    /// First close the peer (`self.close_peer`): that answers all waiting requests. Record a
-    /// tombstone on the disk and in `self.tombstones`, and the region in `self.burying`. Then
-    /// follow the three steps of this module. Work that waits for the data's next commit goes into
-    /// `self.resting`: log operations, jobs, and the flag `synced`. That flag syncs only the data;
-    /// the batch of log operations has its own.
-    ///
     /// Two kinds of peer cannot be destroyed yet; set `doomed` for them:
     ///
     /// - A peer that is installing a snapshot: the installation would overwrite its tombstone.
     /// - A peer whose region is changing: the range to remove is known only after the commit.
+    ///
+    /// For any other peer, copy its region and `me`, and then close it (`self.close_peer`). Closing
+    /// answers all waiting requests. Record a tombstone on the disk and in `self.tombstones`, and
+    /// the region in `self.burying`. Then follow the three steps of this module. Work that waits
+    /// for the data's next commit goes into `self.resting`: log operations, jobs, and the flag
+    /// `synced`. That flag syncs only the data; the batch of log operations has its own.
     ///
     /// You will need `remembered`, `put_region` and [`Job::Destroy`].
     pub(super) fn destroy(&mut self, region: u64, told: Option<RegionEpoch>) {

@@ -56,9 +56,9 @@
 //! # One crash
 //!
 //! The power fails between steps 1 and 2. `kv.redb` has region 8, and `raft.redb` has nothing of
-//! it. Only an interrupted split leaves this combination, so [`open`](MultiStore::open) then writes
-//! the raft state. The reverse (a raft state without a region) is an uninitialized peer that has
-//! voted; its state is kept.
+//! it. Unless a snapshot has left a copy of the raft state, this means an interrupted split. So
+//! [`open`](MultiStore::open) then writes the raft state. The reverse (a raft state without a
+//! region) is an uninitialized peer that has voted; its state is kept.
 //!
 //! A peer that is destroyed first leaves a *tombstone* in `kv.redb`, durably. Then its log is
 //! cleared, then its data. The apply state is removed with the last of the data. A tombstone with

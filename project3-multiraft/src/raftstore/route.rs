@@ -111,7 +111,7 @@ impl<N: MembershipNode> MultiStore<N> {
     /// - An unknown region is refused with `region_not_found`.
     /// - A request without an epoch comes from a client without a region map. It is served, but it
     ///   must not be applied after a split that precedes it in the log. What must its header
-    ///   contain for that?
+    ///   contain for that? Complete the header before any check, also for an admin command.
     /// - An admin command is checked first: by `Peer::check`, and against the current region by
     ///   `replica.apply.admin().check_at`.
     /// - `ChangePeer` and `TransferLeader` do not become normal entries: `self.change_members` and

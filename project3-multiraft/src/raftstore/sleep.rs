@@ -130,7 +130,8 @@ impl<N: MembershipNode> MultiStore<N> {
     ///
     /// - The region has been idle for `sleep_ticks`.
     /// - Every member's log matches the leader's (`node().members()`).
-    /// - No split, truncation of the log or transfer of leadership is under way.
+    /// - No split, truncation of the log or transfer of leadership is under way (`splitting`,
+    ///   `gc_proposed`, `node().transferee()`).
     ///
     /// The leader sleeps only when every member has agreed, because a member that has not agreed
     /// may still have work to do. The leader must ask again after each tick, because the tick's

@@ -227,7 +227,7 @@ fn a_split_keeps_a_vote_that_is_being_written(run: &mut Run<'_, Cluster>) -> Out
     expect_vote(
         &split_during_a_vote(run)?,
         "a split forgets a vote that is only in the uninitialized peer's storage",
-        "an uninitialized peer of r8 voted for 21; the split was committed before the vote",
+        "an uninitialized peer of r8 voted for 21; the split reached the disk first",
     )
 }
 
