@@ -21,7 +21,7 @@ use grader::suites::{self, Found};
 use grader::tree;
 use grader::upgrade::carried;
 use grader::workspace::{COURSE, Workspace};
-use sim::harness::former_names;
+use sim_base::harness::former_names;
 
 use crate::anchors::anchors;
 use crate::zoo;

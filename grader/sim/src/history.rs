@@ -19,7 +19,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::protocol::{Micros, NodeId};
-use crate::failure::show;
+
+pub use sim_base::notation::{at, plain};
 
 /// A key or a value.
 pub type Bytes = Vec<u8>;
@@ -205,26 +206,6 @@ impl Op {
             Op::Txn(steps) => steps.iter().all(|step| matches!(step, Micro::Read(_))),
             _ => false,
         }
-    }
-}
-
-/// Returns short simple text as it is, and other bytes quoted and escaped.
-pub fn plain(bytes: &[u8]) -> String {
-    let simple = |b: &u8| b.is_ascii_alphanumeric() || b"_-./:".contains(b);
-    if !bytes.is_empty() && bytes.len() <= 32 && bytes.iter().all(simple) {
-        String::from_utf8_lossy(bytes).into_owned()
-    } else {
-        show(bytes)
-    }
-}
-
-/// Returns the text form of a time: `t=812.4ms`.
-pub fn at(time: Micros) -> String {
-    let (ms, us) = (time / 1000, time % 1000);
-    if us == 0 {
-        format!("t={ms}ms")
-    } else {
-        format!("t={ms}.{}ms", format!("{us:03}").trim_end_matches('0'))
     }
 }
 

@@ -14,7 +14,7 @@
 //!   student code. So a subject cannot turn a failure into a pass, whatever it does to its memory,
 //!   its panic hook or its exit code.
 //!
-//! Every suite uses these parts:
+//! Every suite uses these parts, which come from the crate [`sim_base`] in the folder `base`:
 //!
 //! - [`disk`]: a disk that knows which writes were synced. A crash loses some of the others.
 //! - [`executor`]: polls futures on one thread, in an order that a seed decides.
@@ -48,19 +48,12 @@
 //! FoundationDB's. TigerBeetle's VOPR and `turmoil` use it, too.
 
 pub mod cluster;
-pub mod coverage;
-pub mod disk;
-pub mod executor;
-pub mod failure;
-pub mod harness;
 pub mod history;
 pub mod isolation;
 pub mod linear;
-pub mod link;
 pub mod monitors;
-pub mod rng;
 pub mod scenario;
-pub mod seam;
 pub mod shrink;
-pub mod trace;
 pub mod world;
+
+pub use sim_base::{coverage, disk, executor, failure, harness, link, rng, seam, tests, trace};

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail};
 use serde::Deserialize;
-use sim::harness::former_names;
+use sim_base::harness::former_names;
 
 use crate::holes::Spot;
 use crate::suggest::did_you_mean;

@@ -20,13 +20,16 @@ pub fn package_name(manifest: &str) -> Option<String> {
     Some(manifest.get("package")?.get("name")?.as_str()?.to_owned())
 }
 
-/// Returns the names of all dependencies of a package, including those of its tests and build
-/// scripts.
+/// Returns the package names of all dependencies of a package, including those of its tests and
+/// build scripts.
 pub fn needs(manifest: &str) -> Vec<String> {
     let manifest: DocumentMut = manifest.parse().unwrap_or_default();
     let tables = ["dependencies", "dev-dependencies", "build-dependencies"];
     let tables = tables.iter().filter_map(|table| manifest.get(table)?.as_table_like());
-    tables.flat_map(|table| table.iter().map(|(name, _)| name.to_owned())).collect()
+    let package = |(name, item): (&str, &Item)| {
+        item.get("package").and_then(Item::as_str).unwrap_or(name).to_owned()
+    };
+    tables.flat_map(|table| table.iter().map(package)).collect()
 }
 
 /// Returns the workspace's manifest without the members for which `leave_out` returns true.

@@ -25,7 +25,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result};
-use sim::harness::former_names;
+use sim_base::harness::former_names;
 
 use crate::course::{Course, Test};
 use crate::holes::Spot;

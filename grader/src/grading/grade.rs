@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use serde::Deserialize;
-use sim::harness::former_names;
+use sim_base::harness::former_names;
 
 use crate::cargo_build::{self, Built, Wanted};
 use crate::course::{Course, Stage, Test};

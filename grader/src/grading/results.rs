@@ -10,7 +10,7 @@ use std::fs;
 
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
-use sim::harness::former_names;
+use sim_base::harness::former_names;
 
 use crate::course::{Course, Hole, Stage};
 use crate::report::Report;

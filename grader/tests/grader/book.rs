@@ -29,7 +29,7 @@ const CRATES: [(&str, &str); 15] = [
     ("multiraft_suite", "project3-multiraft/suite/src"),
     ("txn", "project4-txn/src"),
     ("txn_suite", "project4-txn/suite/src"),
-    ("sim", "grader/sim/src"),
+    ("sim", "grader/sim"),
     ("grader", "grader/src"),
     ("author", "grader/author/src"),
 ];

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use grader::workspace::Workspace;
-use sim::cluster::protocol::Cluster;
-use sim::harness::{Run, former_names};
-use sim::link::Process;
-use sim::rng::Rng;
+use sim_base::cluster::protocol::Cluster;
+use sim_base::harness::{Run, former_names};
+use sim_base::link::Process;
+use sim_base::rng::Rng;
 
 use crate::support::{Course, manifest_dir};
 

@@ -1,6 +1,8 @@
 //! Tests how manifests are read and edited.
 
-use grader::manifest::{members, package_name, with_mark, without_members, without_profiles};
+use grader::manifest::{
+    members, needs, package_name, with_mark, without_members, without_profiles,
+};
 
 #[test]
 fn members_are_removed_from_both_lists_and_comments_stay() {
@@ -33,4 +35,10 @@ fn a_package_that_is_left_out_has_no_profile() {
     assert!(without.contains("package.a") && !without.contains("b-c"), "{without}");
     let plain = "[workspace]\nmembers = []\n";
     assert_eq!(without_profiles(plain, &["a".into()]).unwrap(), plain);
+}
+
+#[test]
+fn a_renamed_dependency_is_listed_by_its_package() {
+    let manifest = "[dependencies]\na = \"1\"\n[dev-dependencies]\nb = { package = \"c\" }\n";
+    assert_eq!(needs(manifest), ["a", "c"]);
 }

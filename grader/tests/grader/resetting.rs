@@ -4,7 +4,7 @@ use grader::base::CutBody;
 use grader::cut::{self, Place};
 use grader::reset::body::restore;
 use grader::workspace::Workspace;
-use sim::rng::Rng;
+use sim_base::rng::Rng;
 
 use crate::support::{Course, manifest_dir};
 

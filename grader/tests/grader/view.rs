@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use grader::viewer::text::{Wanted, twin};
 use grader::viewer::{MODULES, Points, Shown, cause, page};
-use sim::cluster::protocol::{Channel, Role};
-use sim::trace::{Event, Line};
+use sim_base::cluster::protocol::{Channel, Role};
+use sim_base::trace::{Event, Line};
 
 use crate::support::Course;
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use grader::viewer::{Shown, page};
 use serde_json::json;
-use sim::cluster::protocol::{Channel, Role};
-use sim::trace::{Event, Line};
+use sim_base::cluster::protocol::{Channel, Role};
+use sim_base::trace::{Event, Line};
 
 use crate::browser::{Browser, chromium};
 

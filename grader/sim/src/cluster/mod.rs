@@ -9,9 +9,9 @@
 //!   clients' operations.
 
 pub mod dialect;
-pub mod digest;
 pub mod faults;
 pub mod plan;
-pub mod protocol;
 pub mod recorder;
 pub mod setup;
+
+pub use sim_base::cluster::{digest, protocol};

@@ -44,9 +44,11 @@ use crate::cluster::dialect::MessageInfo;
 use crate::cluster::protocol::{Inspected, Look, Micros, NodeId, RegionView, Role};
 use crate::coverage::{self, Coverage};
 use crate::failure::{Failure, Outcome};
+
 use group::Group;
 use peer::Peer;
 use promises::Promises;
+pub use sim_base::trace::Change;
 
 /// The number of inspections of a node after which the monitors ask for the whole log.
 const WHOLE_EVERY: u32 = 512;
@@ -65,15 +67,6 @@ pub struct Seen {
     pub digest: bool,
     /// The changes, for the trace.
     pub changes: Vec<Change>,
-}
-
-/// A change of a peer.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Change {
-    /// The current state of the peer. `entries` has only the new ones.
-    pub view: RegionView,
-    /// The last index of the old log that is unchanged.
-    pub kept: u64,
 }
 
 /// The monitors of one run.

@@ -13,7 +13,7 @@
 
 use std::collections::BTreeMap;
 
-use sim::trace::{Event, Line};
+use sim_base::trace::{Event, Line};
 
 /// The events to mark in a trace.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

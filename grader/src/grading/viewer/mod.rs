@@ -19,7 +19,7 @@ pub mod cause;
 pub mod text;
 
 use serde::Serialize;
-use sim::trace::{Event, Line, parse, render};
+use sim_base::trace::{Event, Line, parse, render};
 
 #[cfg(feature = "former-paths")]
 #[allow(deprecated)]

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use sim::cluster::protocol::Role;
-use sim::trace::{Event, Line, moment, render};
+use sim_base::cluster::protocol::Role;
+use sim_base::trace::{Event, Line, moment, render};
 
 use super::{Shown, cause};
 

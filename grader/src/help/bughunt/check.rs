@@ -1,7 +1,7 @@
 //! Checks a bug hunt: whether the bug is fixed, and whether the student knows which rule it broke.
 
 use anyhow::{Result, bail};
-use sim::harness::former_names;
+use sim_base::harness::former_names;
 
 use super::Sealed;
 use crate::course::Course;

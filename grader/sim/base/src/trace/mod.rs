@@ -37,10 +37,9 @@ use std::fmt::Write as _;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::digest::Hasher;
-use crate::cluster::protocol::{Channel, Lane, Micros, NodeId, Role};
+use crate::cluster::protocol::{Channel, Lane, Micros, NodeId, RegionView, Role};
 use crate::failure::Failure;
-use crate::history::plain;
-use crate::monitors::Change;
+use crate::notation::plain;
 pub use text::moment;
 
 /// One line of a trace.
@@ -322,6 +321,15 @@ pub enum Event {
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         ops: Vec<usize>,
     },
+}
+
+/// A change of a peer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Change {
+    /// The current state of the peer. `entries` has only the new ones.
+    pub view: RegionView,
+    /// The last index of the old log that is unchanged.
+    pub kept: u64,
 }
 
 impl Event {

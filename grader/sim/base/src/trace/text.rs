@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::{Event, Line};
 use crate::cluster::protocol::{Micros, NodeId};
-use crate::history::at;
+use crate::notation::at;
 
 /// Returns the text form of a time, for a trace whose `start` line has this `clock`.
 pub fn moment(clock: Option<&str>, t: Micros) -> String {

@@ -18,7 +18,7 @@
 //! - The length is also one that the file had since the last sync. Writes beyond it are lost.
 //!
 //! The disk never reports a false sync. Synced bytes change only if a test asks for it, with
-//! [`World::damage`](crate::world::World::damage).
+//! `sim::world::World::damage`.
 
 use std::collections::BTreeMap;
 use std::io;
