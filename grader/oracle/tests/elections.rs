@@ -169,3 +169,16 @@ fn the_lease_of_a_removed_leader_ends() {
     removed.resume_lease();
     assert!(!reads_at_once(&mut removed), "the removed leader serves a stale read");
 }
+
+#[test]
+fn a_transfer_to_node_0_is_refused_and_changes_no_leader() {
+    let node = |id| (id, Node::new(Config::new(id), MemStorage::new(&[1, 2, 3])).unwrap());
+    let mut group = Group(BTreeMap::from([1, 2, 3].map(node)));
+    group.ticks(100);
+    let leader = group.leader().expect("a leader is elected");
+    for id in 1..=3 {
+        assert!(group.node(id).transfer_leader(0).is_err(), "node {id} accepts the request");
+        group.ticks(5);
+        assert_eq!(group.leader(), Some(leader));
+    }
+}

@@ -23,6 +23,10 @@ impl<S: Storage> MemberNode<S> {
     /// # Errors
     /// The transfer will not happen.
     pub fn transfer_leader(&mut self, to: u64) -> Result<()> {
+        // A forwarded request with `from` 0 would get this node's id, and ask for this node.
+        if to == NOBODY {
+            return Err(Error::CannotLead { id: to, why: "it is not a member" });
+        }
         if self.leads() { self.begin_transfer(to) } else { self.pass_on(to) }
     }
 
@@ -32,7 +36,7 @@ impl<S: Storage> MemberNode<S> {
     /// - A request for another node replaces the first one, and gets a new timeout.
     /// - A request for this node, which leads already, only cancels a transfer.
     /// - A request that fails changes nothing: a transfer that is under way continues.
-    /// - The transferee may have the whole log already.
+    /// - If the transferee has the whole log already, tell it to campaign at once.
     ///
     /// You will need `can_lead`, `abort_transfer`, `transferee` and `maybe_let_go`.
     fn begin_transfer(&mut self, to: u64) -> Result<()> {
@@ -56,7 +60,7 @@ impl<S: Storage> MemberNode<S> {
     /// Checks that the given node can take over leadership now. It must
     ///
     /// - be a voter,
-    /// - not be waiting for a snapshot, because it would not catch up in time, and
+    /// - not be in the state `ProgressState::Snapshot`, because it would not catch up in time, and
     /// - have the last change of members in its log, up to `pending_conf_index`. Otherwise it might
     ///   be the node that this change removes, and would learn that only as a leader.
     ///
@@ -81,7 +85,8 @@ impl<S: Storage> MemberNode<S> {
 
     /// Tells the transferee to campaign, once it has the whole log.
     ///
-    /// The transfer continues afterwards, until this leader is deposed or gives up.
+    /// The transfer continues afterwards, until this leader is deposed or gives up. Its timeout
+    /// does not restart.
     ///
     /// You will need `transferee`, the core's `progress` and `log.last_index`, and `raw.send`,
     /// which fills in the sender and the term. First give up the lease: call `raw.suspend_lease`,

@@ -13,6 +13,7 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("give_up.rs":
         a_transfer_is_given_up_after_an_election_timeout,
         a_repeated_request_does_not_extend_the_transfer,
+        the_order_to_campaign_does_not_extend_the_transfer,
         a_transfer_that_was_given_up_is_over,
         a_lost_timeout_now_message_does_no_harm,
     )
@@ -68,6 +69,26 @@ fn a_repeated_request_does_not_extend_the_transfer(run: &mut World) -> Outcome {
         &mut node,
         "n1 started to hand over to n3 eleven ticks ago, and got the same request again each tick; \
          n3 is silent",
+    )
+}
+
+// graded: 3A after 3A.give_up, chapter-3a.md#a-leader-gives-up, since 0.1.4
+/// A transfer ends one election timeout after its request, even if MsgTimeoutNow is sent late.
+///
+/// Otherwise a slow transferee could stop the group's writes for much longer.
+///
+/// Hint: only a new transfer restarts `transfer_elapsed`. Does `maybe_let_go` change it?
+fn the_order_to_campaign_does_not_extend_the_transfer(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, mut peers) = to_the_silent(&lab)?;
+    peers.beats(&mut node, 7)?;
+    let status = node.status()?;
+    let sent = node.tell(accepted(3, 1, status.term, status.last_index))?;
+    expect::one(&sent, MessageType::MsgTimeoutNow, "the transferee n3 has caught up")?;
+    peers.beats(&mut node, 4)?;
+    expect_open(
+        &mut node,
+        "n1 started to hand over eleven ticks ago; its MsgTimeoutNow of four ticks ago was lost",
     )
 }
 
