@@ -60,7 +60,7 @@ impl<S: Storage> Raft<S> {
     /// campaign is allowed, so do not call `campaign` directly.
     ///
     /// You will need `election_elapsed`, `randomized_election_timeout`, `usual_campaign` and `hup`.
-    /// A node that is not `promotable` never campaigns.
+    /// `hup` declines on a node that is not `promotable`.
     pub(crate) fn tick_election(&mut self) -> Result<()> {
         // BEGIN SOLUTION 2AA.tick
         self.election_elapsed += 1;
@@ -77,8 +77,8 @@ impl<S: Storage> Raft<S> {
     /// Each timer restarts when it expires. A node that has stepped down sends no heartbeats.
     ///
     /// You will need `heartbeat_elapsed` and `bcast_heartbeat`. If `Config::check_quorum` is set,
-    /// the leader also calls `hears_a_quorum` once per election timeout, and becomes a follower if
-    /// that returns false. Count those ticks in `election_elapsed`.
+    /// the leader also calls `hears_a_quorum` every `election_tick` ticks (not randomized), and
+    /// becomes a follower if that returns false. Count those ticks in `election_elapsed`.
     pub(crate) fn tick_leader(&mut self) {
         // BEGIN SOLUTION 2AA.tick
         self.election_elapsed += 1;

@@ -174,13 +174,12 @@ impl<S: Storage> Raft<S> {
 
     /// Enters `term` and clears all state of an earlier campaign or leadership.
     ///
-    /// Use `reads.reset`: a new `Reads` would also restart the clock that measures leases.
-    ///
-    /// Set these fields: the term and the vote (when does an old vote stay valid?), the leader,
-    /// both timers, the votes, `opening`, `reads` and `uncommitted_size`. Draw a new election
-    /// timeout with `draw_election_timeout`. Call [`Progress::reset`] for each member; its next
-    /// index is one after the end of the log. This node's own match index is its last durable
-    /// index, `log.persisted`.
+    /// Set the term and the vote (when does an old vote stay valid?). Clear the leader, both
+    /// timers, the votes, `opening` and `uncommitted_size`. Call `reads.reset`; a new `Reads` would
+    /// also restart the clock that measures leases. Draw a new election timeout with
+    /// `draw_election_timeout`. Call [`Progress::reset`] for each member; its next index is one
+    /// after the end of the log. This node's own match index is its last durable index,
+    /// `log.persisted`.
     pub(crate) fn reset(&mut self, term: u64) {
         // BEGIN SOLUTION 2AA.become_follower
         // 5.2: one vote per term. A vote given in this term stays valid.

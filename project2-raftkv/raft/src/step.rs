@@ -85,11 +85,13 @@ impl<S: Storage> Raft<S> {
     /// - `m.term` is 0: a forwarded proposal or read. It comes from a client and has no term.
     ///   Handle it.
     /// - `m.term` is larger: adopt that term. If only the leader of a term can send this kind of
-    ///   message, follow the sender as well. Two kinds are about a term that has not begun, and
-    ///   change nothing: a request to pre-vote, and the answer that grants one.
+    ///   message, follow the sender as well. Two kinds are about a term that has not begun: a
+    ///   request to pre-vote, and the answer that grants one. Handle them without a change of term
+    ///   or role.
     /// - `m.term` is smaller: the sender is behind. Answer requests, so that it learns this node's
     ///   term. Answer a heartbeat with a MsgHeartbeatResponse, and an append or a snapshot with a
-    ///   MsgAppendResponse. Refuse both kinds of vote requests. Ignore the other kinds.
+    ///   MsgAppendResponse; only the term of these answers matters. Refuse both kinds of vote
+    ///   requests. Ignore the other kinds.
     ///
     /// You will need `become_follower`, `send` and [`message`].
     pub(crate) fn meet_term(&mut self, kind: MessageType, m: &Message) -> bool {

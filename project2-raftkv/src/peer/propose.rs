@@ -64,8 +64,8 @@ impl<N: RaftNode> Peer<N> {
     ///
     /// 1. The region must be on this store. The empty tail region counts, too; see
     ///    [`region::tail_of`]. Only the first region has a tail.
-    /// 2. If the header names a peer on this store, it must be this peer. A peer's id may differ
-    ///    from its store's.
+    /// 2. If the header names a peer on this store, it must be this peer. A peer on another store
+    ///    is not checked. A peer's id may differ from its store's.
     /// 3. This peer must be the leader. The error names the leader only if `certain_leader` knows
     ///    it.
     /// 4. If the header has a term (not 0), it must be the current term.

@@ -71,13 +71,14 @@ impl<N: RaftNode> Peer<N> {
     ///   has `must_sync`, set `round.log.sync`, and put its number into `round.ready`. Both may
     ///   already be set by an earlier Ready of the round, and must stay set. The later number
     ///   replaces the earlier one.
-    /// - `self.persisted`, the last durable index. New entries replace the old ones at their
-    ///   indexes, durable or not.
+    /// - `self.persisted`, the last durable index. If new entries replace durable ones, lower it to
+    ///   the index before the first new entry.
     /// - `reads_answered` for read states.
     /// - one [`ApplyTask`] for all committed entries.
     ///
-    /// A Ready without `must_sync` is durable when all Readys before it are. If there are none,
-    /// call `on_persisted` for it now. At the end, grant the reads whose index is applied.
+    /// A Ready without `must_sync` is durable when all Readys before it are. If no earlier Ready
+    /// waits, call `on_persisted` for it after `advance_append_async`. At the end, grant the reads
+    /// whose index is applied.
     ///
     /// If there is a snapshot, pass it to `restore` instead of calling `append`. `restore` also
     /// writes the entries and the hard state, and this Ready is not part of the round's write of

@@ -129,13 +129,14 @@ pub fn load_region(kv: &Snapshot, region: u64) -> Result<Option<RegionLocalState
 /// You will need `load` for the state in the data engine, [`LogStore::state`], and `term_on_disk`.
 /// The two files were written at different times:
 ///
-/// - A snapshot leaves a copy of the raft state in the data engine. If the copy has a larger commit
-///   index than the log's state, the crash came during the installation. The copy then replaces the
-///   log and its state, durably. Otherwise the copy is old and has no effect.
+/// - A snapshot leaves a copy of the raft state in the data engine
+///   (`keys::snapshot_raft_state_key`). If the copy has a larger commit index than the log's state,
+///   the crash came during the installation. The copy then replaces the log and its state, durably.
+///   Otherwise the copy is old and has no effect.
 /// - Each file has a commit index, and the larger one counts (R2).
 /// - The data is never ahead of the log (R1). If `applied_index` or the truncated index is after
 ///   the log's last index, a file was lost. The same is true if the apply state or the log's state
-///   is missing.
+///   is missing, even if there is a copy.
 ///
 /// # Errors
 /// Any error of the disk, and [`Error::Corrupt`] for a state that no crash can cause.

@@ -108,8 +108,8 @@ impl PeerStorage {
     /// log was longer. Entries and state go into the *same* batch. Otherwise a crash could leave a
     /// state that names missing entries.
     ///
-    /// A new commit index alone needs no write (R2). Remember it, and write it with the next
-    /// change.
+    /// A new commit index without entries needs no write (R2; see `only_commit_differs`). Remember
+    /// it, and write it with the next change.
     pub fn append(
         &mut self,
         batch: &mut LogBatch,

@@ -98,8 +98,9 @@ impl Store {
     /// Turns the round's work into effects.
     ///
     /// You will need `self.round` (see [`Round`](crate::peer::Round)), `send`, `write_log` with
-    /// `round.ready`, `commit_data`, and [`Effect::Answer`]. The module's documentation has the
-    /// order of the effects. Each effect may depend only on those before it.
+    /// `round.ready`, `commit_data`, and [`Effect::Answer`]. The top of `store/mod.rs` explains the
+    /// order of the effects. Each effect may depend only on those before it. `round.apply` is
+    /// already applied to `self.data`. Leave the round empty.
     fn seal(&mut self) {
         // BEGIN SOLUTION 2B.round
         let round = mem::take(&mut self.round);

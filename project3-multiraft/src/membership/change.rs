@@ -14,11 +14,11 @@ impl<S: Storage> MemberNode<S> {
     ///
     /// The core may drop the proposal. A dropped change is not pending.
     ///
-    /// The data of the entry is the encoded change (`encode_to_vec`). A leader first checks that it
-    /// may append the change, and whether it must hand over leadership instead. In that case it
-    /// starts the transfer and returns [`Error::HandsOver`]. After an append it remembers the index
-    /// of the change. A follower forwards the proposal without checking it: the leader will check
-    /// it.
+    /// The data of the entry is the encoded change (`encode_to_vec`), and its context is empty. A
+    /// leader first checks that it may append the change, and whether it must hand over leadership
+    /// instead. In that case it starts the transfer and returns [`Error::HandsOver`]. After an
+    /// append it remembers the index of the change. A follower forwards the proposal without
+    /// checking it: the leader will check it.
     ///
     /// You will need `refuse_while_handing_over`, `may_change`, `must_go_to`, `transfer_leader`,
     /// `raw.propose_entry` and `pending_conf_index`.
@@ -92,8 +92,9 @@ impl<S: Storage> MemberNode<S> {
     /// in `entries` of the change that stays, if there is one.
     ///
     /// You will need `may_change`, `must_go_to`, and [`ConfChange::decode`] for an entry of type
-    /// `EntryConfChange`. An `EntryConfChangeV2` belongs to joint consensus, which this node does
-    /// not support. How many changes may one message add to the log?
+    /// `EntryConfChange`. Also replace a change that does not decode or needs a transfer first, and
+    /// an `EntryConfChangeV2`: this node does not support joint consensus. How many changes may one
+    /// message add to the log?
     pub(super) fn sift(&self, entries: &mut [Entry]) -> Option<u64> {
         // BEGIN SOLUTION 3A.sift
         let mut kept = None;

@@ -125,8 +125,8 @@ impl<S: Storage> TxnApi<S> {
     /// [`Storage::reader`], [`MvccReader::new`], [`StorageReader::term`], [`Storage::write`],
     /// `locks_of` and `wake`. Acquire all latches before you open the reader, and hold them until
     /// the write has completed. (Rust drops a value that is bound to `_` at once.) Write all
-    /// changes in one batch, in the term of the reader. If there are no changes, do not write.
-    /// After the write, wake the requests that wait for the changed locks.
+    /// changes in one batch, with a context whose `term` is the reader's. If there are no changes,
+    /// do not write. After the write, wake the requests that wait for the changed locks.
     ///
     /// `wake` also removes the keys' memory locks, so call it only if the write has succeeded. The
     /// storage needs the region, epoch and peer of `context`, for the reader and for the write.

@@ -32,7 +32,7 @@ pub fn commit(reader: &MvccReader, request: &CommitRequest) -> Result<Decided<Co
 /// functions of `errors`. If this transaction has no lock on the key, its record decides whether
 /// the call succeeds. A repeated commit returns the timestamp of the first one. Another
 /// transaction's lock on the key does not matter. [`WriteKind::of_lock`] returns `None` for a
-/// pessimistic lock, which has nothing to commit.
+/// pessimistic lock. Such a lock has no value to commit, so the call fails and the lock stays.
 ///
 /// # Errors
 /// - `commit_ts_expired`: `commit_ts` is below the lock's `min_commit_ts`. Readers rely on that

@@ -203,13 +203,15 @@ impl Prewriting<'_> {
 /// Records of the kind `Lock` count, too, although they change no value. A commit at exactly
 /// `start_version` is in the snapshot, so it is not a conflict.
 ///
-/// If the key has a lock, the lock alone decides, whatever its kind and age are.
+/// Check the lock first: if there is one, it alone decides, whatever its kind and age are. Then
+/// look for this transaction's own record, and only then for other commits.
 ///
 /// # Errors
 /// - `locked`: another transaction holds a lock on the key.
 /// - `conflict` with the reason `Optimistic`: the key was committed after the start of this
 ///   transaction.
-/// - `conflict` with the reason `SelfRolledBack`: this transaction was rolled back on the key.
+/// - `conflict` with the reason `SelfRolledBack`: this transaction was rolled back on the key
+///   (`errors::rolled_back`).
 fn check_optimistic(reader: &MvccReader, request: &PrewriteRequest, key: &[u8]) -> Result<Checked> {
     // BEGIN SOLUTION 4B.prewrite
     let start_ts = TimeStamp::new(request.start_version);

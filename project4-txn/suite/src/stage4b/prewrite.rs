@@ -244,6 +244,9 @@ fn a_prewrite_that_comes_twice_is_done_once(run: &mut World) -> Outcome {
 ///
 /// This happens if a retry is delayed. A new lock would never be removed, because its owner has
 /// already finished. The transaction's own commit is not a conflict.
+///
+/// Hint: look for the transaction's own record before any conflict. It may lie below a newer
+/// commit.
 fn a_prewrite_after_its_commit_changes_nothing(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for record in [
@@ -254,7 +257,9 @@ fn a_prewrite_after_its_commit_changes_nothing(run: &mut World) -> Outcome {
         store.anew()?;
         let later = committed(b"k", 20, 25, b"somebody else's");
         store.load([record.clone(), later.clone()])?;
-        succeed(&mut store, &prewrite(10, &[put(b"k", b"v")]))?;
+        let response = store.call(&prewrite(10, &[put(b"k", b"v")]))?;
+        let what = "a repeated prewrite of transaction 10, which committed k before 20 did,";
+        expect_ok(what, &response.errors)?;
         expect_rows(
             &mut store,
             "after a prewrite that its commit has overtaken",

@@ -224,12 +224,13 @@ fn campaigning_again_does_not_depose_a_leader(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AA after 2AA.vote_response, chapter-2aa.md#votes, since 0.1.4
+// graded: 2AA after 2AA.vote_response, chapter-2aa.md#elections, since 0.1.4
 /// A candidate that loses an election keeps its vote for itself until the term ends.
 ///
 /// Otherwise it could vote twice in one term.
 ///
-/// Hint: does the vote belong to the role or to the term? Check `become_follower` and `reset`.
+/// Hint: does the vote belong to the role or to the term? Check `reset`, `become_follower`,
+/// and the code that handles a lost election.
 fn a_refused_candidate_keeps_its_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
