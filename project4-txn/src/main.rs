@@ -8,12 +8,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use multiraft::process::{AnyError, exit_code, log_to_stderr};
 use multiraft::raftstore::server as store;
 use multiraft::scheduler::server as scheduler;
-use tracing_subscriber::filter::Targets;
-use tracing_subscriber::prelude::*;
-
-type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A transactional key-value database that official TiKV clients can use.
 #[derive(Parser)]
@@ -63,17 +60,13 @@ fn main() -> ExitCode {
     let command = Cli::parse().command;
     let playground = || Command::Playground(cli::playground::Args::usual());
     match run(command.unwrap_or_else(playground)) {
-        Ok(()) => ExitCode::SUCCESS,
         // The reader has closed the pipe, as in `tinykv ctl scan | head -1`.
         Err(error) if is_hung_up(&error) => ExitCode::SUCCESS,
         Err(error) if error.is::<cli::ctl::Degraded>() => {
             eprintln!("{error}");
             ExitCode::from(cli::ctl::Degraded::EXIT_CODE)
         }
-        Err(error) => {
-            eprintln!("error: {error}");
-            ExitCode::FAILURE
-        }
+        result => exit_code(result),
     }
 }
 
@@ -112,13 +105,4 @@ fn run(command: Command) -> Result<(), AnyError> {
 fn is_hung_up(error: &AnyError) -> bool {
     let io = error.downcast_ref::<io::Error>();
     io.is_some_and(|error| error.kind() == io::ErrorKind::BrokenPipe)
-}
-
-fn log_to_stderr(filter: &str) -> Result<(), String> {
-    let targets = filter
-        .parse::<Targets>()
-        .map_err(|e| format!("`log` is \"{filter}\": {e}. Try `--log info`"))?;
-    let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_filter(targets);
-    tracing_subscriber::registry().with(log).init();
-    Ok(())
 }

@@ -1,0 +1,115 @@
+//! Runs a store or a scheduler as a process, from its start until a signal ends it.
+//!
+//! `multiraft-store`, `multiraft-scheduler` and `tinykv` all use these functions, so they behave
+//! alike:
+//!
+//! - The log goes to standard error.
+//! - Standard output gets one line that begins with `ready`, as soon as clients may connect.
+//!   Programs that start a server read its addresses from that line.
+//! - Ctrl-c and SIGTERM cause a clean shutdown.
+
+use std::fmt;
+use std::io::{self, Write as _};
+use std::path::Path;
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use axum::Router;
+use standalone::server::interrupted;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::prelude::*;
+
+use crate::raftstore::server::StoreServer;
+use crate::scheduler::server::{Driver, Options, Scheduler, Settings};
+
+/// An error whose text is meant for the operator.
+pub type AnyError = Box<dyn std::error::Error + Send + Sync>;
+
+/// Sends the log to standard error. Call this only once in a process.
+///
+/// # Errors
+/// `filter` is not a level, such as `info`, or a list such as `warn,multiraft=debug`.
+pub fn log_to_stderr(filter: &str) -> Result<(), AnyError> {
+    let targets = filter
+        .parse::<Targets>()
+        .map_err(|e| format!("`log` is \"{filter}\": {e}. Try `--log info`"))?;
+    let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_filter(targets);
+    tracing_subscriber::registry().with(log).init();
+    Ok(())
+}
+
+/// Starts a store and runs it until a signal arrives. `data` is the store's data directory.
+///
+/// # Errors
+/// The store cannot start, or it has stopped by itself; see [`StoreServer::ended`].
+pub async fn run_store(
+    data: &Path,
+    start: impl Future<Output = Result<StoreServer, AnyError>>,
+) -> Result<(), AnyError> {
+    let interrupted = interrupted()?;
+    tokio::pin!(interrupted);
+    // Startup waits for the scheduler indefinitely. A signal may cut it short, like a crash.
+    let mut store = tokio::select! {
+        started = start => started?,
+        () = &mut interrupted => return Ok(()),
+    };
+    let (id, addr, status_addr) = (store.id(), store.addr(), store.status_addr());
+    print_ready(format_args!("id={id} addr={addr} status-addr={status_addr}"), data);
+    tokio::select! {
+        ended = store.ended() => ended,
+        () = interrupted => {
+            store.shutdown().await;
+            Ok(())
+        }
+    }
+}
+
+/// Starts a scheduler and runs it until a signal arrives.
+///
+/// `pages` are served beside its status pages. `start_tasks` is called when the scheduler is ready,
+/// and its result is dropped before the shutdown.
+///
+/// # Errors
+/// The scheduler cannot start (see [`Scheduler::start`]), or its disk has failed.
+pub async fn run_scheduler<Tasks>(
+    settings: &Settings,
+    options: &Options,
+    pages: impl FnOnce(Arc<Driver>) -> Router,
+    start_tasks: impl FnOnce(&Scheduler) -> Tasks,
+) -> Result<(), AnyError> {
+    // Watch for signals before anything is open. Then a signal during the start also causes a clean
+    // shutdown.
+    let interrupted = interrupted()?;
+    let scheduler = Scheduler::start_with_options(settings, options, pages).await?;
+    let (addr, status_addr) = (scheduler.addr(), scheduler.status_addr());
+    print_ready(format_args!("addr={addr} status-addr={status_addr}"), &settings.data);
+    let tasks = start_tasks(&scheduler);
+    let failed = tokio::select! {
+        () = scheduler.ended() => true,
+        () = interrupted => false,
+    };
+    drop(tasks);
+    scheduler.shutdown().await;
+    if failed {
+        Err("the disk has failed: free some space or repair it, then start the scheduler again"
+            .into())
+    } else {
+        Ok(())
+    }
+}
+
+/// Prints the error, if there is one, and returns the exit code for `main`.
+pub fn exit_code(result: Result<(), AnyError>) -> ExitCode {
+    match result {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("error: {error}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn print_ready(fields: fmt::Arguments, data: &Path) {
+    // The server also runs if the reader has closed the pipe.
+    let _ = writeln!(io::stdout(), "ready {fields} data={}", data.display());
+}
