@@ -3,76 +3,49 @@
 //! [`group`](crate::group) explains how the addresses are chosen. The scheduler has the first one.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::fs;
+use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::group::addresses;
+use crate::process::Process;
 use crate::refusal::refusal;
 use crate::{binary, picture};
 
 const STATUS_PORT: u16 = 2381;
 
-/// One of the processes, running or not, and the command that starts it.
-struct Process {
+/// The command line of a server.
+#[derive(Clone)]
+struct Program {
     binary: PathBuf,
-    args: Vec<String>,
-    log: PathBuf,
-    child: Option<Child>,
-    /// The line that the process printed when it last started.
-    banner: String,
+    subcommand: Option<&'static str>,
+    /// Flags, each followed by its value.
+    flags: Vec<String>,
 }
 
-impl Process {
-    fn start(&mut self) {
-        self.start_with("");
+impl Program {
+    fn new(binary: PathBuf, subcommand: Option<&'static str>) -> Program {
+        Program { binary, subcommand, flags: Vec::new() }
     }
 
-    /// Starts the process with these failpoints. Binaries without failpoints ignore them.
-    fn start_with(&mut self, failpoints: &str) {
-        let log = File::options().create(true).append(true).open(&self.log);
-        let mut child = Command::new(&self.binary)
-            .args(&self.args)
-            .env("NO_COLOR", "1")
-            .env("FAILPOINTS", failpoints)
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(log.expect("the log file can be created"))
-            .spawn()
-            .expect("the binary can be started");
-        let mut banner = String::new();
-        let stdout = child.stdout.take().expect("it is piped");
-        BufReader::new(stdout).read_line(&mut banner).expect("the banner is text");
-        self.child = Some(child);
-        assert!(
-            banner.starts_with("ready "),
-            "the process ended before it was ready: {}",
-            self.said()
-        );
-        self.banner = banner;
+    /// Adds flags at the front. So the test's own flags stay last, where one may lack a value.
+    fn with(mut self, flags: &[&str]) -> Program {
+        self.flags.splice(..0, flags.iter().map(|&flag| flag.to_owned()));
+        self
     }
 
-    fn refusal(&self, more: &[&str]) -> String {
-        // A flag may be given only once.
-        let usual = self.args.chunks(2).filter(|pair| !more.contains(&pair[0].as_str()));
-        refusal(Command::new(&self.binary).args(usual.flatten()).args(more))
-    }
-
-    fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            child.kill().expect("it runs");
-            child.wait().expect("it is our child");
-        }
-    }
-
-    fn said(&self) -> String {
-        fs::read_to_string(&self.log).unwrap_or_default()
+    /// Returns the command, without failpoints. The flags in `more` replace the usual ones.
+    fn command(&self, more: &[&str]) -> Command {
+        let usual = self.flags.chunks(2).filter(|pair| !more.contains(&pair[0].as_str()));
+        let mut command = Command::new(&self.binary);
+        command.args(self.subcommand).args(usual.flatten()).args(more).env("FAILPOINTS", "");
+        command
     }
 }
 
@@ -116,7 +89,9 @@ impl Status {
             && self.stores.iter().all(settled)
     }
 
-    fn of(page: &Value) -> Option<Status> {
+    /// Reads `/status` from the scheduler's status pages at this address.
+    fn read(pages: &str) -> Option<Status> {
+        let page: Value = serde_json::from_str(&page(pages, "/status").ok()?).ok()?;
         let stores = page["stores"].as_array()?.iter().map(|store| {
             Some(StoreStatus {
                 id: store["id"].as_u64()?,
@@ -139,10 +114,11 @@ impl Status {
 pub struct Cluster {
     scheduler: Process,
     stores: Vec<Process>,
+    scheduler_program: Program,
+    /// The part of the command line that all stores share.
+    store_program: Program,
     addresses: Vec<String>,
-    flags: Vec<String>,
-    /// The binary that runs as a store.
-    store: PathBuf,
+    /// The directory comes last, so that the processes end before their data is deleted.
     dir: TempDir,
 }
 
@@ -152,33 +128,54 @@ impl Cluster {
     /// six stores, including those that are added later.
     pub fn start(size: usize, schedule: &str, flags: &[&str]) -> Cluster {
         let store = binary::build_of("multiraft", "multiraft-store");
-        Cluster::of(store, size, schedule, flags)
+        Cluster::multiraft(store, size, schedule, flags)
     }
 
     /// Starts a cluster whose stores have failpoints; see [`Cluster::arm`].
     pub fn with_failpoints(size: usize, schedule: &str, flags: &[&str]) -> Cluster {
         let name = "multiraft-store-failpoints";
         let store = binary::build_with("multiraft", name, &["failpoints"]);
-        Cluster::of(store, size, schedule, flags)
+        Cluster::multiraft(store, size, schedule, flags)
     }
 
-    fn of(store: PathBuf, size: usize, schedule: &str, flags: &[&str]) -> Cluster {
+    /// Starts a cluster of `tinykv`, which also serves transactions. Its status pages are on ports
+    /// that the system chooses, so [`status`] and [`store_counts`] do not find them.
+    pub fn tinykv(size: usize, scheduler_flags: &[&str], store_flags: &[&str]) -> Cluster {
         let dir = TempDir::new().expect("a temporary directory can be created");
-        let addresses: Vec<String> = addresses(7, 20160);
+        let program = |subcommand, flags| {
+            let program = Program::new(binary::build_of("txn", "tinykv"), Some(subcommand));
+            program.with(flags).with(&["--status-addr", "127.0.0.1:0"])
+        };
+        let scheduler = program("scheduler", scheduler_flags);
+        Cluster::of(dir, addresses(7, 20260), scheduler, program("store", store_flags), size)
+    }
+
+    fn multiraft(store: PathBuf, size: usize, schedule: &str, flags: &[&str]) -> Cluster {
+        let dir = TempDir::new().expect("a temporary directory can be created");
+        let addresses = addresses(7, 20160);
         let config = dir.path().join("scheduler.toml");
         fs::write(&config, schedule).expect("the configuration can be written");
-        let (data, pages) = (dir.path().join("scheduler"), pages(&addresses[0]));
-        let args = ["--config", text(&config), "--data", text(&data)];
-        let args = [&args[..], &["--addr", &addresses[0], "--status-addr", &pages]].concat();
-        let scheduler = Process {
-            binary: binary::build_of("multiraft", "multiraft-scheduler"),
-            args: args.into_iter().map(str::to_owned).collect(),
-            log: dir.path().join("scheduler.log"),
-            child: None,
-            banner: String::new(),
+        let scheduler = Program::new(binary::build_of("multiraft", "multiraft-scheduler"), None)
+            .with(&["--config", text(&config), "--status-addr", &pages(&addresses[0])]);
+        Cluster::of(dir, addresses, scheduler, Program::new(store, None).with(flags), size)
+    }
+
+    fn of(
+        dir: TempDir,
+        addresses: Vec<String>,
+        scheduler: Program,
+        store: Program,
+        size: usize,
+    ) -> Cluster {
+        let data = dir.path().join("scheduler");
+        let mut cluster = Cluster {
+            scheduler: Process::with_log(dir.path().join("scheduler.log")),
+            stores: Vec::new(),
+            scheduler_program: scheduler.with(&["--addr", &addresses[0], "--data", text(&data)]),
+            store_program: store.with(&["--scheduler", &addresses[0]]),
+            addresses,
+            dir,
         };
-        let flags = flags.iter().map(|&flag| flag.to_owned()).collect();
-        let mut cluster = Cluster { scheduler, stores: Vec::new(), addresses, flags, store, dir };
         cluster.revive_scheduler();
         for _ in 0..size {
             cluster.add();
@@ -199,15 +196,19 @@ impl Cluster {
     /// Starts another store with an empty data directory.
     pub fn add(&mut self) {
         let number = self.stores.len();
-        let data = self.disk(number);
-        let args = ["--scheduler", &self.pd()[0], "--addr", self.address(number), "--data"];
-        let mut args: Vec<String> = args.into_iter().map(str::to_owned).collect();
-        args.push(text(&data).to_owned());
-        args.extend(self.flags.iter().cloned());
-        let log = self.dir.path().join(format!("store-{number}.log"));
-        let binary = self.store.clone();
-        self.stores.push(Process { binary, args, log, child: None, banner: String::new() });
+        self.stores.push(Process::with_log(self.dir.path().join(format!("store-{number}.log"))));
         self.revive(number);
+    }
+
+    /// Returns a store's process, whether it runs or not.
+    pub fn store(&self, store: usize) -> &Process {
+        &self.stores[store]
+    }
+
+    fn store_command(&self, store: usize, more: &[&str]) -> Command {
+        let data = self.disk(store);
+        let own = ["--addr", self.address(store), "--data", text(&data)];
+        self.store_program.clone().with(&own).command(more)
     }
 
     /// Kills a store with SIGKILL: no handler runs, nothing is flushed.
@@ -217,13 +218,14 @@ impl Cluster {
 
     /// Restarts a store that is down, with its old data. Returns when the store listens.
     pub fn revive(&mut self, store: usize) {
-        self.stores[store].start();
+        self.arm(store, "");
     }
 
     /// Restarts a store like [`Cluster::revive`], with failpoints in the format of `FAILPOINTS`,
     /// such as `raft_after_save=10*off->return`.
     pub fn arm(&mut self, store: usize, failpoints: &str) {
-        self.stores[store].start_with(failpoints);
+        let mut command = self.store_command(store, &[]);
+        self.stores[store].start(command.env("FAILPOINTS", failpoints));
     }
 
     /// Returns a store's data directory.
@@ -239,23 +241,17 @@ impl Cluster {
     /// Starts a store that must refuse to serve, and returns its error. The flags in `more` replace
     /// the usual ones.
     pub fn refusal(&self, store: usize, more: &[&str]) -> String {
-        self.stores[store].refusal(more)
+        refusal(&mut self.store_command(store, more))
     }
 
     /// Does the same as [`Cluster::refusal`] for the scheduler.
     pub fn scheduler_refusal(&self, more: &[&str]) -> String {
-        self.scheduler.refusal(more)
+        refusal(&mut self.scheduler_program.command(more))
     }
 
     /// Returns whether a store's process has ended by itself. If so, the store counts as down.
     pub fn has_ended(&mut self, store: usize) -> bool {
-        let child = &mut self.stores[store].child;
-        let ended =
-            child.as_mut().is_some_and(|c| c.try_wait().expect("it is our child").is_some());
-        if ended {
-            *child = None;
-        }
-        ended
+        self.stores[store].try_wait().is_some()
     }
 
     /// Kills the scheduler with SIGKILL.
@@ -265,23 +261,22 @@ impl Cluster {
 
     /// Restarts the scheduler, with its old data. Returns when it listens.
     pub fn revive_scheduler(&mut self) {
-        self.scheduler.start();
+        self.scheduler.start(&mut self.scheduler_program.command(&[]));
     }
 
     /// Returns the process id of a store, or `None` if it is down.
     pub fn process(&self, store: usize) -> Option<u32> {
-        Some(self.stores[store].child.as_ref()?.id())
+        self.stores[store].id()
     }
 
     /// Returns all values of a store's `/metrics` page; see [`metrics`].
     pub fn measured(&self, store: usize) -> Option<BTreeMap<String, f64>> {
-        let mut words = self.stores[store].banner.split_whitespace();
-        metrics(words.find_map(|word| word.strip_prefix("status-addr="))?)
+        metrics(self.stores[store].field("status-addr")?)
     }
 
     /// Returns all values of the scheduler's `/metrics` page.
     pub fn scheduler_measured(&self) -> Option<BTreeMap<String, f64>> {
-        metrics(&pages(&self.pd()[0]))
+        metrics(self.scheduler.field("status-addr")?)
     }
 
     /// Returns everything that a store has written to standard error, including earlier runs.
@@ -291,14 +286,13 @@ impl Cluster {
 
     /// Returns the scheduler's current status, or `None` while it does not answer.
     pub fn status(&self) -> Option<Status> {
-        status(&self.pd()[0])
+        Status::read(self.scheduler.field("status-addr")?)
     }
 }
 
 /// Returns the current status of the scheduler at this address, or `None` while it does not answer.
 pub fn status(scheduler: &str) -> Option<Status> {
-    let page = page(&pages(scheduler), "/status").ok()?;
-    Status::of(&serde_json::from_str(&page).ok()?)
+    Status::read(&pages(scheduler))
 }
 
 /// Returns all values of a `/metrics` page. The keys are the names with their labels, as on the
@@ -358,20 +352,6 @@ fn page(address: &str, path: &str) -> std::io::Result<String> {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        for process in std::iter::once(&mut self.scheduler).chain(&mut self.stores) {
-            if let Some(mut child) = process.child.take() {
-                // The process may have ended by itself.
-                let _ = child.kill();
-                let _ = child.wait();
-            }
-            let (said, log) = (process.said(), process.log.display());
-            if std::thread::panicking() {
-                let tail: Vec<&str> = said.lines().rev().take(20).collect();
-                eprintln!("{log}, newest line first:\n{}", tail.join("\n"));
-            } else {
-                assert!(!said.contains("panicked"), "a process panicked, see {log}: {said}");
-            }
-        }
         if std::thread::panicking() && std::env::var_os("MULTI_CLUSTER_KEEP").is_some() {
             self.dir.disable_cleanup(true);
             eprintln!("kept in {}", self.dir.path().display());

@@ -5,25 +5,24 @@
 //! connection could take its port. But all addresses in `127.0.0.0/8` belong to this machine. So
 //! each group has its own addresses there, with a fixed port.
 
-use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use tempfile::TempDir;
 
 use crate::binary;
+use crate::process::Process;
 
 const PORT: u16 = 20160;
 
 /// The members of a group, with their data.
 pub struct Group {
-    binary: PathBuf,
+    /// The members come before `dir`, so that they end before their data is deleted.
+    members: Vec<Process>,
     dir: TempDir,
     addresses: Vec<String>,
     flags: Vec<String>,
-    members: Vec<Option<Child>>,
 }
 
 /// Returns `size` addresses that no other group uses, neither in this process nor in another one.
@@ -41,13 +40,11 @@ impl Group {
     /// member, in addition to its id and the addresses. The group serves as soon as it has elected
     /// a leader.
     pub fn start(size: usize, flags: &[&str]) -> Group {
-        let mut group = Group {
-            binary: binary::build("raftkv"),
-            dir: TempDir::new().expect("a temporary directory can be created"),
-            addresses: addresses(size, PORT),
-            flags: flags.iter().map(|&flag| flag.to_owned()).collect(),
-            members: (0..size).map(|_| None).collect(),
-        };
+        let dir = TempDir::new().expect("a temporary directory can be created");
+        let member = |id| Process::with_log(dir.path().join(format!("member-{id}.log")));
+        let members = (1..=size).map(member).collect();
+        let flags = flags.iter().map(|&flag| flag.to_owned()).collect();
+        let mut group = Group { members, dir, addresses: addresses(size, PORT), flags };
         for member in 0..size {
             group.revive(member);
         }
@@ -67,19 +64,12 @@ impl Group {
     /// Returns the memory that a running member uses, in bytes. Returns `None` if the member is
     /// down or the operating system does not report it.
     pub fn resident(&self, member: usize) -> Option<u64> {
-        let process = self.members[member].as_ref()?.id();
-        let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-        let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-        Some(kib << 10)
+        self.members[member].resident()
     }
 
     /// Kills a member with SIGKILL: no handler runs, nothing is flushed.
     pub fn kill(&mut self, member: usize) {
-        if let Some(mut child) = self.members[member].take() {
-            child.kill().expect("it runs");
-            child.wait().expect("it is our child");
-        }
+        self.members[member].kill();
     }
 
     /// Restarts a member that is down, with its old data. Returns when the member listens or has
@@ -87,55 +77,19 @@ impl Group {
     pub fn revive(&mut self, member: usize) {
         let peers: Vec<String> =
             self.addresses.iter().zip(1..).map(|(address, id)| format!("{id}={address}")).collect();
-        let log = File::options().create(true).append(true).open(self.log(member));
-        let mut child = Command::new(&self.binary)
-            .args(["--id", &(member + 1).to_string(), "--peers", &peers.join(",")])
-            .arg("--data")
-            .arg(self.disk(member))
-            .args(&self.flags)
-            .env("NO_COLOR", "1")
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(log.expect("the log file can be created"))
-            .spawn()
-            .expect("the member starts");
-        let mut banner = String::new();
-        let stdout = child.stdout.take().expect("it is piped");
-        BufReader::new(stdout).read_line(&mut banner).expect("the banner is text");
-        self.members[member] = Some(child);
+        let mut command = Command::new(binary::build("raftkv"));
+        command.args(["--id", &(member + 1).to_string(), "--peers", &peers.join(",")]);
+        command.arg("--data").arg(self.disk(member)).args(&self.flags);
+        self.members[member].try_start(&mut command);
     }
 
     /// Waits until a member ends by itself.
     pub fn ended(&mut self, member: usize) -> ExitStatus {
-        let mut child = self.members[member].take().expect("it was started");
-        child.wait().expect("it is our child")
+        self.members[member].wait()
     }
 
     /// Returns everything that a member has written to standard error, including earlier runs.
     pub fn said(&self, member: usize) -> String {
-        fs::read_to_string(self.log(member)).unwrap_or_default()
-    }
-
-    fn log(&self, member: usize) -> PathBuf {
-        self.dir.path().join(format!("member-{}.log", member + 1))
-    }
-}
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        for member in 0..self.members.len() {
-            if let Some(mut child) = self.members[member].take() {
-                // The member may have ended by itself.
-                let _ = child.kill();
-                let _ = child.wait();
-            }
-            let said = self.said(member);
-            if std::thread::panicking() {
-                let tail: Vec<&str> = said.lines().rev().take(20).collect();
-                eprintln!("member {} wrote, newest line first:\n{}", member + 1, tail.join("\n"));
-            } else {
-                assert!(!said.contains("panicked"), "member {} panicked: {said}", member + 1);
-            }
-        }
+        self.members[member].said()
     }
 }

@@ -16,9 +16,9 @@
 //! - [`calls`] calls every method of our services with the official client, and checks that each
 //!   call reaches the right method.
 //!
-//! [`browser`] opens our pages. [`binary`], [`group`] and [`cluster`] start the real servers as
-//! processes, for tests and benches. [`refusal`] starts a server that is expected to refuse to
-//! serve, and returns its error. [`picture`] draws a cluster's history.
+//! [`process`] runs the real servers for tests and benches, from the programs that [`binary`]
+//! finds. [`pd`] asks them about their regions. [`browser`] opens our pages, and [`picture`] draws
+//! a cluster's history.
 //!
 //! The official types come from the crate `official`, in a subfolder. They use older versions of
 //! the same libraries (prost 0.12 and tonic 0.10 instead of 0.14), and thus an independent encoder.
@@ -37,9 +37,12 @@ pub mod cluster;
 pub mod fill;
 pub mod group;
 pub mod pair;
+pub mod pd;
 pub mod picture;
+pub mod process;
 pub mod refusal;
 pub mod schema;
+pub mod server;
 pub mod trip;
 
 /// Compiles the examples in the README.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use futures_util::stream;
+use interop::server::Server;
 use proto::kvrpcpb::{
     GetRequest, Mutation, Op, PessimisticLockRequest, PrewriteRequest, RawBatchScanRequest,
     RawCoprocessorRequest, RawGetRequest, RawPutRequest,
@@ -17,8 +18,6 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
 use tonic::Streaming;
 use tonic::transport::Endpoint;
-
-use crate::process::Server;
 
 /// The time limit for an answer that should arrive at once.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -198,7 +197,7 @@ async fn a_bad_command_does_not_affect_others() {
     });
     stream.until(6).await;
     assert_eq!((stream.answer(2), stream.answer(3), stream.answer(5)), (None, None, None));
-    assert!(server.said().contains("fewer keys"), "the log explains the refused scan");
+    assert!(server.process().said().contains("fewer keys"), "the log explains the refused scan");
     assert!(matches!(stream.answer(4), Some(Answer::RawGet(a)) if a.error.contains("colour")));
     // If there are more numbers than commands or the other way round, the complete pairs are
     // answered.

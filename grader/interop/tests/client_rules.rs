@@ -1,6 +1,7 @@
 //! Tests the details of TiKV's answers that only some clients rely on. The official Rust client
 //! would not notice a difference.
 
+use interop::server::Server;
 use proto::kvrpcpb::{
     CommitRequest, Context, GetRequest, KeyRange, RawChecksumRequest, RawGetKeyTtlRequest,
     RawGetRequest, RawPutRequest, TxnLockNotFound,
@@ -15,8 +16,6 @@ use proto::tikvpb::tikv_client::TikvClient;
 use standalone::keys::TAIL_START;
 use tempfile::TempDir;
 use tonic::transport::{Channel, Endpoint};
-
-use crate::process::Server;
 
 async fn connect(address: &str) -> Channel {
     Endpoint::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap()

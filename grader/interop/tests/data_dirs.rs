@@ -4,19 +4,19 @@
 //! an empty one would be worse: a store without its log has forgotten its votes.
 
 use std::fs;
-use std::io::{BufRead as _, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
 use interop::binary;
 use interop::cluster::Cluster;
 use interop::group::{Group, addresses};
+use interop::process::Process;
 use interop::refusal::refusal;
+use interop::server::Server;
 use tempfile::TempDir;
 
-use crate::process::Server;
 use crate::tasks::connect;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -200,20 +200,6 @@ fn a_directory_of_a_newer_release_is_refused_by_name() {
     }
 }
 
-/// Starts a server that must serve, and returns the process and its first line of output.
-fn serves(command: &mut Command) -> (Child, String) {
-    let mut child = command.stdout(Stdio::piped()).spawn().expect("it starts");
-    let mut banner = String::new();
-    let stdout = child.stdout.take().expect("it is piped");
-    BufReader::new(stdout).read_line(&mut banner).expect("the banner is text");
-    (child, banner)
-}
-
-fn kill(mut child: Child) {
-    child.kill().expect("it is our child");
-    child.wait().expect("it is our child");
-}
-
 /// Kills a new store during its first start, each time a little later. After each kill, the store
 /// must start again.
 #[test]
@@ -221,30 +207,22 @@ fn a_first_start_that_was_killed_can_be_repeated() {
     let command = |name, data: &Path| {
         let mut command = Command::new(binary::build_of("multiraft", name));
         command.args(["--addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0", "--data"]);
-        command.arg(data).stdin(Stdio::null()).stderr(Stdio::null());
+        command.arg(data);
         command
     };
     for moment in 0.. {
         let dir = TempDir::new().expect("a temporary directory can be created");
-        let (scheduler, banner) =
-            serves(&mut command("multiraft-scheduler", &dir.path().join("scheduler")));
-        let pd = banner.split_whitespace().find_map(|word| word.strip_prefix("addr="));
-        let pd = pd.expect("the scheduler serves");
+        let scheduler =
+            Process::started(&mut command("multiraft-scheduler", &dir.path().join("scheduler")));
         let data = dir.path().join("store");
-        let store = || {
-            let mut store = command("multiraft-store", &data);
-            store.args(["--scheduler", pd]);
-            store
-        };
-        let first = store().stdout(Stdio::null()).spawn().expect("it starts");
+        let (mut store, mut start) = (Process::default(), command("multiraft-store", &data));
+        start.args(["--scheduler", scheduler.field("addr").expect("the scheduler serves")]);
+        store.spawn(&mut start).expect("it starts");
         thread::sleep(moment * Duration::from_millis(20));
-        kill(first);
+        store.kill();
         let complete = data.join("format").exists();
-        let (second, banner) = serves(&mut store());
-        kill(second);
-        kill(scheduler);
         assert!(
-            banner.starts_with("ready "),
+            store.try_start(&mut start),
             "the store does not start again after a kill at moment {moment}"
         );
         if complete {

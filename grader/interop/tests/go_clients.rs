@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use interop::group::Group;
+use interop::server::Server;
 use proto::etcdserverpb::cluster_client::ClusterClient;
 use proto::etcdserverpb::kv_client::KvClient;
 use proto::etcdserverpb::{MemberListRequest, RangeRequest};
@@ -22,8 +23,6 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 use tonic_prost::ProstCodec;
-
-use crate::process::Server;
 
 pub async fn connect(address: &str) -> Channel {
     Endpoint::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap()
@@ -189,7 +188,7 @@ async fn a_call_that_is_not_served_is_named() {
         }
     }
     // The server of project 1 has two ports, and each writes one line to the log.
-    let said = servers.processes[0].said();
+    let said = servers.processes[0].process().said();
     for path in paths {
         assert_eq!(said.matches(path).count(), 2, "{path} in the log:\n{said}");
     }

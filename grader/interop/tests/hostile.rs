@@ -11,6 +11,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use interop::ours;
+use interop::server::Server;
 use proto::kvrpcpb::{
     KvPair, RawBatchGetRequest, RawBatchPutRequest, RawBatchScanRequest, RawCasRequest,
     RawDeleteRangeRequest, RawDeleteRequest, RawGetKeyTtlRequest, RawGetRequest, RawPutRequest,
@@ -26,8 +27,6 @@ use tempfile::TempDir;
 use tikv_client::RawClient;
 use tonic::codegen::{Bytes, http};
 use tonic::transport::{Channel, Endpoint};
-
-use crate::process::Server;
 
 /// A pseudorandom generator with a fixed sequence per seed.
 pub struct Noise(pub u64);

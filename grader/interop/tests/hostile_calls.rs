@@ -22,6 +22,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use interop::ours;
+use interop::server::Server;
 use prost_reflect::prost::Message as _;
 use prost_reflect::{
     Cardinality, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor, Value,
@@ -42,7 +43,6 @@ use tonic::transport::Channel;
 
 use crate::hostile::{Noise, call, message};
 use crate::hostile_peer::wanted_cases;
-use crate::process::Server;
 
 /// The number of concurrent calls. Most calls take a while, because the server waits for something
 /// that does not exist.
@@ -341,7 +341,7 @@ fn methods(but: &[&str]) -> Vec<MethodDescriptor> {
 }
 
 fn report(what: &str, thrown: &AtomicU64, server: &Server) {
-    let resident = server.resident().unwrap_or_default();
+    let resident = server.process().resident().unwrap_or_default();
     println!("{what}: {} calls, {} MiB", thrown.load(Ordering::Relaxed), resident >> 20);
     assert!(resident < MEMORY, "the server uses {resident} bytes");
 }

@@ -20,7 +20,6 @@ mod multi_cluster;
 mod official_clients;
 mod pd;
 mod playground;
-mod process;
 mod python;
 mod ranges;
 mod raw_client;

@@ -3,6 +3,7 @@
 
 use std::convert::identity;
 
+use interop::server::Server;
 use proto::kvrpcpb::{
     Context, RawDeleteRangeRequest, RawGetRequest, RawPutRequest, RawScanRequest,
 };
@@ -20,8 +21,6 @@ use tempfile::TempDir;
 use tikv_client::TransactionClient;
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
-
-use crate::process::Server;
 
 /// Returns the timestamps of a batch as numbers, as a client computes them.
 fn versions(timestamp: &Timestamp, count: u32) -> std::ops::RangeInclusive<i64> {

@@ -13,7 +13,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::process::Server;
+use interop::server::Server;
 
 #[test]
 fn the_wheel_does_raw_and_transactional_work() {

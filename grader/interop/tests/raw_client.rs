@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use interop::server::Server;
 use tempfile::TempDir;
 use tikv_client::{ColumnFamily, Key, KvPair, RawClient, Value};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-
-use crate::process::Server;
 
 async fn connect(server: &Server) -> RawClient {
     RawClient::new(vec![server.pd_addr.clone()]).await.expect("the official client connects")

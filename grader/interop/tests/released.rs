@@ -5,11 +5,10 @@ use std::fs::File;
 use std::path::Path;
 
 use flate2::read::GzDecoder;
+use interop::server::Server;
 use tar::Archive;
 use tempfile::TempDir;
 use tikv_client::{KvPair, RawClient, TransactionClient, TransactionOptions};
-
-use crate::process::Server;
 
 fn unpack(name: &str) -> TempDir {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name);

@@ -2,6 +2,7 @@
 
 use interop::cluster::Cluster;
 use interop::group::Group;
+use interop::server::Server;
 use proto::etcdserverpb::kv_client::KvClient;
 use proto::pdpb::pd_client::PdClient;
 use proto::pdpb::{
@@ -14,7 +15,6 @@ use tempfile::TempDir;
 use tonic::transport::Channel;
 
 use crate::go_clients::{connect, header, range};
-use crate::process::Server;
 
 #[derive(Clone)]
 struct Pd {

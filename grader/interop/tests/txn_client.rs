@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use interop::server::Server;
 use proto::kvrpcpb::GcRequest;
 use proto::tikvpb::tikv_client::TikvClient;
 use tempfile::TempDir;
@@ -11,8 +12,6 @@ use tikv_client::{
 };
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
-
-use crate::process::Server;
 
 async fn connect(server: &Server) -> TransactionClient {
     TransactionClient::new(vec![server.pd_addr.clone()])

@@ -11,12 +11,10 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use interop::cluster::Cluster;
-use proto::pdpb::pd_client::PdClient;
-use proto::pdpb::{GetMembersRequest, GetRegionRequest, RequestHeader};
+use interop::pd::Pd;
 use tikv_client::{Config, RawClient};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
-use tonic::transport::Channel;
 
 use crate::tasks::connect;
 
@@ -36,15 +34,9 @@ fn number(name: &str, usual: usize) -> usize {
 
 /// Records each new leader of the first region, until the task is aborted.
 async fn watch_the_leader(pd: String, leaders: Arc<Mutex<Vec<u64>>>) {
-    let mut pd = PdClient::new(
-        Channel::from_shared(format!("http://{pd}")).unwrap().connect().await.expect("it runs"),
-    );
-    let members = pd.get_members(GetMembersRequest::default()).await.expect("it answers");
-    let cluster_id = members.into_inner().header.expect("always there").cluster_id;
+    let pd = Pd::connect(&pd).await;
     loop {
-        let header = Some(RequestHeader { cluster_id, ..Default::default() });
-        let ask = GetRegionRequest { header, ..Default::default() };
-        let found = pd.get_region(ask).await.expect("it answers").into_inner();
+        let found = pd.region(b"").await.expect("it answers");
         let leader = found.leader.map_or(0, |peer| peer.store_id);
         note(&leaders, leader);
         sleep(Duration::from_millis(50)).await;

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
+use interop::server::Server;
 use standalone::raw::{MAX_ANSWER_LEN, MAX_KEY_LEN, MAX_VALUE_LEN};
 use tempfile::TempDir;
 use tikv_client::{Config, RawClient, TransactionClient, TransactionOptions};
-
-use crate::process::Server;
 
 async fn clients(server: &Server) -> (RawClient, TransactionClient) {
     let (pd, patience) = (vec![server.pd_addr.clone()], Duration::from_secs(30));

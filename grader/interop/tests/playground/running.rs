@@ -1,12 +1,13 @@
 //! Runs a playground as a process, and runs commands against it.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use interop::binary;
+use interop::process::{Process, Signal};
 
 /// The time limit for changes that the cluster makes by itself.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
@@ -16,7 +17,7 @@ pub const PAUSE: Duration = Duration::from_millis(200);
 
 /// A playground with three stores.
 pub struct Playground {
-    process: Child,
+    process: Process,
     pub pd: String,
     pub status: String,
     store_pages: String,
@@ -35,25 +36,14 @@ impl Playground {
 
     fn start_with(flags: &[&str]) -> Playground {
         let any = "127.0.0.1:0";
-        let mut process = tinykv()
-            .args(["playground", "--pd-addr", any, "--addr", any, "--status-addr", any])
-            .args(flags)
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::inherit())
-            .spawn()
-            .expect("it starts");
-        let stdout = process.stdout.take().expect("it is piped");
-        let mut lines = BufReader::new(stdout).lines().map(|line| line.expect("it is text"));
-        let banner = lines.next().expect("it says that it is ready, or why not to standard error");
+        let args = ["playground", "--pd-addr", any, "--addr", any, "--status-addr", any];
+        let mut process = Process::started(tinykv().args(args).args(flags));
+        let mut lines = std::iter::from_fn(|| process.read_line());
         // Example: "store 1 at 127.0.0.1:20160:  http://127.0.0.1:20180/".
         let store = lines.find(|line| line.starts_with("store ")).expect("it names its stores");
         let pages = store.rsplit("http://").next().expect("a URL").trim_end_matches('/');
-        let field = |name: &str| {
-            let found = banner.split_whitespace().find_map(|word| word.strip_prefix(name));
-            found.unwrap_or_else(|| panic!("no {name} in: {banner}")).to_owned()
-        };
-        let (pd, status) = (field("pd-addr="), field("status-addr="));
+        let field = |name| process.field(name).expect("the first line has it").to_owned();
+        let (pd, status) = (field("pd-addr"), field("status-addr"));
         Playground { pd, status, store_pages: pages.to_owned(), process }
     }
 
@@ -126,25 +116,15 @@ impl Playground {
 
     /// Sends ctrl-c, and returns whether the playground ended successfully.
     pub fn interrupt(mut self) -> bool {
-        let pid = i32::try_from(self.process.id()).expect("a process id is small");
-        let pid = rustix::process::Pid::from_raw(pid).expect("it is not 0");
-        rustix::process::kill_process(pid, rustix::process::Signal::INT).expect("it runs");
+        self.process.signal(Signal::INT);
         let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
-            if let Some(status) = self.process.try_wait().expect("it is our child") {
+            if let Some(status) = self.process.try_wait() {
                 return status.success();
             }
             std::thread::sleep(PAUSE);
         }
         false
-    }
-}
-
-impl Drop for Playground {
-    fn drop(&mut self) {
-        // The playground may have ended by itself.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }
 
