@@ -11,7 +11,7 @@ use standalone::engine::CF_DEFAULT;
 use standalone::keys::raw_key;
 use standalone::{Modify, StorageReader as _};
 
-use crate::hostile_store::TestCluster;
+use crate::hostile::TestCluster;
 
 const REGIONS: u8 = 8;
 const VALUE: usize = 1 << 10;

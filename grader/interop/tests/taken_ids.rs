@@ -12,7 +12,7 @@ use raftkv::cmd;
 use raftkv::store::Request;
 use standalone::keys::TAIL_START;
 
-use crate::hostile_store::{REGION, TestCluster};
+use crate::hostile::{REGION, TestCluster};
 
 /// The id of both regions.
 const TAKEN: u64 = 9;

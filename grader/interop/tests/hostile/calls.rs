@@ -10,7 +10,7 @@
 //!   that nothing panics or hangs.
 //!
 //! The calls to the second cluster include safe points. The tests at the end of this file check
-//! which safe points are refused. `hostile_peer` tests hostile Raft messages from members.
+//! which safe points are refused. `peer` tests hostile Raft messages from members.
 //!
 //! By default, a few thousand calls are sent. This command sends a million:
 //!
@@ -22,27 +22,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use interop::ours;
+use interop::pd::{Pd, endpoint};
 use interop::server::Server;
-use prost_reflect::prost::Message as _;
-use prost_reflect::{
-    Cardinality, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor, Value,
-};
-use proto::kvrpcpb::{Context, GcRequest, GetRequest};
-use proto::metapb::Region;
-use proto::pdpb::pd_client::PdClient;
-use proto::pdpb::{
-    GetAllStoresRequest, GetMembersRequest, GetRegionRequest, RequestHeader,
-    UpdateGcSafePointRequest, UpdateServiceGcSafePointRequest,
-};
+use prost_reflect::MethodDescriptor;
+use proto::kvrpcpb::{GcRequest, GetRequest};
+use proto::pdpb::{UpdateGcSafePointRequest, UpdateServiceGcSafePointRequest};
 use proto::tikvpb::tikv_client::TikvClient;
 use tikv_client::{RawClient, TransactionClient, TransactionOptions};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-use tonic::codegen::Bytes;
-use tonic::transport::Channel;
 
-use crate::hostile::{Noise, call, message};
-use crate::hostile_peer::wanted_cases;
+use super::generate::{CallGenerator, GUARD, Known, TIMEOUT};
+use super::grpc::call;
+use super::{Noise, wanted_cases};
 
 /// The number of concurrent calls. Most calls take a while, because the server waits for something
 /// that does not exist.
@@ -53,9 +45,6 @@ fn at_once() -> usize {
 
 /// The number of hostile calls between two checks of the data.
 const ROUND: u64 = 1_000;
-
-/// The time limit for a call. No server holds a call for that long.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The longest time until a committed write is visible. Clients can push a store's own commit
 /// timestamps into the future, but by less than this.
@@ -83,222 +72,6 @@ const INTERNAL: [&str; 14] = [
     "tikvpb.Tikv.RawDeleteRange",
 ];
 
-/// A key that honest clients write. No hostile message names it.
-const GUARD: &str = "guard";
-
-/// The facts about a cluster that any client can learn.
-struct Known {
-    methods: Vec<MethodDescriptor>,
-    pd_addr: String,
-    stores: Vec<String>,
-    header: RequestHeader,
-    /// The correct contexts of requests, one per region, as of the last `look`.
-    contexts: Vec<Context>,
-    now: u64,
-}
-
-impl Known {
-    async fn learn(server: &Server, methods: Vec<MethodDescriptor>) -> Known {
-        let url = format!("http://{}", server.pd_addr);
-        let mut pd = PdClient::new(Channel::from_shared(url).unwrap().connect().await.unwrap());
-        let members = pd.get_members(GetMembersRequest::default()).await.unwrap().into_inner();
-        let cluster_id = members.header.unwrap().cluster_id;
-        let header = RequestHeader { cluster_id, ..Default::default() };
-        let stores = async {
-            loop {
-                let ask = GetAllStoresRequest { header: Some(header), ..Default::default() };
-                let stores = pd.get_all_stores(ask).await.unwrap().into_inner().stores;
-                if stores.len() == 3 {
-                    break stores.into_iter().map(|store| store.address).collect();
-                }
-                sleep(Duration::from_millis(100)).await;
-            }
-        };
-        let stores = timeout(TIMEOUT, stores).await.expect("three stores");
-        let pd_addr = server.pd_addr.clone();
-        Known { methods, pd_addr, stores, header, contexts: Vec::new(), now: 0 }
-    }
-
-    /// Updates the regions and the time.
-    async fn look(&mut self) {
-        let url = format!("http://{}", self.pd_addr);
-        let mut pd = PdClient::new(Channel::from_shared(url).unwrap().connect().await.unwrap());
-        self.contexts.clear();
-        let mut from = Vec::new();
-        for _ in 0..10 {
-            let region_key = from.clone().into();
-            let ask =
-                GetRegionRequest { header: Some(self.header), region_key, ..Default::default() };
-            let Ok(found) = pd.get_region(ask).await else { break };
-            let found = found.into_inner();
-            let Some(Region { id, end_key, region_epoch, .. }) = found.region else { break };
-            self.contexts.push(Context {
-                region_id: id,
-                region_epoch,
-                peer: found.leader,
-                ..Default::default()
-            });
-            if end_key.is_empty() {
-                break;
-            }
-            from = end_key.to_vec();
-        }
-        let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
-        self.now = u64::try_from(now.as_millis()).expect("this age") << 18;
-    }
-}
-
-/// Generates hostile messages.
-struct Liar<'k> {
-    noise: Noise,
-    known: &'k Known,
-}
-
-impl Liar<'_> {
-    fn number(&mut self) -> u64 {
-        match self.noise.draw(12) {
-            0 => 0,
-            1 => 1,
-            2 => u64::MAX,
-            3 => u64::MAX - 1,
-            4 => 1 << 63,
-            5 => self.known.now,
-            6 => self.known.now - ((self.noise.draw(10_000) as u64) << 18),
-            7 => self.known.now + ((self.noise.draw(10_000) as u64) << 18),
-            8 => 1 << self.noise.draw(64),
-            _ => self.noise.draw(10) as u64,
-        }
-    }
-
-    fn bytes(&mut self) -> Vec<u8> {
-        match self.noise.draw(12) {
-            0 => Vec::new(),
-            1 => vec![0xff; 8],
-            2 => vec![0xff; 20],
-            3 => {
-                let len = self.noise.draw(60);
-                self.noise.bytes(len)
-            }
-            4 => vec![b'z'; self.noise.draw(10_000)],
-            // A region boundary, or nearly one.
-            5 => {
-                [&[b'm' + self.noise.draw(3).to_le_bytes()[0]; 8][..], b"\xff\0\0\0\0\0\0\0\0\xf7"]
-                    .concat()
-            }
-            _ => vec![b'h' + self.noise.draw(16).to_le_bytes()[0]],
-        }
-    }
-
-    fn one(&mut self, field: &FieldDescriptor, depth: u32) -> Value {
-        let number = self.number();
-        let low = u32::try_from(number & u64::from(u32::MAX)).expect("32 bits");
-        match field.kind() {
-            Kind::Bool => Value::Bool(number & 1 == 1),
-            Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => Value::I32(low.cast_signed()),
-            Kind::Uint32 | Kind::Fixed32 => Value::U32(low),
-            Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 => Value::I64(number.cast_signed()),
-            Kind::Uint64 | Kind::Fixed64 => Value::U64(number),
-            Kind::Float => Value::F32(f32::from_bits(low)),
-            Kind::Double => Value::F64(f64::from_bits(number)),
-            Kind::String => {
-                let words = ["", "default", "write", "lock", "colour", "127.0.0.1:1", "DEFAULT"];
-                Value::String(words[self.noise.draw(words.len())].into())
-            }
-            Kind::Bytes => Value::Bytes(self.bytes().into()),
-            Kind::Enum(_) => Value::EnumNumber(i32::try_from(self.noise.draw(20)).expect("small")),
-            Kind::Message(message) => Value::Message(self.message(&message, depth + 1)),
-        }
-    }
-
-    fn message(&mut self, of: &MessageDescriptor, depth: u32) -> DynamicMessage {
-        let mut made = DynamicMessage::new(of.clone());
-        let right = self.noise.draw(8) > 0;
-        match of.full_name() {
-            "kvrpcpb.Context" if right && !self.known.contexts.is_empty() => {
-                let at = self.noise.draw(self.known.contexts.len());
-                made.transcode_from(&self.known.contexts[at]).expect("it is one");
-                return made;
-            }
-            "pdpb.RequestHeader" if right => {
-                made.transcode_from(&self.known.header).expect("it is one");
-                return made;
-            }
-            _ => {}
-        }
-        for field in of.fields() {
-            let deep = depth > 4 && matches!(field.kind(), Kind::Message(_));
-            if deep || field.is_map() || self.noise.draw(4) == 0 {
-                continue;
-            }
-            let value = if field.cardinality() == Cardinality::Repeated {
-                let count = self.noise.draw(4);
-                Value::List((0..count).map(|_| self.one(&field, depth)).collect())
-            } else {
-                self.one(&field, depth)
-            };
-            made.set_field(&field, value);
-        }
-        made
-    }
-
-    /// Returns an encoded message, which is damaged half of the time.
-    fn payload(&mut self, of: &MessageDescriptor) -> Vec<u8> {
-        let mut bytes = self.message(of, 0).encode_to_vec();
-        match self.noise.draw(6) {
-            0 => {
-                for _ in 0..=self.noise.draw(4) {
-                    let at = self.noise.draw(bytes.len().max(1));
-                    if let Some(byte) = bytes.get_mut(at) {
-                        *byte ^= 1 << self.noise.draw(8);
-                    }
-                }
-            }
-            1 => {
-                let len = self.noise.draw(bytes.len() + 1);
-                bytes.truncate(len);
-            }
-            2 => {
-                let (at, len) = (self.noise.draw(bytes.len() + 1), self.noise.draw(20));
-                let more = self.noise.bytes(len);
-                bytes.splice(at..at, more);
-            }
-            _ => {}
-        }
-        // A message that names the guard key by chance may change it. Send an empty one instead.
-        let named = |window: &[u8]| window == GUARD.as_bytes();
-        if bytes.windows(GUARD.len()).any(named) { Vec::new() } else { bytes }
-    }
-
-    /// Returns a hostile call: the index of the server (0 is PD), the path, the metadata, and a
-    /// body with one or more messages. If `introduced` is true, the cluster id in the metadata is
-    /// correct, as if a member had sent the call.
-    fn case(&mut self, introduced: bool) -> (usize, String, Vec<(&'static str, u64)>, Bytes) {
-        let method = self.known.methods[self.noise.draw(self.known.methods.len())].clone();
-        let to_pd = !method.full_name().starts_with("tikvpb.");
-        let at = if to_pd { 0 } else { 1 + self.noise.draw(self.known.stores.len()) };
-        let count = if method.is_client_streaming() { 1 + self.noise.draw(3) } else { 1 };
-        let mut body = Vec::new();
-        for _ in 0..count {
-            let bytes = self.payload(&method.input());
-            let declared = if self.noise.draw(50) == 0 {
-                u32::try_from(self.number() & 0xffff_ffff).expect("32 bits")
-            } else {
-                u32::try_from(bytes.len()).expect("it is small")
-            };
-            let flag = u8::from(self.noise.draw(50) == 0);
-            body.extend(message(flag, declared, &bytes));
-        }
-        let cluster = if introduced { self.known.header.cluster_id } else { 42 };
-        let metadata = match self.noise.draw(8) {
-            0 => Vec::new(),
-            1 => vec![("multiraft-store", 1)],
-            _ => vec![("multiraft-store", 1), ("multiraft-cluster", cluster)],
-        };
-        let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
-        (at, path, metadata, body.into())
-    }
-}
-
 /// Sends `cases` hostile calls to a cluster.
 async fn throw(known: &mut Known, seed: u64, cases: u64, introduced: bool) {
     known.look().await;
@@ -310,14 +83,14 @@ async fn throw(known: &mut Known, seed: u64, cases: u64, introduced: bool) {
         connections.spawn(connection);
         senders.push(sender);
     }
-    let (mut liar, at_once) = (Liar { noise: Noise(seed), known }, at_once());
+    let (mut generator, at_once) = (CallGenerator { noise: Noise(seed), known }, at_once());
     let mut calls = JoinSet::new();
     for _ in 0..cases {
         if calls.len() == at_once {
             let done: Option<Result<(), _>> = calls.join_next().await;
             done.expect("there are some").expect("a call failed, see above");
         }
-        let (at, path, metadata, body) = liar.case(introduced);
+        let (at, path, metadata, body) = generator.case(introduced);
         let sender = senders[at].clone();
         calls.spawn(async move {
             let answer = timeout(TIMEOUT, call(&sender, &path, &metadata, body.clone())).await;
@@ -418,9 +191,7 @@ async fn a_read_at_a_future_timestamp_delays_no_other_client() {
         known.look().await;
         for context in &known.contexts {
             for store in &known.stores {
-                let url = format!("http://{store}");
-                let store = Channel::from_shared(url).unwrap().connect().await.unwrap();
-                let mut store = TikvClient::new(store);
+                let mut store = TikvClient::new(endpoint(store).connect().await.unwrap());
                 let ask = GetRequest {
                     context: Some(context.clone()),
                     key: GUARD.into(),
@@ -471,17 +242,14 @@ async fn hostile_members_stop_nothing() {
 async fn absurd_safe_points_are_refused(server: &Server) {
     let txn = TransactionClient::new(vec![server.pd_addr.clone()]).await.unwrap();
     write(&txn, "txn").await;
-    let url = format!("http://{}", server.pd_addr);
-    let mut pd = PdClient::new(Channel::from_shared(url).unwrap().connect().await.unwrap());
-    let members = pd.get_members(GetMembersRequest::default()).await.unwrap().into_inner();
-    let cluster_id = members.header.unwrap().cluster_id;
-    let header = Some(RequestHeader { cluster_id, ..Default::default() });
+    let mut pd = Pd::connect(&server.pd_addr).await;
+    let header = Some(pd.header);
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
     let in_an_hour = (u64::try_from(now.as_millis()).unwrap() + 3_600_000) << 18;
     let absurd = [u64::MAX, u64::MAX - 1, 1 << 63, in_an_hour];
     for safe_point in absurd {
         let ask = UpdateGcSafePointRequest { header, safe_point };
-        let said = pd.update_gc_safe_point(ask).await.unwrap().into_inner();
+        let said = pd.client.update_gc_safe_point(ask).await.unwrap().into_inner();
         let error = said.header.and_then(|header| header.error).unwrap_or_default();
         assert!(error.message.contains("from the future"), "{safe_point}: {error:?}");
         assert_eq!(said.new_safe_point, 0, "{safe_point}");
@@ -491,18 +259,10 @@ async fn absurd_safe_points_are_refused(server: &Server) {
     for (safe_point, ttl) in [(u64::MAX, i64::MAX), (0, i64::MIN), (u64::MAX, 0), (u64::MAX, -1)] {
         let service_id = b"absurd".to_vec().into();
         let ask = UpdateServiceGcSafePointRequest { header, service_id, ttl, safe_point };
-        pd.update_service_gc_safe_point(ask).await.unwrap();
+        pd.client.update_service_gc_safe_point(ask).await.unwrap();
     }
-    let ask = GetRegionRequest { header, region_key: Vec::new().into(), ..Default::default() };
-    let found = pd.get_region(ask).await.unwrap().into_inner();
-    let (region, leader) = (found.region.unwrap(), found.leader.unwrap());
-    let ask = GetAllStoresRequest { header, ..Default::default() };
-    let stores = pd.get_all_stores(ask).await.unwrap().into_inner().stores;
-    let store = stores.into_iter().find(|store| store.id == leader.store_id).unwrap();
-    let url = format!("http://{}", store.address);
-    let mut store = TikvClient::new(Channel::from_shared(url).unwrap().connect().await.unwrap());
-    let (region_id, region_epoch) = (region.id, region.region_epoch);
-    let context = Context { region_id, region_epoch, peer: Some(leader), ..Default::default() };
+    let (leader, context) = pd.leader(b"").await.expect("the first region has a leader");
+    let mut store = TikvClient::new(endpoint(&leader).connect().await.unwrap());
     for safe_point in absurd {
         let ask = GcRequest { context: Some(context.clone()), safe_point };
         let said = store.kv_gc(ask).await.unwrap().into_inner();
