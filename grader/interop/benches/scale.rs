@@ -16,10 +16,7 @@
 //! `SCALE_MB` has the amounts of data ("100,1000"), and `SCALE_REGIONS` the number of regions per
 //! megabyte (1). This bench needs Linux.
 
-#[allow(dead_code)] // the other benches need more of it
-mod rivals;
-#[allow(dead_code)] // as above
-mod tinykv;
+mod common;
 
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::process::Command;
@@ -31,7 +28,7 @@ use proto::kvrpcpb::{RawDeleteRangeRequest, RawGetRequest, RawPutRequest};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
-use tinykv::{Cluster, usage};
+use common::{Cluster, numbers, run_if_measuring};
 
 const STORES: usize = 3;
 
@@ -57,6 +54,11 @@ enum Operation {
     DeleteRest,
 }
 
+/// Returns the end of a raw key's region.
+async fn region_end(cluster: &Cluster, key: &[u8]) -> Option<Vec<u8>> {
+    Some(cluster.pd.region(key).await?.region?.end_key.to_vec())
+}
+
 /// Makes one attempt. Returns `None` if it failed.
 async fn attempt(cluster: &Cluster, operation: Operation, key: &[u8]) -> Option<()> {
     let (mut store, context) = cluster.leader(key).await?;
@@ -73,7 +75,7 @@ async fn attempt(cluster: &Cluster, operation: Operation, key: &[u8]) -> Option<
             (answer.region_error, answer.error)
         }
         Operation::DeleteRest => {
-            let end_key = cluster.region_end(&key).await?.into();
+            let end_key = region_end(cluster, &key).await?.into();
             let delete =
                 RawDeleteRangeRequest { context, start_key: key, end_key, ..Default::default() };
             let answer = store.raw_delete_range(delete).await.ok()?.into_inner();
@@ -127,9 +129,9 @@ fn probe_disk() {
 /// Prints one row, and resets the longest wait and the slowest sync.
 fn report(cluster: &Cluster, step: &str, took: Duration, longest: &AtomicU64) {
     let largest = |of: &dyn Fn(usize) -> u64| (0..STORES).map(of).max().unwrap_or(0) / 1_000_000;
-    let memory = largest(&|store| usage(cluster.process(store)).map_or(0, |(bytes, _)| bytes));
+    let memory = largest(&|store| cluster.processes().store(store).resident().unwrap_or(0));
     let [data, log] = ["kv.redb", "raft.redb"].map(|name| {
-        let path = |store| cluster.directory(store).join("store").join(name);
+        let path = |store| cluster.processes().disk(store).join("store").join(name);
         largest(&|store| path(store).metadata().map_or(0, |file| file.blocks() * 512))
     });
     let peers = |state| format!("tikv_raftstore_hibernated_peer_state{{state=\"{state}\"}}");
@@ -150,13 +152,13 @@ async fn measure(megabytes: u64) {
     let began = Instant::now();
     let mut load = Command::new(interop::binary::build_of("txn", "tinykv"));
     load.args(["bench", "raw-c", "--value-size", "1000", "--seconds", "1"]);
-    load.args(["--pd", cluster.pd_addr(), "--keys", &(megabytes * 1_000).to_string()]);
+    load.args(["--pd", &cluster.pd_addr, "--keys", &(megabytes * 1_000).to_string()]);
     let output = block_in_place(|| load.output()).expect("it runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     report(&cluster, "load", began.elapsed(), &longest);
 
     let began = Instant::now();
-    let each: u64 = rivals::wanted("SCALE_REGIONS", "1")[0].parse().expect("a number");
+    let each: u64 = numbers("SCALE_REGIONS", "1")[0];
     for part in 1..megabytes * each {
         cluster.split(&[[key_at(part, megabytes * each), b"0".to_vec()].concat()]).await;
     }
@@ -164,14 +166,20 @@ async fn measure(megabytes: u64) {
     sleep(REST).await;
     report(&cluster, "rest", REST, &longest);
 
-    let took = block_in_place(|| cluster.kill_and_restart(0));
+    let took = block_in_place(|| {
+        let mut processes = cluster.processes();
+        processes.kill(0);
+        let began = Instant::now();
+        processes.revive(0);
+        began.elapsed()
+    });
     sleep(REST).await;
     report(&cluster, "restart", took, &longest);
 
     let (began, mut from) = (Instant::now(), b"user".to_vec());
     while from.starts_with(b"user") {
         complete(&cluster, Operation::DeleteRest, &from).await;
-        from = cluster.region_end(&from).await.expect("the scheduler knows the region");
+        from = region_end(&cluster, &from).await.expect("the scheduler knows the region");
     }
     report(&cluster, "delete", began.elapsed(), &longest);
     sleep(REST).await;
@@ -180,14 +188,11 @@ async fn measure(megabytes: u64) {
     assert!(probe.await.is_err_and(|ended| ended.is_cancelled()), "the probe has failed");
 }
 
-#[tokio::main]
-async fn main() {
-    // `cargo test --benches` also runs this program, but only to check that it starts.
-    if !std::env::args().any(|arg| arg == "--bench") {
-        return;
-    }
-    std::thread::spawn(probe_disk);
-    for megabytes in rivals::wanted("SCALE_MB", "100,1000") {
-        measure(megabytes.parse().expect("a number")).await;
-    }
+fn main() {
+    run_if_measuring(async {
+        std::thread::spawn(probe_disk);
+        for megabytes in numbers("SCALE_MB", "100,1000") {
+            measure(megabytes).await;
+        }
+    });
 }

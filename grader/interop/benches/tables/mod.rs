@@ -1,0 +1,23 @@
+//! The parts of the bench `rivals`, and the systems that they compare ours with.
+
+mod bare;
+mod cluster;
+mod engine;
+mod etcd;
+mod etcd_bank;
+mod measure;
+mod regions;
+mod txn;
+
+use crate::common::run_if_measuring;
+
+/// Runs one part and prints its tables.
+pub fn run(part: &str) {
+    match part {
+        "cluster" => run_if_measuring(cluster::run()),
+        "regions" => run_if_measuring(regions::run()),
+        "txn" => run_if_measuring(txn::run()),
+        "engine" => engine::run(),
+        other => panic!("RIVALS_PARTS: `{other}` is not cluster, regions, txn or engine"),
+    }
+}
