@@ -81,6 +81,6 @@ async fn unanswered_calls_to_a_dead_store_are_counted() {
     let refused = "GrpcAPI(Status { code: Unavailable, message: \"error trying to connect: tcp";
     assert!(
         !is_unanswered(&format!("{UNANSWERED}: {refused}")),
-        "an attempt that was never sent counts"
+        "an attempt that was never sent must not be counted"
     );
 }

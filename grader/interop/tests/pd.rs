@@ -57,8 +57,8 @@ impl Oracle {
 }
 
 /// Requests a hundred thousand batches of all sizes, while the clock stands still, jumps and goes
-/// back. Also restarts the oracle, half of the time after it has saved a bound and before it has
-/// sent a timestamp under it.
+/// back. Also restarts the oracle. Before half of the restarts, it saves a new bound if one is due,
+/// but sends no timestamp.
 #[test]
 fn timestamps_rise_whatever_the_clock_does() {
     let mut oracle = Oracle { tso: Tso::new(0), disk: 0 };
