@@ -9,7 +9,7 @@ use std::process::Command;
 
 use serde::Deserialize;
 
-use crate::cargo_build;
+use super::cargo;
 
 /// Both folders; without settings they are the same, `target`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,7 +31,7 @@ struct Metadata {
 impl BuildFolders {
     /// Asks cargo for the folders of the workspace at `root`.
     pub fn of(root: &Path) -> Self {
-        let mut command = cargo_build::command(root);
+        let mut command = cargo::command(root);
         command.args(["metadata", "--no-deps", "--format-version", "1"]);
         let output = command.output().ok().filter(|output| output.status.success());
         let metadata: Option<Metadata> =

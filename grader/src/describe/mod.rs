@@ -10,6 +10,7 @@
 
 pub mod base;
 pub mod build_folders;
+pub(crate) mod cargo;
 pub mod course;
 pub mod former_holes;
 pub mod given;
