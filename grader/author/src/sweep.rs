@@ -1,6 +1,6 @@
 //! `cargo grade sweep`: runs every test with many seeds, and can be interrupted and continued.
 //!
-//! A thousand seeds of all tests take about an hour on two cores. So the progress is saved in
+//! A thousand seeds of all tests take hours on two cores. So the progress is saved in
 //! `target/grade/sweep.json` after every batch, and the next call continues from there. If the
 //! sources of a package change, its tests start over. A failing seed is recorded, with the command
 //! that replays it, and the sweep continues with the next seed.

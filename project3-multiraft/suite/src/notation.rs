@@ -68,7 +68,7 @@ pub fn peer_id(id: Option<u64>) -> String {
     id.map_or("no peer".into(), |id| format!("peer {id}"))
 }
 
-/// Formats the end of a call that has no result.
+/// Formats the outcome of a failed call: its error, or `missing` if no answer came.
 pub fn call_end(end: &CallEnd) -> String {
     match end {
         CallEnd::Status(status) => format!("the error `{}`", status.text),

@@ -1,6 +1,6 @@
-//! Tests the two bases of a grade: the reference's earlier projects, and the student's own. A
-//! correct project that depends on a wrong one gets its points on the first base, but not on the
-//! second.
+//! Tests that a project is graded on two bases: on top of the reference's earlier projects, and on
+//! top of the student's own. If only an earlier project is wrong, the project gets its points on
+//! the first base, but not on the second.
 
 use std::fs;
 
@@ -157,7 +157,7 @@ fn unchanged_files_keep_their_modification_time() {
     let mut files = base.clone();
     files.extend([file("theirs/src/lib.rs", "mine")]);
     assert_eq!(changed(&files), ["theirs/src/lib.rs"]);
-    // An added or removed name also affects the times of its folders.
+    // Adding or removing a file also changes the modification times of its parent folders.
     files = base.clone();
     files.extend([file("given/words/deep/new.proto", "5")]);
     assert_eq!(changed(&files), ["given", "given/words", "given/words/deep"]);

@@ -17,8 +17,8 @@
 //!   holds the bytes that it had at some moment since the last sync.
 //! - The length is also one that the file had since the last sync. Writes beyond it are lost.
 //!
-//! The disk never reports a false sync. Synced bytes change only if a test asks for it, with
-//! `sim::world::World::damage`.
+//! The disk never reports a successful sync without making the writes durable. Synced bytes change
+//! only if a test asks for it, with `sim::world::World::damage`.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -81,7 +81,7 @@ struct Recorded {
     bytes: Vec<u8>,
     ops: Vec<DiskOp>,
     watcher: Option<Watcher>,
-    // The type of the counted calls, and the number of the call that fails: 1 is the next one.
+    // The type of call that will fail, and a countdown of such calls: at 1, the next one fails.
     failing: Option<(DiskCall, u64)>,
     failed: bool,
 }
@@ -291,7 +291,8 @@ impl DiskImage {
     }
 }
 
-// Draws the last write that has reached each sector. Returns positions in `pending`, by sector.
+// Randomly picks, for each sector, the last write that survives. Maps each sector to that write's
+// index in `pending`.
 fn surviving_writes(pending: &[DiskOp], rng: &mut Rng) -> BTreeMap<u64, usize> {
     let writes = pending.iter().enumerate().filter_map(|(number, op)| match op {
         DiskOp::Write { offset, data } => Some((*offset, number, data)),

@@ -1,8 +1,8 @@
 //! Tests of reads by lease, with clocks that drift and stores that are paused.
 //!
 //! Leases depend on clocks. They are safe as long as no clock runs more than 25% faster than
-//! another. These worlds stay within that limit. They do everything else that can make a leader
-//! rely on an expired lease.
+//! another. The simulated clocks stay within that limit. The tests inject all other faults that
+//! could make a leader rely on an expired lease.
 
 use sim::cluster::faults::{Chaos, Fault, Who};
 use sim::cluster::plan::Mix;
