@@ -27,7 +27,7 @@
 //! acknowledgement or a reply is a promise, and depends on the syncs before it. So
 //! `[write, sync, send]` is safe, and `[send, write, sync]` is not. The effects must show this. A
 //! subject that records its disk and its outbox separately must combine both in one journal:
-//! [`Recorder`](super::recorder::Recorder).
+//! `sim::cluster::recorder::Recorder`.
 //!
 //! # Crashes
 //!
