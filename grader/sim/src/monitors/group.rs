@@ -120,6 +120,13 @@ impl Group {
         )
     }
 
+    /// Records that a peer has restarted with this state; see [`Entries::forget_lost_terms`].
+    pub fn restarted(&mut self, node: NodeId, view: &RegionView) {
+        if view.voters.len() == 1 {
+            self.entries.forget_lost_terms(node, view.term);
+        }
+    }
+
     /// Checks Log Matching (5.3): an index and a term identify one entry and one predecessor.
     pub fn matches(&mut self, node: NodeId, at: Micros, view: &RegionView) -> Outcome {
         let mut before = view.before;

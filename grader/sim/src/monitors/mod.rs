@@ -211,6 +211,9 @@ impl Monitors {
             old.goes_on(node, view)?;
             Group::leader_appends_only(node, old, view)?;
             self.promises.kept(node, old.known, view)?;
+            if view.term < old.view.term {
+                group.restarted(node, view);
+            }
         } else if self.peers.range((node, 0)..=(node, u64::MAX)).next().is_some() {
             coverage.hit(coverage::SPLITS);
         }

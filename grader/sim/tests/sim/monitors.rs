@@ -313,12 +313,19 @@ pub fn the_hard_state_only_moves_forward() {
 
 pub fn an_index_and_a_term_identify_one_entry() {
     let mut entries = Entries::default();
-    let first = KnownEntry { content: "x", before: 1, node: 1 };
+    let first = KnownEntry { content: "x", before: 1, node: 1, shared: true };
     assert_eq!(entries.record(1, (5, 3), &"x", 1), Ok(()));
     assert_eq!(entries.record(2, (5, 3), &"x", 1), Ok(()));
     assert_eq!(entries.record(2, (5, 4), &"y", 2), Ok(()));
     assert_eq!(entries.record(3, (5, 3), &"y", 1), Err(&first));
     assert_eq!(entries.record(3, (5, 3), &"x", 2), Err(&first));
+    // Node 1 restarts in term 2. Only its entries of later terms that no other log had are gone.
+    for (node, place) in [(1, (4, 2)), (1, (6, 3))] {
+        assert_eq!(entries.record(node, place, &"z", 1), Ok(()));
+    }
+    entries.forget_lost_terms(1, 2);
+    let known = [(4, 2), (5, 3), (5, 4), (6, 3)].map(|(index, term)| entries.content(index, term));
+    assert_eq!(known, [Some(&"z"), Some(&"x"), Some(&"y"), None]);
 }
 
 pub fn overwritten_and_deleted_entries_are_lost() {

@@ -13,6 +13,8 @@ pub struct KnownEntry<C> {
     pub before: u64,
     /// The first node that had it.
     pub node: NodeId,
+    /// True if the log of another node had it, too.
+    pub shared: bool,
 }
 
 /// Log Matching: an index and a term identify one entry and one predecessor. By induction, two logs
@@ -37,9 +39,18 @@ impl<C: Clone + PartialEq> Entries<C> {
         content: &C,
         before: u64,
     ) -> Result<(), &KnownEntry<C>> {
-        let new = || KnownEntry { content: content.clone(), before, node };
+        let new = || KnownEntry { content: content.clone(), before, node, shared: false };
         let first = self.known.entry(place).or_insert_with(new);
+        first.shared |= first.node != node;
         if first.content == *content && first.before == before { Ok(()) } else { Err(first) }
+    }
+
+    /// Forgets the entries of terms after `term` that only `node` has had.
+    ///
+    /// A single voter leads a term before that term is on its disk. If a crash loses the term, the
+    /// node leads it again, with other entries. That is safe while no other log has the old ones.
+    pub fn forget_lost_terms(&mut self, node: NodeId, term: u64) {
+        self.known.retain(|place, known| place.1 <= term || known.node != node || known.shared);
     }
 
     /// Returns the content of the entry with this index and term, if any log had it.
