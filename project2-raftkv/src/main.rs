@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use raftkv::server::{Config, Member, runtime};
+use raftkv::server::{Allocator, Config, Member, block_on};
 use standalone::server::interrupted;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
@@ -76,6 +76,9 @@ fn member(text: &str) -> Result<(u64, String), String> {
     Ok((id, address.to_owned()))
 }
 
+#[global_allocator]
+static ALLOCATOR: Allocator = Allocator;
+
 fn main() -> ExitCode {
     let args = Args::parse();
     let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_filter(args.log);
@@ -91,7 +94,7 @@ fn main() -> ExitCode {
         check_quorum: !args.no_check_quorum,
         lease_read: !args.no_check_quorum && !args.no_leases,
     };
-    let done = runtime().map_err(Into::into).and_then(|runtime| runtime.block_on(run(&config)));
+    let done = block_on(run(&config)).unwrap_or_else(|error| Err(error.into()));
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -11,6 +11,7 @@ use clap::{Parser, Subcommand};
 use multiraft::process::{AnyError, exit_code, log_to_stderr};
 use multiraft::raftstore::server as store;
 use multiraft::scheduler::server as scheduler;
+use raftkv::server::{Allocator, block_on};
 
 /// A transactional key-value database that official TiKV clients can use.
 #[derive(Parser)]
@@ -56,6 +57,9 @@ enum Command {
     Bench(cli::bench::Args),
 }
 
+#[global_allocator]
+static ALLOCATOR: Allocator = Allocator;
+
 fn main() -> ExitCode {
     let command = Cli::parse().command;
     let playground = || Command::Playground(cli::playground::Args::usual());
@@ -71,16 +75,11 @@ fn main() -> ExitCode {
 }
 
 fn run(command: Command) -> Result<(), AnyError> {
-    let runtime = match command {
-        // These pass many small messages between tasks. On two cores, waking a second thread for
-        // each costs more than the thread helps.
-        Command::Store { .. } | Command::Bench(_) => raftkv::server::runtime()?,
-        _ => tokio::runtime::Builder::new_multi_thread().enable_all().build()?,
-    };
+    let runtime = || tokio::runtime::Builder::new_multi_thread().enable_all().build();
     match command {
         Command::Playground(args) => {
             log_to_stderr(&args.log)?;
-            runtime.block_on(cli::playground::run(&args))
+            runtime()?.block_on(cli::playground::run(&args))
         }
         Command::Scheduler { flags, options, gc } => {
             let options = options.read(&flags)?;
@@ -88,17 +87,18 @@ fn run(command: Command) -> Result<(), AnyError> {
             let collector = cli::gc::Collector::new(&gc, &file.unwrap_or_default())?;
             let settings = scheduler::Settings::read(flags)?;
             log_to_stderr(&settings.log)?;
-            runtime.block_on(cli::process::scheduler(&settings, &options, collector))
+            runtime()?.block_on(cli::process::scheduler(&settings, &options, collector))
         }
         Command::Store { flags, options } => {
             let options = options.read(&flags)?;
             let settings = store::Settings::read(flags)?;
             log_to_stderr(&settings.log)?;
-            runtime.block_on(cli::process::store(&settings, &options))
+            block_on(cli::process::store(&settings, &options))?
         }
         Command::RecoverScheduler { data, from } => cli::process::recover_scheduler(&data, &from),
-        Command::Ctl(args) => runtime.block_on(cli::ctl::run(args)),
-        Command::Bench(args) => runtime.block_on(cli::bench::command(args)),
+        Command::Ctl(args) => runtime()?.block_on(cli::ctl::run(args)),
+        // Like a store, the bench passes many small messages between tasks.
+        Command::Bench(args) => block_on(cli::bench::command(args))?,
     }
 }
 

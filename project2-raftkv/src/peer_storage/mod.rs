@@ -226,7 +226,15 @@ impl raftcore::Storage for PeerStorage {
             found = self.log.entries(self.region.id, low, cached_from, max_size).map_err(failed)?;
         }
         if low + found.len() as u64 == cached_from {
-            found.extend(self.cache.range(cached_from, high).cloned());
+            // Stop early, or each append to a slow follower would clone the rest of the cache.
+            let mut bytes = 0;
+            for entry in self.cache.range(cached_from, high) {
+                found.push(entry.clone());
+                bytes += entry.data.len() as u64;
+                if bytes > max_size {
+                    break;
+                }
+            }
         }
         let fits = crate::log_store::fitting(&found, max_size);
         found.truncate(fits);

@@ -42,6 +42,7 @@
 //! - Jobs start in the order of their requests, after the commits that they depend on.
 
 mod action;
+mod laziness;
 mod resting;
 mod unsynced;
 
@@ -56,9 +57,6 @@ pub use unsynced::Unsynced;
 
 use crate::log_store::LogBatch;
 use crate::peer::Micros;
-
-/// The size of the applied data at which even a lazy pipeline commits it, in bytes.
-const LAZY_BYTES: u64 = 128 << 10;
 
 /// Identifies a Ready: its region, the life of its peer, and its number. A *life* is a number that
 /// distinguishes a peer from a later one in the same region.
@@ -103,8 +101,7 @@ pub struct Pipeline<'s, O, J, E> {
     pub unsynced: &'s mut Unsynced,
     /// The effects of this round.
     pub outbox: &'s mut Vec<E>,
-    /// True if a small commit is postponed until some work needs it. A commit of one key costs
-    /// nearly as much as a commit of ten, and a follower has no readers.
+    /// True if a small commit is postponed until some work needs it; see `laziness.rs`.
     pub lazy: bool,
     /// The current time.
     pub now: Micros,
@@ -134,6 +131,13 @@ impl<O, J, E: From<LogWrite> + From<KvWrite> + From<J>> Pipeline<'_, O, J, E> {
         durable
     }
 
+    /// Handles a tick, which may end the wait of a postponed commit.
+    pub fn tick(&mut self) {
+        if self.lazy {
+            self.resting.laziness.tick(self.data);
+        }
+    }
+
     /// Requests a commit of `data`, which is synced if `resting.synced` is set. `resting` then
     /// becomes `committing`. Without data there is no commit, and so no sync either.
     ///
@@ -141,11 +145,11 @@ impl<O, J, E: From<LogWrite> + From<KvWrite> + From<J>> Pipeline<'_, O, J, E> {
     /// If another commit is in progress.
     pub fn commit(&mut self) {
         assert!(self.committing.is_none(), "only one commit of the data may be in progress");
-        let small = self.data.bytes() < LAZY_BYTES && !is_behind(self.data);
-        if self.lazy && small && !self.resting.is_urgent() {
+        if self.lazy && self.resting.laziness.can_wait(self.data) && !self.resting.is_urgent() {
             return;
         }
         let (batch, resting) = (mem::take(self.data), mem::take(self.resting));
+        self.resting.laziness = resting.laziness.next(resting.needed);
         if batch.is_empty() {
             // These jobs wait for nothing else.
             self.start(resting.jobs);

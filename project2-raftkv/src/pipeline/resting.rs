@@ -12,6 +12,7 @@ use std::mem;
 
 use standalone::engine::WriteBatch;
 
+use super::laziness::Laziness;
 use crate::apply::{Applied, ApplyResult};
 use crate::log_store::LogBatch;
 use crate::store::limits::{BEHIND_BYTES, BEHIND_WRITES};
@@ -36,6 +37,8 @@ pub struct Resting<O, J> {
     pub needed: bool,
     /// The lives of the peers that have a writer without an answer in `applied`.
     unanswered: BTreeSet<u64>,
+    /// The facts that decide whether a server postpones the commit.
+    pub(super) laziness: Laziness,
 }
 
 impl<O, J> Default for Resting<O, J> {
@@ -48,6 +51,7 @@ impl<O, J> Default for Resting<O, J> {
             synced: false,
             needed: false,
             unanswered: BTreeSet::new(),
+            laziness: Laziness::default(),
         }
     }
 }
@@ -85,6 +89,12 @@ impl<O, J> Resting<O, J> {
             }
         }
         released
+    }
+
+    /// Returns true if this commit is as large as it should get with this data. That is more than
+    /// [`is_behind`] allows if the store has no readers.
+    pub fn is_behind(&self, data: &WriteBatch) -> bool {
+        self.laziness.is_behind(data)
     }
 
     /// Returns true if any work would be delayed if the commit were postponed.

@@ -1,10 +1,9 @@
 //! The store's event loop. It takes all inputs that have arrived, and handles them in one *round*.
 
-use std::num::NonZero;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::Handle;
 use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
@@ -60,21 +59,6 @@ pub trait Driven: Send + 'static {
     /// # Errors
     /// See [`round`](Self::round).
     fn close(&mut self) -> Result<()>;
-}
-
-/// Creates the runtime for the sockets of a process that runs one store.
-///
-/// It leaves one core for the raft loop and the log writer. On a machine with two cores, the
-/// runtime has one worker thread, which then also runs the loop; see [`spawn`].
-///
-/// # Errors
-/// The threads cannot be started.
-pub fn runtime() -> Result<Runtime> {
-    let cores = thread::available_parallelism().map_or(1, NonZero::get);
-    let workers = cores.saturating_sub(1).max(1);
-    let failed =
-        |e: std::io::Error| Error::System { doing: "start the runtime", what: e.to_string() };
-    Builder::new_multi_thread().worker_threads(workers).enable_all().build().map_err(failed)
 }
 
 /// Starts the loop. The receiver gets its result when it ends. Call this on a tokio runtime.

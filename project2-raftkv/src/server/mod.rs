@@ -12,6 +12,7 @@
 //! - `inputs`: the queue into the loop.
 //! - `driver`: the loop. It takes all waiting inputs, runs one round, and carries out the effects
 //!   in order. It is a thread, or a task if the runtime has only one worker.
+//! - [`block_on`] and [`Allocator`]: the threads and the memory of the process.
 //! - `backlog`: delays new entries while the disk is behind.
 //! - `executor`: passes each action of the pipeline to a worker or to the transport.
 //! - `workers`: the log writer merges all waiting writes into one commit. The kv writer and the
@@ -40,7 +41,7 @@
 //! | entries in the backlog | 64 MiB | the oldest go to the store |
 //! | writes for the log writer | 64, or 256 KiB | new entries stay in the backlog |
 //! | writes for the kv writer | 1 | never: the store requests one commit at a time |
-//! | data for the next such commit | 256 KiB | new entries stay in the backlog |
+//! | data for the next such commit | 256 KiB, or 2 MiB without readers | new entries stay in the backlog |
 //! | the same, if the backlog is full | 64 MiB | the store takes no Ready until it has caught up |
 //! | jobs for the region worker | 64 | the executor keeps them; a region has only a few |
 //! | messages to another store, per connection | 4096 | the message is dropped; Raft repeats what matters |
@@ -67,6 +68,7 @@ mod group;
 mod inputs;
 mod member;
 mod pd;
+mod runtime;
 mod service;
 mod shrinker;
 mod sync_pace;
@@ -74,11 +76,12 @@ mod transport;
 mod workers;
 
 pub use disk::{MemoryBudget, Opened, STORE, draw, open};
-pub use driver::{Driven, TIMEOUT, runtime, spawn};
+pub use driver::{Driven, TIMEOUT, spawn};
 pub use endpoint::endpoint;
 pub use executor::Executor;
 pub use inputs::{Input, Inputs, TICK};
 pub use member::{Config, Member};
+pub use runtime::{Allocator, block_on, runtime};
 pub use service::{StoreService, between_stores, number};
 pub use shrinker::Shrinker;
 // Later projects use the type under this name.

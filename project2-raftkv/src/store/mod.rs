@@ -133,7 +133,7 @@ impl Store {
             self.durable_applied,
             self.now,
         );
-        self.resting.needed = true;
+        self.pipeline().tick();
         Ok(())
     }
 
@@ -275,14 +275,14 @@ impl Store {
         Ok(self.peer.node_mut().campaign()?)
     }
 
-    /// Postpones small commits of the data until the next tick, unless some work needs them.
+    /// Postpones small commits of the data, unless some work needs them.
     pub fn commit_lazily(&mut self) {
         self.lazy = true;
     }
 
     /// Returns true if the driver should delay new entries until the next commit of the data.
     pub fn is_behind(&self) -> bool {
-        pipeline::is_behind(&self.data)
+        self.resting.is_behind(&self.data)
     }
 
     fn pipeline(&mut self) -> Pipeline<'_, Compacted, Effect, Effect> {

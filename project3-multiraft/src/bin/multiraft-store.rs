@@ -8,7 +8,7 @@ use multiraft::process::{self, AnyError};
 use multiraft::raftstore::server::{
     Clients, Flags, Handles, Options, Served, Settings, StoreServer,
 };
-use raftkv::server::runtime;
+use raftkv::server::{Allocator, block_on};
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
 use standalone::server::{SystemClock, TikvService};
@@ -26,6 +26,9 @@ struct Args {
     options: Options,
 }
 
+#[global_allocator]
+static ALLOCATOR: Allocator = Allocator;
+
 /// Runs the program. `multiraft-store-failpoints` calls this, too.
 pub fn main() -> ExitCode {
     process::exit_code(run(Args::parse()))
@@ -37,7 +40,7 @@ fn run(Args { flags, options }: Args) -> Result<(), AnyError> {
     let options = options?;
     process::log_to_stderr(&settings.log)?;
     let start = StoreServer::start_with_options(&settings, &options, Vec::new(), raw_calls);
-    runtime()?.block_on(process::run_store(&settings.data, Box::pin(start)))
+    block_on(process::run_store(&settings.data, Box::pin(start)))?
 }
 
 /// Serves project 1's raw API from the replicated storage.

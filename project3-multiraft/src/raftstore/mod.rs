@@ -275,7 +275,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
         self.tick_liveness();
         self.tick_budget();
-        self.resting.needed = true;
+        self.pipeline().tick();
         Ok(())
     }
 
@@ -365,14 +365,14 @@ impl<N: MembershipNode> MultiStore<N> {
         effects
     }
 
-    /// Postpones small commits of the data until the next tick, unless some work needs them.
+    /// Postpones small commits of the data, unless some work needs them.
     pub fn commit_lazily(&mut self) {
         self.lazy = true;
     }
 
     /// Returns true if the driver should delay new entries until the next commit of the data.
     pub fn is_behind(&self) -> bool {
-        pipeline::is_behind(&self.data)
+        self.resting.is_behind(&self.data)
     }
 
     fn pipeline(&mut self) -> Pipeline<'_, Changed, Job, Effect> {

@@ -230,6 +230,8 @@ impl<N: MembershipNode> MultiStore<N> {
                 // The scheduler and the clients are looking for this leader.
                 replica.heard.clear();
                 replica.heartbeat_in = 0;
+                // A new leader accepts no change of members until it has applied its log.
+                self.resting.needed = true;
             }
             replica.told = Some(view);
             self.tick_heartbeat(*region);

@@ -23,6 +23,7 @@ use super::measure::{
     Calls, Connection, Point, READ_KEYS, Reader, TURN, VALUE, connect_to_leader, fdatasync, pair,
     turn,
 };
+use super::processor::HEADING;
 use crate::common::{numbers, wanted};
 
 /// A connection to a `raftkv` member.
@@ -84,7 +85,9 @@ async fn table(title: &str, our_connections: &[impl Calls], etcds_connections: &
     println!(
         "\n{title} of {VALUE}-byte values, medians of {rounds} turns of {TURN:?} each; times in ms"
     );
-    println!("clients  who        per s     p50     p99    ratio   one fdatasync: p50   p99");
+    println!(
+        "clients  who        per s     p50     p99    ratio   one fdatasync: p50   p99  {HEADING}"
+    );
     for clients in numbers("CLUSTER_CLIENTS", "1,16,64,256") {
         let (mut ours, mut etcds, mut syncs) =
             (Point::default(), Point::default(), Point::default());
@@ -104,10 +107,10 @@ async fn table(title: &str, our_connections: &[impl Calls], etcds_connections: &
                 continue;
             }
             let (rate, p50, p99) = (point.rate(), point.quantile(50), point.quantile(99));
-            let ratio = rate / base;
+            let (ratio, costs) = (rate / base, point.costs());
             let (s50, s99) = (syncs.quantile(50), syncs.quantile(99));
             println!(
-                "{clients:>7}  {who:<8} {rate:>7.0} {p50:>7.2} {p99:>7.2} {ratio:>8.2} {s50:>21.2} {s99:>6.2}"
+                "{clients:>7}  {who:<8} {rate:>7.0} {p50:>7.2} {p99:>7.2} {ratio:>8.2} {s50:>21.2} {s99:>6.2} {costs}"
             );
         }
     }

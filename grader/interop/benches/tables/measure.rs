@@ -11,6 +11,8 @@ use tempfile::TempDir;
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
+use super::processor::ProcessorTime;
+
 /// The length of the measurement in a turn, and of the warm-up before it.
 pub const TURN: Duration = Duration::from_secs(2);
 const WARM_UP: Duration = Duration::from_millis(700);
@@ -86,6 +88,7 @@ pub struct Point {
     pub micros: Vec<u64>,
     /// The calls per second of each turn.
     rates: Vec<f64>,
+    processor: ProcessorTime,
 }
 
 impl Point {
@@ -93,7 +96,12 @@ impl Point {
     pub fn of(micros: Vec<u64>, took: Duration) -> Point {
         #[allow(clippy::cast_precision_loss)]
         let rates = vec![micros.len() as f64 / took.as_secs_f64()];
-        Point { micros, rates }
+        Point { micros, rates, processor: ProcessorTime::default() }
+    }
+
+    /// Returns the columns with the processor time per call.
+    pub fn costs(&self) -> String {
+        self.processor.columns(self.micros.len())
     }
 
     /// Returns the median rate of the turns.
@@ -172,9 +180,10 @@ pub async fn turn<P: Calls>(connections: &[P], clients: usize, point: &mut Point
     }
     tokio::time::sleep(WARM_UP).await;
     counting.store(true, Ordering::Relaxed);
-    let began = Instant::now();
+    let (began, before) = (Instant::now(), ProcessorTime::now());
     tokio::time::sleep(TURN).await;
     let took = began.elapsed();
+    point.processor += ProcessorTime::now() - before;
     counting.store(false, Ordering::Relaxed);
     stop.store(true, Ordering::Relaxed);
     let turn = Point::of(tasks.join_all().await.concat(), took);

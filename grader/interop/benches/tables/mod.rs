@@ -6,10 +6,17 @@ mod engine;
 mod etcd;
 mod etcd_bank;
 mod measure;
+mod processor;
 mod regions;
 mod txn;
 
+use raftkv::server::Allocator;
+
 use crate::common::run_if_measuring;
+
+/// The allocator of `tinykv bench`, so that etcd's clients have no disadvantage.
+#[global_allocator]
+static ALLOCATOR: Allocator = Allocator;
 
 /// Runs one part and prints its tables.
 pub fn run(part: &str) {

@@ -28,6 +28,7 @@ use tokio::time::sleep;
 
 use super::etcd::Etcd;
 use super::measure::{Calls, Point, TURN, VALUE, fdatasync, pair, turn};
+use super::processor::HEADING;
 use crate::common::{Cluster, numbers};
 
 const STORES: usize = 3;
@@ -140,7 +141,7 @@ async fn puts(regions: &[usize], rounds: usize) {
         "{CLIENTS} clients, {VALUE}-byte values, {rounds} turns of {TURN:?} each; times in ms"
     );
     println!(
-        "regions  who       puts/s     p50     p99    ratio  fsyncs/put   one fdatasync: p50   p99"
+        "regions  who       puts/s     p50     p99    ratio  fsyncs/put   one fdatasync: p50   p99  {HEADING}"
     );
     let mut cut = 1;
     for &regions in regions {
@@ -172,7 +173,8 @@ async fn puts(regions: &[usize], rounds: usize) {
             #[allow(clippy::cast_precision_loss)]
             let (ratio, cost) = (rate / base, cost / rounds as f64);
             println!(
-                "{regions:>7}  {who:<8} {rate:>7.0} {p50:>7.2} {p99:>7.2} {ratio:>8.2} {cost:>11.3} {s50:>20.2} {s99:>6.2}"
+                "{regions:>7}  {who:<8} {rate:>7.0} {p50:>7.2} {p99:>7.2} {ratio:>8.2} {cost:>11.3} {s50:>20.2} {s99:>6.2} {}",
+                point.costs()
             );
         };
         line("tinykv", &ours, our_cost);
