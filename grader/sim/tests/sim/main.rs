@@ -94,6 +94,7 @@ fn main() -> ExitCode {
         an_applied_index_has_one_result,
     ));
     trials.extend(trials!(replay:
+        a_seed_gives_the_numbers_of_the_first_release,
         the_same_seed_is_the_same_run,
         a_pipe_changes_nothing,
         a_nondeterministic_store_is_reported,

@@ -89,3 +89,18 @@ pub fn the_trace_reads_back() {
     }
     println!("{} lines, {} bytes\n{}", trace.lines().len(), json.len(), text[..60].join("\n"));
 }
+
+/// Recorded seeds must keep their meaning. The first release used the crate `rand_chacha`.
+pub fn a_seed_gives_the_numbers_of_the_first_release() {
+    use rand::{RngExt as _, SeedableRng as _};
+    for seed in [0, 1, 900, u64::MAX] {
+        let (mut ours, mut first) =
+            (sim::rng::Rng::new(seed), rand_chacha::ChaCha8Rng::seed_from_u64(seed));
+        // Each step takes an odd number of words, so some numbers span two blocks.
+        for _ in 0..1_000 {
+            assert_eq!(ours.below(1_000), first.random_range(0..1_000));
+            let next = ours.clone().next_u64();
+            assert_eq!([next, ours.next_u64()], [first.random::<u64>(); 2]);
+        }
+    }
+}
