@@ -275,6 +275,14 @@ impl Names {
         if target.contains("://") {
             return None;
         }
+        // GitHub resolves this against the repository's own address.
+        if page == "README.md"
+            && let Some(archive) = target.strip_prefix("../../releases/latest/download/")
+        {
+            let name = format!("\"{}\"", archive.trim_end_matches(".tar.gz"));
+            return (!read("grader/interop/release/make.py").contains(&name))
+                .then(|| (format!("a release has no file {archive}"), "correct the link"));
+        }
         let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
         let folder = page.rsplit_once('/').map_or("", |(folder, _)| folder);
         let path = match (file, folder) {
