@@ -146,6 +146,34 @@ fn a_lazy_commit_waits_for_a_reader_or_a_tick() {
 }
 
 #[test]
+fn a_store_without_readers_commits_rarely_while_writes_continue() {
+    /// Writes once per tick, and returns the number of ticks that have committed the write.
+    fn commits(stores: &mut Stores, bytes: std::ops::Range<u8>) -> usize {
+        let is_committed = |&byte: &u8| {
+            stores.write(2, byte);
+            stores.run(1);
+            stores.committed(0, 2) == Some(byte)
+        };
+        bytes.filter(is_committed).count()
+    }
+
+    let mut stores = Stores::start(0);
+    stores.run(120);
+    // These ticks take two seconds, and a sync is due once per second.
+    assert!(commits(&mut stores, 0..40) <= 4);
+    stores.write(2, 40);
+    stores.run(2);
+    assert_eq!(stores.committed(0, 2), Some(40), "a pause in the writes ends the wait");
+
+    stores.write(2, 41);
+    let (callback, mut granted) = callback();
+    stores.request(0, Request::Read(header(2), callback));
+    let reader = granted.try_take().flatten().expect("a read needs no tick").unwrap();
+    assert_eq!(reader.get_cf(CF_DEFAULT, &raw_key(&[2])).unwrap(), Some(vec![41; VALUE]));
+    assert_eq!(commits(&mut stores, 50..90), 40, "the store expects more readers now");
+}
+
+#[test]
 fn requests_to_sleeping_followers_do_not_replace_the_leader() {
     let mut stores = Stores::start(10);
     stores.run(20);
