@@ -14,8 +14,16 @@
 //! which each body starts with a *gate*. The gate panics like a hole if an environment variable
 //! names the hole. The first claim is checked only with tests of the hole's own stage, because
 //! earlier stages were already checked with all later holes cut.
+//!
+//! The gates also record which holes a test reaches. Tests are deterministic, so cutting other
+//! holes cannot change its result. A test that has passed once runs again only if one of the holes
+//! that it reached is cut.
 
-use anyhow::Result;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use anyhow::{Context, Result};
 use grader::cargo_build;
 use grader::course::{Course, Hole, Stage, Test};
 use grader::cut::Cut;
@@ -58,7 +66,7 @@ pub struct Climbed {
 /// Checks the ladder of the selected stages.
 ///
 /// # Errors
-/// The copy cannot be created or built.
+/// The copy cannot be created or built, or the records of the gates cannot be read.
 pub fn climb(
     workspace: &Workspace,
     course: &Course,
@@ -82,11 +90,18 @@ pub fn climb(
     for stage in stages {
         let folder = copy.root.join(&folders[&stage.package]);
         let programs = Programs::of(stage, &folder, &built, false).map_err(anyhow::Error::msg)?;
-        let climber =
-            Climber { stage, programs: &programs, order: &order, runner: &runner, options };
-        climber.ground(&mut climbed, progress);
+        let mut climber = Climber {
+            stage,
+            programs: &programs,
+            order: &order,
+            runner: &runner,
+            options,
+            records: workspace.scratch().join("ladder-reached"),
+            passed: BTreeMap::new(),
+        };
+        climber.ground(&mut climbed, progress)?;
         for hole in &stage.holes {
-            climber.rung(hole, &mut climbed, progress);
+            climber.rung(hole, &mut climbed, progress)?;
         }
     }
     Ok(climbed)
@@ -99,52 +114,45 @@ struct Climber<'a> {
     order: &'a [&'a str],
     runner: &'a Runner,
     options: &'a Options,
+    /// The folder for the records of the gates. The lock of the copy protects it, too.
+    records: PathBuf,
+    /// The tests that have passed without reaching a cut hole, and the holes that they reached.
+    passed: BTreeMap<&'a str, BTreeSet<String>>,
 }
 
-impl Climber<'_> {
+impl<'a> Climber<'a> {
     fn position(&self, id: &str) -> Option<usize> {
         self.order.iter().position(|hole| *hole == id)
     }
 
     /// Checks that no test passes before the stage's first hole is filled.
-    fn ground(&self, climbed: &mut Climbed, progress: &Progress) {
-        let Some(first) = self.stage.holes.first() else { return };
+    fn ground(&mut self, climbed: &mut Climbed, progress: &Progress) -> Result<()> {
+        let Some(first) = self.stage.holes.first() else { return Ok(()) };
         let all: Vec<&Test> = self.stage.tests.iter().collect();
-        progress.phase(&format!("before {}", first.id), all.len());
         let from = self.position(&first.id).unwrap_or_default();
-        let outcomes = self.run(&all, &self.order[from..], progress);
-        for (test, _) in all.iter().zip(outcomes).filter(|(_, o)| o.status == Status::Pass) {
+        let red = self.red(&format!("before {}", first.id), &all, &self.order[from..], progress)?;
+        for test in all.iter().filter(|test| red.iter().all(|(red, _)| red.name != test.name)) {
             climbed.complaints.push(format!(
                 "test {}: passes although no hole of stage {} is filled, so it gives points for no work; change it so that it needs a hole",
                 test.name, self.stage.id
             ));
         }
+        Ok(())
     }
 
-    fn rung(&self, hole: &Hole, climbed: &mut Climbed, progress: &Progress) {
+    /// Checks both claims for one hole.
+    fn rung(&mut self, hole: &Hole, climbed: &mut Climbed, progress: &Progress) -> Result<()> {
         let id = &hole.id;
         let here = self.position(id).unwrap_or_default();
-        let due: Vec<&Test> = self
-            .stage
-            .tests
-            .iter()
-            .filter(|t| self.position(&t.after).is_some_and(|at| at <= here))
-            .collect();
-        progress.phase(&format!("filled up to {id}"), due.len());
-        let outcomes = self.run(&due, &self.order[here + 1..], progress);
-        let mut green = 0;
-        for (test, outcome) in due.iter().zip(&outcomes) {
-            if outcome.status == Status::Pass {
-                green += 1;
-            } else {
-                climbed.complaints.push(self.broken(test, id, outcome));
-            }
-        }
-
         let all: Vec<&Test> = self.stage.tests.iter().collect();
-        progress.phase(&format!("without {id}"), all.len());
-        let outcomes = self.run(&all, &[id], progress);
-        let missed_by = outcomes.iter().filter(|o| o.status != Status::Pass).count();
+        let mut due = all.clone();
+        due.retain(|test| self.position(&test.after).is_some_and(|at| at <= here));
+        let later = &self.order[here + 1..];
+        let red = self.red(&format!("filled up to {id}"), &due, later, progress)?;
+        climbed.complaints.extend(red.iter().map(|(test, outcome)| self.broken(test, id, outcome)));
+        let green = due.len() - red.len();
+
+        let missed_by = self.red(&format!("without {id}"), &all, &[id], progress)?.len();
         if missed_by == 0 {
             climbed.complaints.push(format!(
                 "hole {id}: if only this hole is cut, all {} tests of stage {} are still green; add a test that needs it",
@@ -153,21 +161,52 @@ impl Climber<'_> {
             ));
         }
         climbed.rungs.push(Rung { hole: id.clone(), due: due.len(), green, missed_by });
+        Ok(())
     }
 
-    fn run(&self, tests: &[&Test], cut: &[&str], progress: &Progress) -> Vec<Outcome> {
-        let jobs: Vec<Job> = tests
-            .iter()
-            .map(|test| {
-                let mut some = seeds(test, self.options.seed);
-                some.truncate(SEEDS);
-                let mut job = self.programs.job(&test.name, some);
-                job.brief = true;
-                job.env.push(("TINYKV_CUT".into(), cut.join(",")));
-                job
-            })
-            .collect();
-        self.runner.run(&jobs, progress)
+    /// Returns the tests that do not pass if these holes are cut.
+    fn red(
+        &mut self,
+        phase: &str,
+        tests: &[&'a Test],
+        cut: &[&str],
+        progress: &Progress,
+    ) -> Result<Vec<(&'a Test, Outcome)>> {
+        let avoids_cut = |reached: &BTreeSet<String>| cut.iter().all(|id| !reached.contains(*id));
+        let mut open = tests.to_vec();
+        open.retain(|test| !self.passed.get(test.name.as_str()).is_some_and(avoids_cut));
+        progress.phase(phase, open.len());
+
+        empty_folder(&self.records)
+            .with_context(|| format!("cannot make {}", self.records.display()))?;
+        let records: Vec<PathBuf> =
+            (0..open.len()).map(|number| self.records.join(number.to_string())).collect();
+        let jobs: Vec<Job> =
+            open.iter().zip(&records).map(|(test, record)| self.job(test, cut, record)).collect();
+        let outcomes = self.runner.run(&jobs, progress);
+
+        let mut red = Vec::new();
+        for ((test, record), outcome) in open.into_iter().zip(&records).zip(outcomes) {
+            if outcome.status != Status::Pass {
+                red.push((test, outcome));
+                continue;
+            }
+            let reached = reached(record)?;
+            if avoids_cut(&reached) {
+                self.passed.insert(&test.name, reached);
+            }
+        }
+        Ok(red)
+    }
+
+    fn job(&self, test: &Test, cut: &[&str], record: &Path) -> Job {
+        let mut some = seeds(test, self.options.seed);
+        some.truncate(SEEDS);
+        let mut job = self.programs.job(&test.name, some);
+        job.brief = true;
+        job.env.push(("TINYKV_CUT".into(), cut.join(",")));
+        job.env.push(("TINYKV_REACHED".into(), record.display().to_string()));
+        job
     }
 
     fn broken(&self, test: &Test, filled: &str, outcome: &Outcome) -> String {
@@ -184,6 +223,24 @@ impl Climber<'_> {
             }
             None => format!("{head} red, and no hole was reached: {}", outcome.broke),
         }
+    }
+}
+
+/// Makes a folder, or removes its contents.
+fn empty_folder(folder: &Path) -> io::Result<()> {
+    if folder.exists() {
+        fs::remove_dir_all(folder)?;
+    }
+    fs::create_dir_all(folder)
+}
+
+/// Returns the holes that the gates have written to this file. A test that reaches no hole leaves
+/// no file.
+fn reached(record: &Path) -> Result<BTreeSet<String>> {
+    match fs::read_to_string(record) {
+        Ok(text) => Ok(text.lines().map(str::to_owned).collect()),
+        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(BTreeSet::new()),
+        Err(e) => Err(e).with_context(|| format!("cannot read {}", record.display())),
     }
 }
 

@@ -219,6 +219,23 @@ fn the_ladder_holds_on_the_toy_course() {
 }
 
 #[test]
+fn the_ladder_repeats_a_test_only_if_a_hole_that_it_reaches_is_cut() {
+    let course = Course::toy("ladder-repeats");
+    let runs = course.root.join("runs");
+    let count = format!(
+        "fn grade(test: &Test, seeds: &str) -> ExitCode {{
+            let runs = std::fs::File::options().append(true).create(true).open({runs:?});
+            let line = format!(\"{{}}\\n\", test.name);
+            std::io::Write::write_all(&mut runs.unwrap(), line.as_bytes()).unwrap();"
+    );
+    course.replace("kv/tests/main.rs", "fn grade(test: &Test, seeds: &str) -> ExitCode {", &count);
+    course.grade(&["check", "--ladder"]).ends(0).says("1.get   3 of 3 green         2 red  ok");
+    let runs = std::fs::read_to_string(runs).unwrap();
+    // With no hole filled, up to 1.put, and without 1.put. The test does not reach 1.get.
+    assert_eq!(runs.matches("a_put_is_counted").count(), 3, "{runs}");
+}
+
+#[test]
 fn a_broken_ladder_step_is_explained() {
     let course = Course::toy("ladder-broken");
     course.replace(
