@@ -9,9 +9,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 
-/// The packages that contain the binaries.
-const PACKAGES: [&str; 4] = ["standalone", "raftkv", "multiraft", "txn"];
-
 /// The variable that skips the build. If it is set, binaries without extra features are taken from
 /// cargo's target folder.
 ///
@@ -45,17 +42,12 @@ fn cargo_build(package: &str, name: &str, features: &[&str]) -> PathBuf {
     }
     let mut cargo = cargo();
     cargo.args(["build", "--bin", name, "--message-format", "json-render-diagnostics"]);
-    // Name all packages, whichever binary is needed. Then their common dependencies more often have
-    // the same features and are compiled only once.
-    for package in PACKAGES {
-        cargo.args(["--package", package]);
-    }
+    // Name no package. Then cargo selects the same ones as for a plain `cargo test`, and most
+    // dependencies are already compiled with the right features.
     for feature in features {
         cargo.args(["--features", &format!("{package}/{feature}")]);
     }
-    if !cfg!(debug_assertions) {
-        cargo.arg("--release");
-    }
+    cargo.args(["--profile", if cfg!(debug_assertions) { "test" } else { "release" }]);
     let output = cargo.output().expect("cargo runs: it has started this program");
     assert!(output.status.success(), "{name} does not build: see cargo's text above");
     let messages = String::from_utf8(output.stdout).expect("cargo writes JSON");
@@ -90,6 +82,7 @@ fn finished(name: &str) -> PathBuf {
 
 fn cargo() -> Command {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.current_dir(Path::new(env!("CARGO_MANIFEST_DIR"))).stderr(Stdio::inherit());
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    cargo.current_dir(root).stderr(Stdio::inherit());
     cargo
 }

@@ -47,19 +47,20 @@ pub fn without_members(manifest: &str, leave_out: impl Fn(&str) -> bool) -> Resu
     Ok(manifest.to_string())
 }
 
-/// Returns the workspace's manifest without the development profiles of these packages. Cargo warns
+/// Returns the workspace's manifest without the dev and test profiles of these packages. Cargo warns
 /// about profiles of packages that it cannot find.
 ///
 /// # Errors
 /// The manifest is not valid TOML.
 pub fn without_profiles(manifest: &str, packages: &[String]) -> Result<String> {
     let mut manifest: DocumentMut = manifest.parse().context("Cargo.toml cannot be read")?;
-    let profiles = manifest
-        .get_mut("profile")
-        .and_then(|profile| profile.get_mut("dev"))
-        .and_then(|dev| dev.get_mut("package"))
-        .and_then(Item::as_table_like_mut);
-    if let Some(profiles) = profiles {
+    for name in ["dev", "test"] {
+        let profiles = manifest
+            .get_mut("profile")
+            .and_then(|profile| profile.get_mut(name))
+            .and_then(|profile| profile.get_mut("package"))
+            .and_then(Item::as_table_like_mut);
+        let Some(profiles) = profiles else { continue };
         for package in packages {
             profiles.remove(package);
         }

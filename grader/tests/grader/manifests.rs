@@ -30,7 +30,8 @@ fn a_mark_goes_where_the_version_is() {
 #[test]
 fn a_package_that_is_left_out_has_no_profile() {
     let manifest = "[profile.dev]\ndebug = false\n[profile.dev.package.a]\nopt-level = 1\n\
-                    [profile.dev.package.b-c]\nopt-level = 1\n";
+                    [profile.dev.package.b-c]\nopt-level = 1\n\
+                    [profile.test.package.b-c]\nopt-level = 0\n";
     let without = without_profiles(manifest, &["b-c".into(), "never".into()]).unwrap();
     assert!(without.contains("package.a") && !without.contains("b-c"), "{without}");
     let plain = "[workspace]\nmembers = []\n";
