@@ -19,7 +19,8 @@
 //! A callback waits under the index *and term* of its entry. An applied entry decides all proposals
 //! for its index. If the term is the same, it is our entry, and the write has happened. If the term
 //! differs, our entry has lost its place forever. The answer is then `StaleCommand`, and the client
-//! can safely retry.
+//! can safely retry. The same holds for a proposal at a later index if its term is older than that
+//! of the applied entry, because terms never decrease along a log.
 //!
 //! A deposed leader may not know yet which entry is applied at the index. It keeps waiting, and at
 //! the deadline it answers that the outcome is unknown ([`Refusal::Unknown`]). A peer that still
@@ -245,10 +246,11 @@ impl<N: RaftNode> Peer<N> {
     pub fn tick(&mut self, now: Micros, round: &mut Round) -> Result<()> {
         self.ticks += 1;
         self.node.tick()?;
+        let status = self.node.status();
+        self.refuse_outdated_proposals(status.term, round);
         // While this peer still leads in the same term, its proposals can still be applied. Their
         // callers may hold latches, and must keep them until then. The client does not wait for
         // this, because it has its own timeout.
-        let status = self.node.status();
         let mine = |term: u64| status.is_leader() && status.term == term;
         let late: Vec<(u64, u64)> = self
             .proposals

@@ -203,6 +203,27 @@ impl<N: RaftNode> Peer<N> {
         }
     }
 
+    /// Refuses the proposals after the applied index that have an older term than the applied
+    /// entry. They can never be committed. If all writers wait for them, no new entry would ever
+    /// take their place. `term` is the current term.
+    pub(super) fn refuse_outdated_proposals(&mut self, term: u64, round: &mut Round) {
+        let waiting = self.proposals.range((self.applied + 1, 0)..).map(|(&place, _)| place);
+        let older: Vec<(u64, u64)> = waiting.filter(|&(_, proposed)| proposed < term).collect();
+        if older.is_empty() {
+            return;
+        }
+        // While a snapshot is being installed, the term may be unknown. A later tick asks again.
+        let Ok(applied_term) = raftcore::Storage::term(self.node.storage(), self.applied) else {
+            return;
+        };
+        for place in older.into_iter().filter(|&(_, proposed)| proposed < applied_term) {
+            if let Some(proposal) = self.proposals.remove(&place) {
+                let lost = Err(Self::lost_its_place());
+                round.answers.push(super::Answer::Write(proposal.callback, lost));
+            }
+        }
+    }
+
     /// Returns the refusal for a proposal whose place in the log was taken by an entry of another
     /// term.
     pub(super) fn lost_its_place() -> crate::Refusal {

@@ -7,9 +7,10 @@
 //! | `calls` | random and damaged calls, to every method of a cluster |
 //! | `peer` | damaged Raft messages, to the stores of project 2 |
 //! | `store` | the same and random orders of the scheduler, to the stores of project 3 |
+//! | `deposed` | writes to a leader that is cut off |
 //!
 //! The first three run real processes. Dropping a [`Server`] checks that it did not panic. The last
-//! two run stores in memory, in a [`world`]. All random input comes from [`Noise`], so each run
+//! three run stores in memory, in a [`world`]. All random input comes from [`Noise`], so each run
 //! sends the same cases. `HOSTILE_CASES` sets their number.
 
 // The documented commands select these tests by the names of their modules.
@@ -21,6 +22,7 @@ mod hostile_peer;
 mod hostile_store;
 
 mod damage;
+mod deposed;
 mod generate;
 mod grpc;
 mod network;

@@ -72,7 +72,7 @@ impl Subject for Store {
     }
 }
 
-fn create(seed: u64) -> World<Store> {
+pub fn create(seed: u64) -> World<Store> {
     let mut world = World::open(|id, kv, log| {
         let mut config = Config::new(id, vec![1, 2, 3]);
         (config.new_disk, config.raft.seed, config.hold) = (id, seed + id, 0);
