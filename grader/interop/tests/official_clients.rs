@@ -44,6 +44,9 @@ type Prepare = fn(&Path) -> Result<Command, String>;
 
 const LANGUAGES: [(&str, Prepare); 3] = [("Go", go), ("Python", python), ("Java", java)];
 
+/// Turns off Java's optimizing compiler. In runs this short, it uses more time than it saves.
+const QUICK_JAVA: &str = "-XX:TieredStopAtLevel=1";
+
 /// Returns the folder with the source of a program.
 fn source(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("clients").join(name)
@@ -79,13 +82,16 @@ fn go(folder: &Path) -> Result<Command, String> {
             .env("GOCACHE", folder.join("cache"))
             // Without the first flag, `cargo clean` could not delete the modules.
             .env("GOFLAGS", "-modcacherw -buildvcs=false")
+            // The compiler is faster if it collects garbage less often.
+            .env("GOGC", "300")
             // An older Go is a reason to skip, not to download a compiler.
             .env("GOTOOLCHAIN", "local");
         finish(&mut go)
     };
     go(&["mod".as_ref(), "download".as_ref()])?;
-    // The client has many dependencies. They compile faster without optimizations.
-    let flags = OsStr::new("-gcflags=all=-N -l");
+    // The client has many dependencies. They compile faster without optimizations and without
+    // debug information.
+    let flags = OsStr::new("-gcflags=all=-N -l -dwarf=false");
     go(&["build".as_ref(), flags, "-o".as_ref(), program.as_ref(), ".".as_ref()])
         .unwrap_or_else(|error| panic!("the Go program does not build: {error}"));
     Ok(Command::new(program))
@@ -106,7 +112,9 @@ fn python(folder: &Path) -> Result<Command, String> {
 fn java(folder: &Path) -> Result<Command, String> {
     let (jars, classes) = (folder.join("jars"), folder.join("classes"));
     let mut maven = Command::new("mvn");
+    let options = std::env::var("MAVEN_OPTS").unwrap_or_default();
     maven
+        .env("MAVEN_OPTS", format!("{QUICK_JAVA} {options}"))
         .args(["--batch-mode", "--quiet", "--file"])
         .arg(source("java").join("pom.xml"))
         .arg(format!("-Dmaven.repo.local={}", folder.join("repository").display()))
@@ -117,11 +125,13 @@ fn java(folder: &Path) -> Result<Command, String> {
     let path = std::env::join_paths([jars.join("*"), classes.clone()]);
     let path = path.map_err(|error| format!("the target folder has an unusual name: {error}"))?;
     let mut compiler = Command::new("javac");
+    compiler.arg(format!("-J{QUICK_JAVA}"));
     compiler.arg("-cp").arg(&path).arg("-d").arg(classes).arg(source("java").join("Clients.java"));
     finish(&mut compiler)
         .unwrap_or_else(|error| panic!("the Java program does not compile: {error}"));
     let mut program = Command::new("java");
     program
+        .arg(QUICK_JAVA)
         .arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
         .arg("-cp")
         .arg(path)
