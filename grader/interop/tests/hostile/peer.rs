@@ -40,13 +40,7 @@ impl Subject for Store {
                 Effect::Answer(given) => answer(given, kv)?,
                 Effect::Met(callback, welcome) => callback.complete(welcome),
                 Effect::Region(job) => store.region_done(job.run(kv))?,
-                Effect::Stream(stream) => {
-                    let mut parts = stream.source.parts();
-                    while let Some(part) = parts.next_part()? {
-                        let part = part.encode().into();
-                        world.packets.push_back(Packet::Part(stream.message.clone(), part));
-                    }
-                }
+                Effect::Stream(stream) => world.packets.extend(Packet::parts(&stream)?),
             }
         }
         Ok(busy)

@@ -87,11 +87,7 @@ impl Subject for Store {
                 Effect::Answer(given) => answer(given, kv)?,
                 Effect::Job(job) => store.job_done(job.run(kv))?,
                 Effect::Stream(stream) => {
-                    let mut parts = stream.source.parts();
-                    while let Some(part) = parts.next_part()? {
-                        let part = part.encode().into();
-                        world.packets.push_back(Packet::Part(stream.message.clone(), part));
-                    }
+                    world.packets.extend(Packet::parts(&stream)?);
                     store.snapshot_sent(stream.message.region_id, stream.to_store(), true);
                 }
                 Effect::Scheduler(said) => world.scheduler.hear(at, store, *said),

@@ -11,6 +11,7 @@ use proto::raft_cmdpb::RaftRequestHeader;
 use proto::raft_serverpb::RaftMessage;
 use raftkv::callback::callback;
 use raftkv::log_store::{LogStore, RedbLog};
+use raftkv::pipeline::SnapStream;
 use raftkv::store::Request;
 use raftkv::{Result, cmd};
 use standalone::Modify;
@@ -31,6 +32,16 @@ pub enum Packet {
 }
 
 impl Packet {
+    /// Returns a packet for each part of a snapshot.
+    pub fn parts(stream: &SnapStream) -> Result<Vec<Packet>> {
+        let mut parts = stream.source.parts();
+        let mut packets = Vec::new();
+        while let Some(part) = parts.next_part()? {
+            packets.push(Packet::Part(stream.message.clone(), part.encode().into()));
+        }
+        Ok(packets)
+    }
+
     pub fn message(&self) -> &RaftMessage {
         match self {
             Packet::Message(message) | Packet::Part(message, _) => message,
