@@ -80,7 +80,8 @@ pub fn climb(
         cut_package(&mut files, folder, Cut::Gate, &|_| true)?;
     }
     leave_out_authors_parts(&mut files)?;
-    let copy = workspace.copy("ladder", files)?;
+    let gated: Vec<&str> = folders.values().map(String::as_str).collect();
+    let copy = workspace.linked_copy("ladder", files, &gated)?;
     let built = cargo_build::build(&copy, &wanted(&stages, false), options.colours, progress)?;
     let mut runner = runner(course, options)?;
     runner.give_up = false;

@@ -86,6 +86,24 @@ pub fn with_mark(manifest: &str, mark: &str) -> Result<String> {
     Ok(manifest.to_string())
 }
 
+/// Adds a mark to the version of one package. If the package inherits its version from the manifest
+/// `workspace`, it gets a version of its own.
+///
+/// # Errors
+/// A manifest is not valid TOML.
+pub fn with_own_mark(package: &str, workspace: &str, mark: &str) -> Result<String> {
+    let mut package: DocumentMut = package.parse().context("Cargo.toml cannot be read")?;
+    let workspace: DocumentMut = workspace.parse().context("Cargo.toml cannot be read")?;
+    let inherited = workspace.get("workspace").and_then(|w| w.get("package")?.get("version"));
+    let version = &mut package["package"]["version"];
+    if !version.is_str() {
+        // Cargo uses 0.0.0 for a package without a version.
+        *version = toml_edit::value(inherited.and_then(Item::as_str).unwrap_or("0.0.0"));
+    }
+    mark_version(version, mark);
+    Ok(package.to_string())
+}
+
 fn mark_version(version: &mut Item, mark: &str) -> Option<String> {
     let marked = format!("{}+{mark}", version.as_str()?.split('+').next()?);
     *version = toml_edit::value(&marked);

@@ -6,6 +6,8 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
+#[cfg(unix)]
+use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
@@ -210,6 +212,26 @@ pub fn write(folder: &Path, files: &Files) -> Result<()> {
         fs::write(&to, content).with_context(|| format!("cannot write {}", to.display()))?;
     }
     Ok(())
+}
+
+/// Replaces the folder `path` below `root` with a link to the same folder below `original`.
+///
+/// # Errors
+/// The folder cannot be removed, or the system cannot make links.
+pub(super) fn link(root: &Path, path: &str, original: &Path) -> Result<()> {
+    // After this, no part of the path leads into the original, so nothing there can be removed.
+    remove_links(root, path)?;
+    let link = root.join(path);
+    if link.exists() {
+        fs::remove_dir_all(&link)?;
+    }
+    fs::create_dir_all(link.parent().unwrap_or(root))?;
+    Ok(symlink(original.join(path), link)?)
+}
+
+#[cfg(not(unix))]
+fn symlink(_: impl AsRef<Path>, _: impl AsRef<Path>) -> std::io::Result<()> {
+    Err(std::io::ErrorKind::Unsupported.into())
 }
 
 fn remove_links(folder: &Path, path: &str) -> Result<()> {

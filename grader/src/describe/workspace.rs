@@ -161,6 +161,47 @@ impl Workspace {
             let marked = manifest::with_mark(tree::text(&files, &path)?, name)?;
             files.insert(path, marked.into());
         }
+        self.write_copy(name, &files)
+    }
+
+    /// Creates a scratch copy in which only the packages in the folders `changed` come from
+    /// `files`. The other packages are links to their originals and have no mark. So cargo reuses
+    /// its builds of them, and both workspaces always see the same sources.
+    ///
+    /// If the system has no links, this is the same as [`Workspace::copy`].
+    ///
+    /// # Errors
+    /// The copy cannot be written.
+    pub fn linked_copy(&self, name: &str, files: tree::Files, changed: &[&str]) -> Result<Self> {
+        if !cfg!(unix) {
+            return self.copy(name, files);
+        }
+        let within = |path: &str, folder: &str| Path::new(path).starts_with(folder);
+        let root = tree::text(&files, "Cargo.toml")?;
+        let (copied, given): (Vec<String>, Vec<String>) = manifest::members(root)?
+            .into_iter()
+            .partition(|folder| changed.iter().any(|changed| within(changed, folder)));
+
+        let mut own = files.clone();
+        own.retain(|path, _| !given.iter().any(|folder| within(path, folder)));
+        for path in copied.iter().map(|folder| format!("{folder}/Cargo.toml")) {
+            let marked = manifest::with_own_mark(tree::text(&files, &path)?, root, name)?;
+            own.insert(path, marked.into());
+        }
+        let copy = self.write_copy(name, &own)?;
+
+        // A package within a linked folder needs no link of its own.
+        let is_inner = |inner: &String| given.iter().any(|f| f != inner && within(inner, f));
+        let mut outermost = given.iter().filter(|folder| !is_inner(folder));
+        if outermost.all(|folder| tree::link(&copy.root, folder, &self.root).is_ok()) {
+            return Ok(copy);
+        }
+        drop(copy);
+        self.copy(name, files)
+    }
+
+    /// Locks the scratch copy with this name, and makes it contain exactly these files.
+    fn write_copy(&self, name: &str, files: &tree::Files) -> Result<Workspace> {
         let scratch = self.scratch();
         std::fs::create_dir_all(&scratch)
             .with_context(|| format!("cannot make {}", scratch.display()))?;
@@ -168,7 +209,7 @@ impl Workspace {
             .and_then(|file| file.lock().map(|()| file))
             .with_context(|| format!("cannot lock {}", scratch.join(name).display()))?;
         let root = scratch.join(name);
-        tree::sync(&root, &files)?;
+        tree::sync(&root, files)?;
         let root = root.canonicalize().with_context(|| format!("{} is gone", root.display()))?;
         Ok(Workspace {
             root,

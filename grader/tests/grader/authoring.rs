@@ -236,6 +236,36 @@ fn the_ladder_repeats_a_test_only_if_a_hole_that_it_reaches_is_cut() {
 }
 
 #[test]
+#[cfg(unix)]
+fn the_ladder_reuses_the_builds_of_given_packages_and_leaves_their_sources_alone() {
+    let course = Course::toy("ladder-reuses");
+    let builds = course.root.join("builds");
+    let count = format!(
+        "fn main() {{
+            println!(\"cargo::rerun-if-changed=build.rs\");
+            let builds = std::fs::File::options().append(true).create(true).open({builds:?});
+            std::io::Write::write_all(&mut builds.unwrap(), b\"built\\n\").unwrap();
+        }}"
+    );
+    course.write("kv-suite/build.rs", &count);
+    course.grade(&[]).ends(0);
+    let files = tree::read_course(&course.root).unwrap();
+
+    // An earlier release has left a complete copy. The second run finds links in its place.
+    Workspace::find(&course.root).unwrap().copy("ladder", files.clone()).unwrap();
+    for _ in 0..2 {
+        course.grade(&["check", "--ladder"]).ends(0);
+        assert_eq!(course.read("builds"), "built\n");
+    }
+
+    // A complete copy replaces the links again. It must not write through them.
+    let mut other = files.clone();
+    other.insert("kv-suite/src/lib.rs".into(), b"changed".into());
+    Workspace::find(&course.root).unwrap().copy("ladder", other).unwrap();
+    assert!(tree::read_course(&course.root).unwrap() == files, "the course has changed");
+}
+
+#[test]
 fn a_broken_ladder_step_is_explained() {
     let course = Course::toy("ladder-broken");
     course.replace(

@@ -1,7 +1,7 @@
 //! Tests how manifests are read and edited.
 
 use grader::manifest::{
-    members, needs, package_name, with_mark, without_members, without_profiles,
+    members, needs, package_name, with_mark, with_own_mark, without_members, without_profiles,
 };
 
 #[test]
@@ -25,6 +25,15 @@ fn a_mark_goes_where_the_version_is() {
     let own = "[package]\nversion = \"1.2.3+old\"\n";
     assert_eq!(with_mark(own, "m").unwrap(), "[package]\nversion = \"1.2.3+m\"\n");
     assert!(with_mark("[", "m").is_err());
+}
+
+#[test]
+fn a_package_that_inherits_its_version_can_get_a_mark_of_its_own() {
+    let root = "[workspace.package]\nversion = \"0.1.0\"\n";
+    let marked = |package| with_own_mark(package, root, "m").unwrap();
+    let inherited = "[package]\nversion.workspace = true\n";
+    assert_eq!(marked(inherited).replace(' ', ""), "[package]\nversion=\"0.1.0+m\"\n");
+    assert_eq!(marked("[package]\nversion = \"1.2.3\"\n"), "[package]\nversion = \"1.2.3+m\"\n");
 }
 
 #[test]
