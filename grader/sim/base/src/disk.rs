@@ -165,7 +165,7 @@ impl redb::StorageBackend for RecordingDisk {
     fn set_len(&self, len: u64) -> io::Result<()> {
         let mut disk = self.lock();
         disk.allow(DiskCall::Write)?;
-        disk.bytes.resize(usize::try_from(len).map_err(io::Error::other)?, 0);
+        resize(&mut disk.bytes, usize::try_from(len).map_err(io::Error::other)?);
         disk.note(DiskOp::SetLen(len));
         Ok(())
     }
@@ -342,13 +342,27 @@ fn write_all(bytes: &mut Vec<u8>, op: &DiskOp) {
                 return;
             }
             if bytes.len() < end {
-                bytes.resize(end, 0);
+                resize(bytes, end);
             }
             bytes[start..end].copy_from_slice(data);
         }
         DiskOp::SetLen(len) => {
-            bytes.resize(usize::try_from(*len).map_or(MAX_DISK, |len| len.min(MAX_DISK)), 0);
+            resize(bytes, usize::try_from(*len).map_or(MAX_DISK, |len| len.min(MAX_DISK)));
         }
         DiskOp::Sync | DiskOp::Failed(_) => {}
+    }
+}
+
+/// Shortens a file's contents to `len`, or appends zeros.
+///
+/// This avoids `Vec::resize`. At this crate's optimization level, the compiler may reuse a
+/// dependency's unoptimized copy of that function. Then a fifth of a test's time goes into writing
+/// zeros one by one.
+fn resize(bytes: &mut Vec<u8>, len: usize) {
+    static ZEROS: [u8; 4096] = [0; 4096];
+    bytes.truncate(len);
+    bytes.reserve(len - bytes.len());
+    while bytes.len() < len {
+        bytes.extend_from_slice(&ZEROS[..ZEROS.len().min(len - bytes.len())]);
     }
 }
