@@ -195,9 +195,15 @@ impl Cluster {
 
     /// Starts another store with an empty data directory.
     pub fn add(&mut self) {
+        self.add_with(|command| command);
+    }
+
+    /// Adds a store like [`Cluster::add`], with a changed command. A restart uses the usual one.
+    pub fn add_with(&mut self, change: impl FnOnce(&mut Command) -> &mut Command) {
         let number = self.stores.len();
         self.stores.push(Process::with_log(self.dir.path().join(format!("store-{number}.log"))));
-        self.revive(number);
+        let mut command = self.store_command(number, &[]);
+        self.stores[number].start(change(&mut command));
     }
 
     /// Returns a store's process, whether it runs or not.

@@ -1,5 +1,4 @@
-//! Tests the frames that stores send to each other. A store refuses a frame over 64 MiB, and it
-//! cannot see the heartbeats in a frame before the whole frame has arrived.
+//! Tests the frames that stores send to each other. A store refuses a frame over 64 MiB.
 //!
 //! This command runs a large test and prints its measurements:
 //!
@@ -50,8 +49,10 @@ fn note(leaders: &Mutex<Vec<u64>>, leader: u64) {
     }
 }
 
-/// Many clients write large values at the same time. All writes succeed, and the region keeps its
-/// leader.
+/// Many clients write large values at the same time. All writes succeed.
+///
+/// The leaders are only printed, because a busy machine can cause an election under this load.
+/// [`super::heartbeats`] tests that waiting entries cause none.
 #[tokio::test(flavor = "multi_thread")]
 async fn large_values_of_many_clients_are_written() {
     let (clients, puts) = (number("LARGE_CLIENTS", 16), number("LARGE_PUTS", 2));
@@ -84,5 +85,4 @@ async fn large_values_of_many_clients_are_written() {
     let leaders = leaders.lock().unwrap().clone();
     println!("{clients} clients, {puts} puts each: {:?}; leaders {leaders:?}", began.elapsed());
     assert!(failures.is_empty(), "{} failed, the first: {}", failures.len(), failures[0]);
-    assert_eq!(leaders.len(), 1, "the region has lost its leader: {leaders:?}");
 }

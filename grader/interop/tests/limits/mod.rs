@@ -6,6 +6,7 @@
 mod client;
 mod entries;
 mod frames;
+mod heartbeats;
 mod log_reads;
 mod regions;
 mod values;

@@ -1,0 +1,128 @@
+//! A region keeps its leader while its entries wait for the network or for the disk.
+//!
+//! Each test stops the entries for longer than any election timeout. The stores are nearly idle in
+//! that time. A heavy load would not work as a test: on a busy machine, the leader may get no
+//! processor for an election timeout, and then an election is correct.
+
+use std::time::{Duration, Instant};
+
+use interop::cluster::Cluster;
+use interop::pd::{Leader, Pd, endpoint};
+use proto::kvrpcpb::RawPutRequest;
+use proto::tikvpb::tikv_client::TikvClient;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::{sleep, timeout};
+
+const STORES: usize = 3;
+
+/// The scheduler moves no leaders and no regions. So a region changes its leader only by an
+/// election.
+const SCHEDULE: &str = "[schedule]\nleader-schedule-limit = 0\nregion-schedule-limit = 0\n";
+
+/// The time for which the entries wait. An election timeout is at most 600 ms.
+const STALL: Duration = Duration::from_millis(1500);
+
+/// The value that stalls a connection through a proxy.
+const MARKER: &[u8] = b"this value stalls its connection";
+
+/// The number of log commits before a disk stalls. Starting the cluster needs fewer.
+const FAST_COMMITS: usize = 100;
+
+/// Waits until every region is on every store, and returns the leader of the first region. The
+/// client uses the store's own address, even if the store advertises a proxy.
+async fn leader(cluster: &Cluster) -> Leader {
+    let waiting = async {
+        while !cluster.status().is_some_and(|status| status.is_whole(STORES)) {
+            sleep(Duration::from_millis(100)).await;
+        }
+    };
+    timeout(Duration::from_secs(90), waiting).await.expect("each region gets three peers");
+    let pd = Pd::connect(&cluster.pd()[0]).await;
+    let (_, context) = pd.leader(b"").await.expect("the region has a leader");
+    let id = context.peer.expect("the context names the leader").store_id.to_string();
+    let store = (0..STORES).find(|&store| cluster.store(store).field("id") == Some(&id));
+    let address = cluster.address(store.expect("the leader is one of the stores"));
+    (TikvClient::new(endpoint(address).connect_lazy()), context)
+}
+
+/// Writes a value without a retry. So the write fails if the region has changed its leader.
+async fn put((store, context): &mut Leader, value: &'static [u8]) {
+    let (context, key, value) = (Some(context.clone()), "key".into(), value.into());
+    let request = RawPutRequest { context, key, value, ..Default::default() };
+    let answer = store.raw_put(request).await.expect("the leader completes the write").into_inner();
+    assert_eq!(answer.region_error, None, "the region has lost its leader");
+    assert_eq!(answer.error, "");
+}
+
+/// Starts a proxy for the store at `address`, and returns the proxy's address.
+async fn proxy(address: String) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+    let own = listener.local_addr().expect("the listener has an address").to_string();
+    tokio::spawn(async move {
+        while let Ok((connection, _)) = listener.accept().await {
+            tokio::spawn(forward(connection, address.clone()));
+        }
+    });
+    own
+}
+
+/// Forwards a connection to a store. The first [`MARKER`] stalls it, with all bytes that follow.
+async fn forward(mut sender: TcpStream, address: String) -> std::io::Result<()> {
+    let mut store = TcpStream::connect(address).await?;
+    sender.set_nodelay(true)?;
+    store.set_nodelay(true)?;
+    let ((mut from_sender, mut to_sender), (mut from_store, mut to_store)) =
+        (sender.split(), store.split());
+    let forth = async {
+        // A read may end inside the marker, so search all bytes so far.
+        let (mut seen, mut stalled) = (Vec::new(), false);
+        loop {
+            let start = seen.len();
+            if from_sender.read_buf(&mut seen).await? == 0 {
+                return Ok(());
+            }
+            let recent = &seen[start.saturating_sub(MARKER.len())..];
+            if !stalled && recent.windows(MARKER.len()).any(|bytes| bytes == MARKER) {
+                stalled = true;
+                sleep(STALL).await;
+            }
+            to_store.write_all(&seen[start..]).await?;
+        }
+    };
+    tokio::select! {
+        result = forth => result,
+        result = tokio::io::copy(&mut from_store, &mut to_sender) => result.map(drop),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn heartbeats_do_not_wait_behind_entries_on_the_network() {
+    let mut cluster = Cluster::start(0, SCHEDULE, &[]);
+    for store in 0..STORES {
+        let advertised = proxy(cluster.address(store).to_owned()).await;
+        cluster.add_with(|command| command.args(["--advertise-addr", &advertised]));
+    }
+    let mut leader = leader(&cluster).await;
+    let began = Instant::now();
+    put(&mut leader, MARKER).await;
+    assert!(began.elapsed() >= STALL, "the proxies did not stall the entry");
+    put(&mut leader, b"after the stall").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn heartbeats_do_not_wait_for_the_disk() {
+    let mut cluster = Cluster::with_failpoints(0, SCHEDULE, &[]);
+    let stall = format!("raft_before_save={FAST_COMMITS}*off->1*sleep({})", STALL.as_millis());
+    for _ in 0..STORES {
+        cluster.add_with(|command| command.env("FAILPOINTS", &stall));
+    }
+    let mut leader = leader(&cluster).await;
+    // A store may merge some of these writes into one commit, so send more than enough.
+    for _ in 0..2 * FAST_COMMITS {
+        put(&mut leader, b"value").await;
+    }
+    // A write needs only two disks, so the third one may still be stalled.
+    let stalled = |store| cluster.said(store).contains("a commit was slow");
+    assert!((0..STORES).filter(|&store| stalled(store)).count() >= 2, "the disks did not stall");
+}
