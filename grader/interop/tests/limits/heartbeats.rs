@@ -26,8 +26,11 @@ const STALL: Duration = Duration::from_millis(1500);
 /// The value that stalls a connection through a proxy.
 const MARKER: &[u8] = b"this value stalls its connection";
 
-/// The number of log commits before a disk stalls. Starting the cluster needs fewer.
+/// The number of log commits before the first disk stalls. Starting the cluster needs fewer.
 const FAST_COMMITS: usize = 100;
+
+/// The time limit for each wait of a test.
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Waits until every region is on every store, and returns the leader of the first region. The
 /// client uses the store's own address, even if the store advertises a proxy.
@@ -37,7 +40,7 @@ async fn leader(cluster: &Cluster) -> Leader {
             sleep(Duration::from_millis(100)).await;
         }
     };
-    timeout(Duration::from_secs(90), waiting).await.expect("each region gets three peers");
+    timeout(TIMEOUT, waiting).await.expect("each region gets three peers");
     let pd = Pd::connect(&cluster.pd()[0]).await;
     let (_, context) = pd.leader(b"").await.expect("the region has a leader");
     let id = context.peer.expect("the context names the leader").store_id.to_string();
@@ -113,16 +116,19 @@ async fn heartbeats_do_not_wait_behind_entries_on_the_network() {
 #[tokio::test(flavor = "multi_thread")]
 async fn heartbeats_do_not_wait_for_the_disk() {
     let mut cluster = Cluster::with_failpoints(0, SCHEDULE, &[]);
-    let stall = format!("raft_before_save={FAST_COMMITS}*off->1*sleep({})", STALL.as_millis());
-    for _ in 0..STORES {
-        cluster.add_with(|command| command.env("FAILPOINTS", &stall));
+    // The disks stall in turn. If all stores stopped together, none could start an election.
+    for turn in 1..=STORES {
+        let (fast, millis) = (turn * FAST_COMMITS, STALL.as_millis());
+        let stall = format!("raft_before_save={fast}*off->1*sleep({millis})");
+        cluster.add_with(|command| command.env("FAILPOINTS", stall));
     }
     let mut leader = leader(&cluster).await;
-    // A store may merge some of these writes into one commit, so send more than enough.
-    for _ in 0..2 * FAST_COMMITS {
-        put(&mut leader, b"value").await;
-    }
-    // A write needs only two disks, so the third one may still be stalled.
-    let stalled = |store| cluster.said(store).contains("a commit was slow");
-    assert!((0..STORES).filter(|&store| stalled(store)).count() >= 2, "the disks did not stall");
+    let has_stalled = |store| cluster.said(store).contains("a commit was slow");
+    let writing = async {
+        while !(0..STORES).all(has_stalled) {
+            put(&mut leader, b"value").await;
+        }
+    };
+    timeout(TIMEOUT, writing).await.expect("each disk stalls once");
+    put(&mut leader, b"after the stalls").await;
 }
