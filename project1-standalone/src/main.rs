@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use standalone::server::{Config, Standalone, interrupted};
+use standalone::server::{Config, Standalone, exit_on_panic, interrupted};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 
@@ -75,6 +75,7 @@ async fn run(
         let line = call.send(&config.pd_addr).await?;
         return Ok(writeln!(io::stdout(), "{line}")?);
     }
+    exit_on_panic();
     // Installed before anything is open, so that a signal during the start also leads to an orderly
     // shutdown.
     let interrupted = interrupted()?;
@@ -84,7 +85,10 @@ async fn run(
     let data = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
     let (addr, pd_addr) = (server.addr(), server.pd_addr());
     let _ = writeln!(io::stdout(), "ready addr={addr} pd-addr={pd_addr} data={data}");
-    interrupted.await;
+    let ended = tokio::select! {
+        why = server.ended() => Err(why.into()),
+        () = interrupted => Ok(()),
+    };
     server.shutdown().await;
-    Ok(())
+    ended
 }

@@ -85,6 +85,14 @@ impl WriteBatch {
         self.ops.dedup_by(|a, b| a.1.key().is_some() && (a.1.key(), a.0) == (b.1.key(), b.0));
     }
 
+    /// Returns the keys and values that the batch sets.
+    pub(super) fn puts(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
+        self.ops.iter().filter_map(|(_, op)| match op {
+            Op::Put { key, value } => Some((&key[..], &value[..])),
+            Op::Delete { .. } | Op::DeleteRange { .. } => None,
+        })
+    }
+
     pub(super) fn apply(&self, transaction: &WriteTransaction, cfs: &[CfName]) -> Result<()> {
         let failed = |e: redb::Error| open::storage_error("apply a batch", e);
         // Check all names before any change, so that an unknown one does not leave half a batch.

@@ -21,29 +21,34 @@
 //!   batch.
 //! - A commit with [`Durability::None`] is visible at once, and durable with the next `Immediate`
 //!   commit. After a crash the database has the state of the last durable commit.
+//! - A page that has changed in the file is never used. From then on, the engine refuses all work
+//!   ([`Engine::check`]).
 //!
 //! Why redb and not RocksDB: students need no C++ compiler, copy-on-write pages make commits
 //! crash-safe, and the simulator can replace the `StorageBackend` with a disk that crashes. The
 //! costs are the single writer, and a whole page written for each small change.
 
 mod batch;
+mod checksums;
 mod cursor;
+mod expiry;
+mod file;
 mod measure;
 mod open;
-mod paced;
 mod replace;
 mod shrink;
 mod snapshot;
 
 use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
 pub use batch::WriteBatch;
 pub use cursor::{Cursor, Direction};
+pub use expiry::ExpiryCheck;
 pub use measure::RangeSize;
 pub use open::{Options, sync_dir};
-pub use replace::database_exists;
+pub use replace::{database_exists, replace_file};
 pub use shrink::WasteCheck;
 pub use snapshot::Snapshot;
 
@@ -100,8 +105,8 @@ pub struct Engine {
     cfs: Arc<[CfName]>,
 }
 
-/// The state of an engine. Everything but the database is for [`Engine::shrink`], which replaces
-/// the file while it is in use.
+/// The state of an engine. The locks are for [`Engine::shrink`], which replaces the file while it
+/// is in use.
 struct Shared {
     current: RwLock<Current>,
     /// Locked during each write.
@@ -109,6 +114,9 @@ struct Shared {
     shrinking: AtomicBool,
     /// The path and the options, if the database is in a file.
     file: Option<(PathBuf, Options)>,
+    damage: checksums::Damage,
+    /// No raw value expires before this second; see [`ExpiryCheck`].
+    next_expiry: AtomicU64,
 }
 
 /// The database that new snapshots read.
@@ -129,11 +137,21 @@ impl Engine {
         if batch.is_empty() {
             return Ok(());
         }
-        let mut shrink = self.lock_writers();
+        self.write_locked(&mut self.lock_writers(), batch, durability)
+    }
+
+    fn write_locked(
+        &self,
+        shrink: &mut Shrink,
+        batch: &WriteBatch,
+        durability: Durability,
+    ) -> Result<()> {
+        self.check()?;
         if let Shrink::Broken(what) = &*shrink {
             return Err(Error::Io { doing: "sync the data directory", what: what.clone() });
         }
         self.commit(&self.current().db, batch, durability)?;
+        self.shared.next_expiry.fetch_min(expiry::first_of(batch.puts()), Ordering::SeqCst);
         if let Shrink::Copying(copy) = &*shrink
             && let Err(error) = self.commit(copy, batch, Durability::None)
         {
@@ -165,7 +183,17 @@ impl Engine {
     /// # Errors
     /// [`Error::Io`] or [`Error::Corrupt`].
     pub fn snapshot(&self) -> Result<Snapshot> {
+        self.check()?;
         Snapshot::new(&self.current(), self.cfs.clone())
+    }
+
+    /// Checks that no reader or writer has met a damaged page. A server calls this regularly,
+    /// because the error of a read goes only to its client.
+    ///
+    /// # Errors
+    /// [`Error::Corrupt`]: the server must stop.
+    pub fn check(&self) -> Result<()> {
+        self.shared.damage.get().map_or(Ok(()), |damage| Err(damage.clone()))
     }
 
     fn current(&self) -> RwLockReadGuard<'_, Current> {

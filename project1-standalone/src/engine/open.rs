@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex, RwLock};
 
 use redb::backends::FileBackend;
 
-use super::paced::Paced;
+use super::checksums::{Checksums, Damage};
+use super::file::CheckedFile;
 use super::shrink::copy_of;
 use super::{CfName, Current, DATA_CFS, Engine, MAX_CFS, Shared, definition};
 use crate::{Error, Result};
@@ -21,7 +22,7 @@ pub struct Options {
     /// runs three stores.
     pub cache_bytes: usize,
     /// Verifies the checksum of every page while opening. This reads the whole file once. Without
-    /// it, a damaged page is found only when it is read.
+    /// it, a page that was damaged before the start may be believed.
     pub verify: bool,
     /// Syncs the file after this many bytes while a commit is written, so that a large commit does
     /// not block other users of the disk. `usize::MAX` means one sync at the end.
@@ -47,11 +48,11 @@ impl Options {
     }
 
     /// Opens an existing file. An empty one becomes a new database.
-    pub(super) fn open_file(&self, path: &Path) -> Result<redb::Database> {
+    pub(super) fn open_file(&self, path: &Path, checksums: Checksums) -> Result<redb::Database> {
         let file = fs::File::options().read(true).write(true).open(path);
         let file = file.map_err(|e| open_error(path, redb::StorageError::Io(e).into()))?;
         let file = FileBackend::new(file).map_err(|e| open_error(path, e))?;
-        let file = Paced::new(file, self.portion_bytes);
+        let file = CheckedFile::new(file, checksums, self.portion_bytes);
         self.builder().create_with_backend(file).map_err(|e| open_error(path, e))
     }
 
@@ -100,10 +101,11 @@ impl Engine {
             let what = "it is empty".into();
             return Err(Error::Corrupt { file: path.display().to_string(), what });
         }
-        let db = options.open_file(&path)?;
+        let damage = Damage::default();
+        let db = options.open_file(&path, Checksums::new(path.clone(), damage.clone()))?;
         // Usually there is no copy. If it cannot be removed, the next shrink overwrites it.
         let _ = fs::remove_file(copy_of(&path));
-        Self::new(db, options, Some(path))
+        Self::new(db, options, Some(path), damage)
     }
 
     // redb's commits survive a power failure, but its first write to a new file does not: redb
@@ -140,16 +142,23 @@ impl Engine {
             .builder()
             .create_with_backend(backend)
             .map_err(|e| open_error(Path::new("in memory"), e))?;
-        Self::new(db, options, None)
+        Self::new(db, options, None, Damage::default())
     }
 
-    fn new(db: redb::Database, options: &Options, path: Option<PathBuf>) -> Result<Self> {
+    fn new(
+        db: redb::Database,
+        options: &Options,
+        path: Option<PathBuf>,
+        damage: Damage,
+    ) -> Result<Self> {
         options.create_tables(&db)?;
         let shared = Shared {
             current: RwLock::new(Current { db, readers: Arc::default() }),
             shrink: Mutex::default(),
             shrinking: false.into(),
             file: path.map(|path| (path, options.clone())),
+            damage,
+            next_expiry: 0.into(),
         };
         Ok(Engine { shared: Arc::new(shared), cfs: options.cfs.clone().into() })
     }
@@ -184,6 +193,11 @@ fn open_error(path: &Path, error: redb::DatabaseError) -> Error {
 
 /// Translates a redb error that occurred after the database was opened.
 pub(super) fn storage_error(doing: &'static str, error: redb::Error) -> Error {
+    if let redb::Error::Io(error) = &error
+        && let Some(damage) = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>())
+    {
+        return damage.clone();
+    }
     match error {
         redb::Error::Corrupted(what) => Error::Corrupt { file: "that was open".into(), what },
         other => Error::Io { doing, what: other.to_string() },

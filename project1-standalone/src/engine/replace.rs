@@ -1,11 +1,42 @@
-//! Replaces a database file that is open, also where a rename cannot do that.
+//! Replaces files atomically. The new file gets the permissions of the old one.
 //!
 //! Windows may refuse to rename over an open file, depending on its version and the file system. It
 //! can rename the open file itself. So the old file is first moved aside. If a crash comes before
 //! the new file has taken its name, [`recover`] moves the old file back.
 
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
+
+/// Creates or replaces a small file, atomically and durably.
+///
+/// # Errors
+/// Any error of the operating system. The file then has its old content or the new one.
+pub fn replace_file(path: &Path, content: &[u8]) -> io::Result<()> {
+    let new = path.with_extension("new");
+    let mut file = create_like(&new, path)?;
+    file.write_all(content)?;
+    file.sync_all()?;
+    fs::rename(&new, path)?;
+    super::sync_dir(path.parent().unwrap_or(path))
+}
+
+/// Creates an empty file with the permissions and the owner of `old`, if that file exists.
+pub(super) fn create_like(new: &Path, old: &Path) -> io::Result<fs::File> {
+    let file = fs::File::create(new)?;
+    let Ok(old) = old.metadata() else { return Ok(file) };
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::{MetadataExt as _, fchown};
+        // Only root may give a file away.
+        let _ = fchown(&file, Some(old.uid()), Some(old.gid()));
+    }
+    // Some file systems have the same permissions for all files, and refuse to change them.
+    if file.metadata()?.permissions() != old.permissions() {
+        file.set_permissions(old.permissions())?;
+    }
+    Ok(file)
+}
 
 fn aside(path: &Path) -> PathBuf {
     path.with_extension("replaced")

@@ -21,12 +21,13 @@ use std::sync::{Arc, PoisonError};
 
 use redb::{Database, ReadableTableMetadata as _};
 
+use super::checksums::Checksums;
 use super::open::{storage_error, sync_dir};
 use super::{CfName, Current, Durability, Engine, Options, WriteBatch, replace};
 use crate::{Error, Result};
 
 /// The size of a piece in bytes. Its last pair may exceed it.
-const PIECE_BYTES: u64 = 256 << 10;
+pub(super) const PIECE_BYTES: u64 = 256 << 10;
 
 /// A file is wasteful if it is longer than this many bytes plus three times its used pages. The
 /// factor must exceed two, because redb doubles a full file.
@@ -112,7 +113,8 @@ impl Engine {
         self.shared.file.as_ref().map(|(path, _)| path.as_path())
     }
 
-    /// Returns true while [`Engine::shrink`] is copying. A write may then wait for an fsync.
+    /// Returns true while [`Engine::shrink`] is copying, or expired values are being removed. A
+    /// write may then wait for an fsync.
     pub fn is_shrinking(&self) -> bool {
         self.shared.shrinking.load(Ordering::Relaxed)
     }
@@ -154,8 +156,9 @@ impl Engine {
         pause: &mut impl FnMut() -> bool,
     ) -> Result<Option<Current>> {
         let copy = copy_of(path);
-        fs::File::create(&copy).map_err(failed)?;
-        let db = options.open_file(&copy)?;
+        replace::create_like(&copy, path).map_err(failed)?;
+        let checksums = Checksums::new(path.to_owned(), self.shared.damage.clone());
+        let db = options.open_file(&copy, checksums)?;
         options.create_tables(&db)?;
         match &mut *self.lock_writers() {
             Shrink::Broken(why) => return Err(failed(why)),
@@ -292,6 +295,23 @@ mod tests {
         engine.shrink(pause).unwrap();
         assert!(step > 4 && old.is_none());
         assert!(pairs(&engine) == pairs(&model));
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn replaced_files_keep_their_mode() {
+        use std::os::unix::fs::PermissionsExt as _;
+        let dir = tempfile::tempdir().unwrap();
+        let (engine, small) = (open(dir.path()), dir.path().join("small"));
+        let files = [dir.path().join("kv.redb"), small.clone()];
+        replace::replace_file(&small, b"old").unwrap();
+        for file in &files {
+            fs::set_permissions(file, fs::Permissions::from_mode(0o620)).unwrap();
+        }
+        engine.shrink(|| true).unwrap();
+        replace::replace_file(&small, b"new").unwrap();
+        let modes = files.map(|file| file.metadata().unwrap().permissions().mode() & 0o777);
+        assert_eq!((modes, fs::read(small).unwrap()), ([0o620; 2], b"new".into()));
     }
 
     #[test]

@@ -24,8 +24,8 @@
 //! # Expiry
 //!
 //! Every stored value has the second at which it expires ([`value`]). Handlers treat an expired
-//! value as absent. It stays on disk until the key is overwritten or deleted. This is a shortcut:
-//! TiKV drops expired values in RocksDB's compaction, and redb has no compaction.
+//! value as absent. A server removes it from the disk later
+//! ([`ExpiryCheck`](crate::engine::ExpiryCheck)).
 //!
 //! # Atomicity
 //!

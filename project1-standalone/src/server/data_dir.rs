@@ -30,10 +30,10 @@
 //! content is format 1.
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::engine::{database_exists, sync_dir};
+use crate::engine::{database_exists, replace_file};
 use crate::{Error, Result};
 
 /// The file that a complete first start writes.
@@ -121,15 +121,9 @@ impl DataDir {
         if self.complete {
             return Ok(());
         }
-        let (making, made) = (self.path.join("format.new"), self.path.join(FORMAT));
-        let write = || {
-            let mut file = File::create(&making)?;
-            writeln!(file, "{} format {}", self.layout.holds, self.layout.format)?;
-            file.sync_all()?;
-            fs::rename(&making, &made)?;
-            sync_dir(&self.path)
-        };
-        write().map_err(|e| unusable(&made, &e))?;
+        let line = format!("{} format {}\n", self.layout.holds, self.layout.format);
+        let file = self.path.join(FORMAT);
+        replace_file(&file, line.as_bytes()).map_err(|e| unusable(&file, &e))?;
         self.complete = true;
         Ok(())
     }

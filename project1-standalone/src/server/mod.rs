@@ -25,6 +25,7 @@
 //! - [`GroupCommit`]: one fsync for many waiting writes.
 //! - [`Holes`]: the unwritten holes, which a server must not call.
 //! - [`Stop`]: the switch that starts an orderly shutdown.
+//! - [`exit_on_panic`] and [`damage_of`]: a server that cannot work ends.
 //! - [`Standalone`]: the complete server of project 1.
 //!
 //! # Shutdown
@@ -43,8 +44,11 @@ mod admission;
 mod apart;
 mod batch;
 mod budget;
+#[cfg(feature = "tls")]
+mod certificate;
 mod clock;
 mod data_dir;
+mod failures;
 mod fork;
 mod group_commit;
 mod health;
@@ -67,6 +71,7 @@ pub use batch::{Commands, answer_commands, unserved, with_commands};
 pub use budget::Call;
 pub use clock::SystemClock;
 pub use data_dir::{DataDir, Layout, lost_file};
+pub use failures::{damage_of, exit_on_panic, with_causes};
 pub use fork::{Fork, GrpcService};
 pub use group_commit::{GROUP_BYTES, GROUP_WRITES, GroupCommit, QUEUE};
 pub use holes::Holes;

@@ -13,6 +13,8 @@ use std::sync::{Arc, Once};
 
 use tonic::transport::{Error, Server};
 
+use super::with_causes;
+
 /// The flags for encrypted connections. They have PD's names. Give all of them, or none.
 #[derive(Debug, Default, Clone, PartialEq, Eq, clap::Args)]
 pub struct SecurityFlags {
@@ -117,6 +119,21 @@ impl Security {
         self.0.as_deref().map(|pem| [&pem.ca[..], &pem.cert, &pem.key])
     }
 
+    /// Checks that the other programs of the cluster will accept this one's certificate. A server
+    /// passes the address that they dial, as `host:port`.
+    ///
+    /// # Errors
+    /// A text that names the flaw and the next step.
+    pub fn verify(&self, address: Option<&str>) -> Result<(), String> {
+        let host = address.and_then(|address| Some(address.rsplit_once(':')?.0));
+        match (self.files(), host) {
+            #[cfg(feature = "tls")]
+            (Some([ca, cert, _]), host) => super::certificate::verify(ca, cert, host)
+                .map_err(|flaw| format!("the certificate in `cert` {flaw}")),
+            _ => Ok(()),
+        }
+    }
+
     /// Logs a warning if a server without encryption can be reached from other machines. A process
     /// logs it once, however many servers it has.
     pub(super) fn warn_if_open(&self, addr: std::net::SocketAddr) {
@@ -157,15 +174,4 @@ pub(super) fn protect(server: Server, security: &Security) -> Result<Server, Err
 #[expect(clippy::unnecessary_wraps)] // as with the feature
 pub(super) fn protect(server: Server, _: &Security) -> Result<Server, Error> {
     Ok(server)
-}
-
-/// Returns the text of an error with its causes.
-fn with_causes(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        text = format!("{text}: {cause}");
-        source = cause.source();
-    }
-    text
 }

@@ -3,13 +3,15 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, spawn_blocking};
 
 use super::holes::HOLES;
 use super::net::Listener;
-use super::{DataDir, GroupCommit, Layout, Stop, SystemClock, TikvService};
-use crate::engine::{Engine, Options};
+use super::{DataDir, GroupCommit, Layout, Stop, SystemClock, TikvService, damage_of};
+use crate::clock::Clock as _;
+use crate::engine::{Engine, ExpiryCheck, Options};
 use crate::latches::Latches;
 use crate::pd::{Cluster, Ledger, PdService, SoloRegions, with_etcd};
 use crate::raw::RawApi;
@@ -48,6 +50,26 @@ pub fn open(dir: Option<&Path>, cache_bytes: usize) -> Result<(Option<DataDir>, 
     Ok((Some(data), engine))
 }
 
+/// Removes expired values until the server stops.
+async fn remove_expired(engine: Engine, stop: Stop) {
+    let (mut beats, mut check) =
+        (stop.clone().beats(Duration::from_secs(5)), ExpiryCheck::default());
+    while beats.wait().await {
+        let (engine, stop) = (engine.clone(), stop.clone());
+        let pause = move || {
+            std::thread::sleep(Duration::from_millis(5));
+            !stop.is_thrown()
+        };
+        let removing = spawn_blocking(move || {
+            if let Err(error) = check.run(&engine, SystemClock.now(), pause) {
+                tracing::warn!(%error, "could not remove expired values: will try again");
+            }
+            check
+        });
+        check = removing.await.unwrap_or_default();
+    }
+}
+
 /// A running server.
 pub struct Standalone {
     addr: SocketAddr,
@@ -55,6 +77,7 @@ pub struct Standalone {
     stop: Stop,
     serving: JoinSet<()>,
     storage: Arc<GroupCommit<StandaloneStorage>>,
+    engine: Engine,
     _data: Option<DataDir>,
 }
 
@@ -72,7 +95,7 @@ impl Standalone {
         let pd = Listener::bind("--pd-addr", &config.pd_addr).await?;
         let (addr, pd_addr) = (store.addr(), pd.addr());
 
-        let storage = Arc::new(GroupCommit::new(StandaloneStorage::new(engine))?);
+        let storage = Arc::new(GroupCommit::new(StandaloneStorage::new(engine.clone()))?);
         // PD's own numbers are in the same storage. Their keys begin with a letter of their own, so
         // no client can read or delete them.
         let ledger = Ledger::new(storage.clone());
@@ -88,9 +111,10 @@ impl Standalone {
             store.serve(TikvService::new(raw).with_stop(stop.clone()).into_service(), stop.clone()),
         );
         serving.spawn(pd.serve(with_etcd(scheduler), stop.clone()));
+        serving.spawn(remove_expired(engine.clone(), stop.clone()));
         let place = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
         tracing::info!(%addr, %pd_addr, data = place, "serving");
-        Ok(Standalone { addr, pd_addr, stop, serving, storage, _data: data })
+        Ok(Standalone { addr, pd_addr, stop, serving, storage, engine, _data: data })
     }
 
     /// Returns the actual address of the store.
@@ -101,6 +125,12 @@ impl Standalone {
     /// Returns the actual address of the solo PD.
     pub fn pd_addr(&self) -> SocketAddr {
         self.pd_addr
+    }
+
+    /// Completes when the server must stop, because its data is damaged. Returns the reason with
+    /// the next step.
+    pub async fn ended(&self) -> String {
+        damage_of(&self.engine).await
     }
 
     /// Shuts down in the order described in [`server`](super). Returns when every accepted write is

@@ -1,4 +1,5 @@
-//! A file that is synced in small portions while a large commit is written.
+//! The file below redb. It verifies each read with its [`Checksums`], and syncs a large commit in
+//! small portions.
 //!
 //! A durable commit writes all changed pages and then syncs the file. After a second of full load
 //! that is twenty megabytes at once. Other users of the disk, such as the Raft log of the same
@@ -12,25 +13,39 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use redb::backends::FileBackend;
 use redb::{BackendError, StorageBackend};
 
-/// A file backend that syncs after each portion.
+use super::checksums::Checksums;
+
+/// A file backend that verifies its reads, and syncs after each portion.
 #[derive(Debug)]
-pub(super) struct Paced {
+pub(super) struct CheckedFile {
     file: FileBackend,
+    checksums: Checksums,
     /// The size of a portion in bytes.
     portion: usize,
     /// Bytes written since the last sync.
     unsynced: AtomicUsize,
 }
 
-impl Paced {
-    pub(super) fn new(file: FileBackend, portion: usize) -> Self {
-        Paced { file, portion, unsynced: AtomicUsize::new(0) }
+impl CheckedFile {
+    pub(super) fn new(file: FileBackend, checksums: Checksums, portion: usize) -> Self {
+        CheckedFile { file, checksums, portion, unsynced: AtomicUsize::new(0) }
     }
 }
 
-impl StorageBackend for Paced {
+impl StorageBackend for CheckedFile {
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        self.file.read(offset, out)?;
+        self.checksums.verify(offset, out)
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        self.checksums.resized(len);
+        self.file.set_len(len)
+    }
+
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.file.write(offset, data)?;
+        self.checksums.written(offset, data);
         let before = self.unsynced.fetch_add(data.len(), Ordering::Relaxed);
         if before.saturating_add(data.len()) >= self.portion {
             self.sync_data()?;
@@ -47,14 +62,6 @@ impl StorageBackend for Paced {
 
     fn len(&self) -> io::Result<u64> {
         self.file.len()
-    }
-
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.file.read(offset, out)
-    }
-
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.file.set_len(len)
     }
 
     fn close(&self) -> io::Result<()> {

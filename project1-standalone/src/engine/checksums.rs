@@ -1,0 +1,194 @@
+//! Checksums of a file's pages, so that a damaged page is never used.
+//!
+//! redb has a checksum for every page, but verifies them only when it opens the file. A page that
+//! changes later is believed. Worse, the next write to that page gives the wrong bytes a valid
+//! checksum. So the engine remembers a CRC-32 of each block that it writes, and compares it at each
+//! read. That covers keys, values and inner pages, and also a write that the disk has lost.
+//!
+//! The checksums are kept in memory only: 1 MiB for each GiB of the file. At the start, redb reads
+//! every page in use and verifies it ([`Options::verify`](super::Options::verify)). That first read
+//! supplies the checksums of the existing blocks. So the file's format does not change.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+use crate::Error;
+
+/// The unit of a checksum in bytes. redb's pages are multiples of it. Only the file's header is
+/// shorter. It has a checksum of its own, and is read only at the start.
+const BLOCK: usize = 4096;
+
+/// Stands for the checksum of a block that was neither read nor written yet.
+const UNKNOWN: u32 = 0;
+
+/// The first damage that an engine has found in any of its files.
+pub(super) type Damage = Arc<OnceLock<Error>>;
+
+/// The checksums of one file.
+#[derive(Debug)]
+pub(super) struct Checksums {
+    /// The name of the database, for errors.
+    path: PathBuf,
+    damage: Damage,
+    by_block: Mutex<Vec<u32>>,
+}
+
+/// Returns the number and the checksum of each block in these bytes of the file.
+fn blocks(offset: u64, bytes: &[u8]) -> impl Iterator<Item = (usize, u32)> {
+    let first = usize::try_from(offset / BLOCK as u64).expect("a file has less than 16 TiB");
+    let is_whole = offset.is_multiple_of(BLOCK as u64) && bytes.len().is_multiple_of(BLOCK);
+    assert!(is_whole || (first == 0 && bytes.len() < BLOCK), "redb reads and writes whole pages");
+    let checksum = |block| crc32fast::hash(block).max(UNKNOWN + 1);
+    (first..).zip(bytes.chunks_exact(BLOCK).map(checksum))
+}
+
+/// Returns the place of a block's checksum.
+fn slot(by_block: &mut Vec<u32>, block: usize) -> &mut u32 {
+    if block >= by_block.len() {
+        by_block.resize(block + 1, UNKNOWN);
+    }
+    &mut by_block[block]
+}
+
+impl Checksums {
+    pub(super) fn new(path: PathBuf, damage: Damage) -> Self {
+        Checksums { path, damage, by_block: Mutex::default() }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<u32>> {
+        self.by_block.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Remembers the bytes that were written at `offset`.
+    pub(super) fn written(&self, offset: u64, bytes: &[u8]) {
+        for (block, checksum) in blocks(offset, bytes) {
+            *slot(&mut self.lock(), block) = checksum;
+        }
+    }
+
+    /// Forgets the blocks beyond the file's new length.
+    pub(super) fn resized(&self, len: u64) {
+        self.lock().truncate(usize::try_from(len / BLOCK as u64).unwrap_or(usize::MAX));
+    }
+
+    /// Checks the bytes that were read at `offset`.
+    ///
+    /// # Errors
+    /// An I/O error around [`Error::Corrupt`], because redb passes on no other kind.
+    pub(super) fn verify(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        for (block, found) in blocks(offset, bytes) {
+            let mut by_block = self.lock();
+            let known = slot(&mut by_block, block);
+            if *known != UNKNOWN && *known != found {
+                let at = block as u64 * BLOCK as u64;
+                let what = format!("the page at byte {at} has changed on the disk");
+                let error = Error::Corrupt { file: self.path.display().to_string(), what };
+                return Err(io::Error::other(self.damage.get_or_init(|| error).clone()));
+            }
+            *known = found;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::io::{Seek as _, SeekFrom, Write as _};
+    use std::path::Path;
+
+    use super::*;
+    use crate::Result;
+    use crate::engine::{CF_DEFAULT, Durability, Engine, Options, WriteBatch};
+
+    const KEYS: u32 = 300;
+
+    fn open(dir: &Path) -> Result<Engine> {
+        Engine::open(dir, "kv.redb", &Options { cache_bytes: 0, ..Options::default() })
+    }
+
+    fn put(engine: &Engine, keys: std::ops::Range<u32>, byte: u8) -> Result<()> {
+        let mut batch = WriteBatch::new();
+        keys.for_each(|n| batch.put(CF_DEFAULT, format!("key-{n:03}"), [byte; 100]));
+        engine.write(&batch, Durability::Immediate)
+    }
+
+    /// Checks that all values are right, as far as they can be read.
+    fn read_all(engine: &Engine, byte: u8) -> Result<()> {
+        let view = engine.snapshot()?;
+        for n in 0..KEYS {
+            let found = view.get(CF_DEFAULT, format!("key-{n:03}").as_bytes())?;
+            assert_eq!(found, Some(vec![byte; 100]), "key {n}");
+        }
+        Ok(())
+    }
+
+    fn overwrite(path: &Path, at: usize, bytes: &[u8]) {
+        let mut file = fs::File::options().write(true).open(path).unwrap();
+        file.seek(SeekFrom::Start(at as u64)).unwrap();
+        file.write_all(bytes).unwrap();
+    }
+
+    /// Returns the offsets of all copies of `text` in the file.
+    fn find(path: &Path, text: &str) -> Vec<usize> {
+        let bytes = fs::read(path).unwrap();
+        (0..bytes.len()).filter(|&at| bytes[at..].starts_with(text.as_bytes())).collect()
+    }
+
+    fn is_refused(result: Result<()>) -> bool {
+        matches!(result, Err(Error::Corrupt { what, .. }) if what.contains("has changed"))
+    }
+
+    #[test]
+    #[cfg_attr(windows, ignore = "the open file is locked")]
+    fn no_damaged_page_is_believed_whether_this_run_or_an_earlier_one_wrote_it() {
+        let original = tempfile::tempdir().unwrap();
+        put(&open(original.path()).unwrap(), 0..KEYS, 7).unwrap();
+        let original = original.path().join("kv.redb");
+        // Keys are in leaves and in inner pages.
+        let mut pages: Vec<usize> = find(&original, "key-").iter().map(|at| at / BLOCK).collect();
+        pages.dedup();
+        assert!(pages.len() > 8);
+        for page in pages {
+            let dir = tempfile::tempdir().unwrap();
+            let path = dir.path().join("kv.redb");
+            fs::copy(&original, &path).unwrap();
+            let engine = open(dir.path()).unwrap();
+            overwrite(&path, page * BLOCK + 40, b"damage");
+            assert!(is_refused(read_all(&engine, 7)), "page {page}");
+            assert!(is_refused(engine.check()), "page {page}");
+        }
+    }
+
+    #[test]
+    #[cfg_attr(windows, ignore = "the open file is locked")]
+    fn neither_a_write_nor_a_shrink_makes_damage_valid() {
+        let uses: [fn(&Engine) -> Result<()>; 2] =
+            [|engine| put(engine, 6..7, 7), |engine| engine.shrink(|| true)];
+        for touch in uses {
+            let dir = tempfile::tempdir().unwrap();
+            let (engine, path) = (open(dir.path()).unwrap(), dir.path().join("kv.redb"));
+            put(&engine, 0..KEYS, 7).unwrap();
+            put(&engine, KEYS..KEYS + 1, 7).unwrap();
+            for at in find(&path, "key-005") {
+                overwrite(&path, at, b"KEY");
+            }
+            assert!(is_refused(touch(&engine)));
+            drop(engine);
+            assert!(matches!(open(dir.path()), Err(Error::Corrupt { .. })));
+        }
+    }
+
+    #[test]
+    #[cfg_attr(windows, ignore = "the open file is locked")]
+    fn a_write_that_the_disk_has_lost_is_noticed() {
+        let dir = tempfile::tempdir().unwrap();
+        let (engine, path) = (open(dir.path()).unwrap(), dir.path().join("kv.redb"));
+        (1..=3).try_for_each(|byte| put(&engine, 0..KEYS, byte)).unwrap();
+        let before = fs::read(&path).unwrap();
+        put(&engine, 0..KEYS, 4).unwrap();
+        overwrite(&path, 0, &before);
+        assert!(is_refused(read_all(&engine, 4)));
+    }
+}
