@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use raftkv::server::{Allocator, Config, Member, block_on};
-use standalone::server::interrupted;
+use standalone::server::{exit_on_panic, interrupted};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 
@@ -84,6 +84,7 @@ static ALLOCATOR: Allocator = Allocator;
 
 fn main() -> ExitCode {
     let args = Args::parse();
+    exit_on_panic();
     let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_filter(args.log);
     tracing_subscriber::registry().with(log).init();
     let config = Config {

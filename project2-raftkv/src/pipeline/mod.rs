@@ -45,6 +45,7 @@ mod action;
 mod laziness;
 mod resting;
 mod unsynced;
+mod watchdog;
 
 use std::collections::VecDeque;
 use std::mem;
@@ -54,6 +55,7 @@ use standalone::engine::{Durability, WriteBatch};
 pub use action::{Action, KvWrite, LogWrite, SnapStream, answer};
 pub use resting::{Resting, is_behind};
 pub use unsynced::Unsynced;
+pub use watchdog::Watchdog;
 
 use crate::log_store::LogBatch;
 use crate::peer::Micros;

@@ -18,8 +18,8 @@ use crate::store::Request;
 /// The data that the store gets in one round, in bytes. The last input may exceed it.
 const ROUND_BYTES: usize = 256 << 10;
 
-/// The maximum size of the waiting inputs, in bytes. Beyond it, the oldest ones go to the store
-/// although it is behind, and the store's own limits apply.
+/// The maximum size of the waiting inputs, in bytes. Beyond it, appends are dropped, and Raft
+/// repeats them. Other inputs push the oldest ones to the store, whose own limits then apply.
 const BACKLOG_BYTES: usize = 64 << 20;
 
 /// The approximate memory of an input without its data, in bytes.
@@ -65,6 +65,9 @@ impl<W> Backlog<W> {
     /// Keeps an input that brings data. Returns any other input.
     pub(super) fn filter(&mut self, input: Input<W>) -> Option<Input<W>> {
         let Some(bytes) = data_bytes(&input) else { return Some(input) };
+        if append_id(&input).is_some() && self.bytes + bytes + INPUT_BYTES > BACKLOG_BYTES {
+            return None;
+        }
         // A leader that probes repeats its append for each answered heartbeat. The copies of a large
         // one would fill the backlog.
         if bytes >= ROUND_BYTES / 4
@@ -155,11 +158,14 @@ mod tests {
     }
 
     #[test]
-    fn a_full_backlog_releases_its_oldest_input() {
+    fn a_full_backlog_drops_an_append_and_makes_room_for_a_write() {
         let mut backlog = Backlog::new();
         backlog.filter(message(MessageType::MsgAppend, 1, BACKLOG_BYTES - INPUT_BYTES));
         assert!(released(&mut backlog, true).is_empty());
         backlog.filter(message(MessageType::MsgAppend, 2, 0));
+        assert!(released(&mut backlog, true).is_empty());
+        let write = Request::Write(Box::default(), crate::callback::callback().0);
+        backlog.filter(Input::Request(write, std::time::Instant::now()));
         assert_eq!(released(&mut backlog, true), [1]);
     }
 }

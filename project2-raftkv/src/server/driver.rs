@@ -55,6 +55,11 @@ pub trait Driven: Send + 'static {
         false
     }
 
+    /// Returns true if the disk is stuck. The loop then refuses the writes that it has delayed.
+    fn is_stuck(&self) -> bool {
+        false
+    }
+
     /// Shuts down the store. All waiting callers get an answer first.
     ///
     /// # Errors
@@ -152,7 +157,7 @@ fn take<D: Driven>(
         return Ok(false);
     }
     if matches!(input, Input::Tick) {
-        backlog.expire(Duration::from_micros(TIMEOUT));
+        backlog.expire(Duration::from_micros(if driven.is_stuck() { 0 } else { TIMEOUT }));
     }
     if let Some(input) = backlog.filter(input) {
         driven.input(input, now)?;

@@ -15,7 +15,7 @@ use super::shrinker::Shrinker;
 use super::transport::{Neighbours, Transport};
 use super::workers::{Done, KvWriter, REGION_QUEUE, log_writer, worker};
 use crate::log_store::LogStore;
-use crate::pipeline::{Action, LogWrite, answer};
+use crate::pipeline::{Action, LogWrite, Watchdog, answer};
 use crate::store::limits::BEHIND_BYTES;
 use crate::{Error, Result};
 
@@ -65,6 +65,9 @@ pub struct Executor<J, N: Neighbours> {
     region: Queue<Box<J>>,
     /// The number of unfinished jobs.
     jobs: usize,
+    /// The jobs that wait until the region worker has nothing else to do.
+    chores: VecDeque<Box<J>>,
+    watchdog: Watchdog,
     _shrinker: Shrinker,
 }
 
@@ -85,12 +88,19 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
         let engine = kv.clone();
         let run = move |job: Box<J>| Done::Job(run(&job, &engine));
         Ok(Executor {
-            _shrinker: Shrinker::start(kv.clone(), log.clone(), done.clone())?,
+            _shrinker: Shrinker::start(
+                kv.clone(),
+                log.clone(),
+                transport.confirmed_time(),
+                done.clone(),
+            )?,
             log: Queue::new(log_writer(log, done.clone())?),
             log_writes: VecDeque::new(),
             data: KvWriter::start(kv.clone(), done.clone(), took)?,
             region: Queue::new(worker("region worker", REGION_QUEUE, done, run)?),
             jobs: 0,
+            chores: VecDeque::new(),
+            watchdog: Watchdog::default(),
             transport,
             kv,
         })
@@ -102,6 +112,9 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
     /// # Errors
     /// Any error of the disk, or a worker has ended.
     pub fn carry_out(&mut self, action: Action<J>, idle: bool) -> Result<bool> {
+        if !self.watchdog.admits(&action) {
+            return Ok(false);
+        }
         match action {
             Action::Send(message) => self.transport.send(*message),
             Action::WriteLog(write) => {
@@ -110,7 +123,11 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
             }
             Action::WriteKv(write) => {
                 let only_writer = self.jobs == 0 && !self.kv.is_shrinking();
-                return self.data.write(write, idle && only_writer);
+                let is_complete = self.data.write(write, idle && only_writer)?;
+                if is_complete {
+                    self.watchdog.kv_written();
+                }
+                return Ok(is_complete);
             }
             Action::Answer(given) => answer(given, &self.kv)?,
             Action::Job(job) => {
@@ -122,6 +139,40 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
         Ok(false)
     }
 
+    /// Runs a job when the region worker is idle, so that it delays other jobs by its own length at
+    /// most. Later jobs may overtake it.
+    ///
+    /// # Errors
+    /// The worker has ended.
+    pub fn add_chore(&mut self, job: Box<J>) -> Result<()> {
+        self.chores.push_back(job);
+        self.start_chore()
+    }
+
+    fn start_chore(&mut self) -> Result<()> {
+        if self.jobs == 0
+            && let Some(job) = self.chores.pop_front()
+        {
+            self.carry_out(Action::Job(job), false)?;
+        }
+        Ok(())
+    }
+
+    /// Handles a tick. Returns the receiver of each snapshot that is being sent, in ascending order.
+    ///
+    /// # Errors
+    /// A reader on any thread has met a damaged page.
+    pub fn tick(&mut self) -> Result<Vec<u64>> {
+        self.kv.check()?;
+        self.watchdog.tick();
+        Ok(self.transport.receivers())
+    }
+
+    /// Returns true while the store is silent because a commit is stuck; see [`Watchdog`].
+    pub fn is_stuck(&self) -> bool {
+        self.watchdog.is_stuck()
+    }
+
     /// Records a worker's report, and gives that worker more work.
     ///
     /// # Errors
@@ -130,13 +181,19 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
         match done {
             Done::Log(Ok(last)) => {
                 self.log_writes.retain(|(id, _)| id > last);
+                self.watchdog.log_written(*last);
                 self.log.refill()
             }
             Done::Job(_) => {
                 self.jobs -= 1;
-                self.region.refill()
+                self.region.refill()?;
+                self.start_chore()
             }
-            Done::Log(Err(_)) | Done::Kv(_) => Ok(()),
+            Done::Kv(_) => {
+                self.watchdog.kv_written();
+                Ok(())
+            }
+            Done::Log(Err(_)) => Ok(()),
         }
     }
 

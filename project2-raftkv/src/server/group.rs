@@ -2,15 +2,18 @@
 //! store's effects.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
 
+use standalone::clock::{Clock as _, UnixSeconds};
+use standalone::server::SystemClock;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 use super::driver::{Driven, TIMEOUT};
 use super::executor::Executor;
 use super::inputs::{Input, Inputs};
-use super::service::number;
+use super::service::{check_receiver, number};
 use super::stages;
 use super::transport::Neighbours;
 use super::workers::Done;
@@ -18,10 +21,11 @@ use crate::callback::{Callback, callback};
 use crate::error::Error;
 use crate::node::RaftNode as _;
 use crate::peer::Micros;
-use crate::store::{Effect, JobDone, RegionJob};
+use crate::region::{FIRST_REGION, not_leader};
+use crate::store::{Effect, JobDone, RegionJob, Request};
 use crate::{Result, Store};
 
-/// The members' messages about their disks.
+/// The members' messages about their disks, and the start of a shutdown.
 #[derive(Debug)]
 pub(super) enum Word {
     /// Another store asks whether we accept its disk; see [`Store::meet`].
@@ -30,10 +34,13 @@ pub(super) enum Word {
     Accepted(u64),
     /// Another store has seen us with a different disk, and rejects this one.
     Rejected(String),
+    /// Refuse new requests, and complete the callback when all accepted ones are answered.
+    Drain(Callback<()>),
 }
 
 const STORE: &str = "raftkv-store";
 const DISK: &str = "raftkv-disk";
+const CLOCK: &str = "raftkv-clock";
 
 /// The other members: their addresses, and the disks with which they are known.
 #[derive(Clone)]
@@ -42,6 +49,8 @@ pub(super) struct Members {
     pub(super) me: u64,
     pub(super) disk: u64,
     pub(super) inputs: Inputs<Word>,
+    /// The clock of the member that has connected last, and the moment at which it did.
+    pub(super) clock: Arc<Mutex<Option<(UnixSeconds, Instant)>>>,
 }
 
 impl Neighbours for Members {
@@ -55,6 +64,7 @@ impl Neighbours for Members {
     fn introduce(&self, metadata: &mut MetadataMap) {
         metadata.insert(STORE, self.me.into());
         metadata.insert(DISK, self.disk.into());
+        metadata.insert(CLOCK, SystemClock.now().into());
     }
 
     async fn admit(&self, metadata: &MetadataMap) -> Result<u64, Status> {
@@ -63,10 +73,15 @@ impl Neighbours for Members {
                 "the metadata lacks the sending store's id or disk id",
             ));
         };
+        check_receiver(metadata, self.me)?;
+        let clock = number(metadata, CLOCK).map(|clock| (clock, Instant::now()));
         let (callback, welcome) = callback();
         self.inputs.put(Input::Word(Word::Meet { store, disk, callback })).await;
         match welcome.await {
-            Some(true) => Ok(store),
+            Some(true) => {
+                *self.clock.lock().unwrap_or_else(PoisonError::into_inner) = clock;
+                Ok(store)
+            }
             Some(false) => Err(Status::failed_precondition(format!(
                 "store {store} is not a member, or its disk is not the one that this group knows: a voter that has lost its \
                  disk must not vote again under the same id. The group continues without this store"
@@ -82,6 +97,14 @@ impl Neighbours for Members {
     fn rejected(&self, why: &str) -> Option<Word> {
         Some(Word::Rejected(why.to_owned()))
     }
+
+    fn confirmed_time(&self) -> UnixSeconds {
+        match *self.clock.lock().unwrap_or_else(PoisonError::into_inner) {
+            Some((clock, at)) => clock.saturating_add(at.elapsed().as_secs()),
+            None if self.addresses.len() == 1 => UnixSeconds::MAX,
+            None => 0,
+        }
+    }
 }
 
 /// The store, with its workers and its transport.
@@ -93,6 +116,9 @@ pub(super) struct Driver {
     pub(super) accepted: BTreeSet<u64>,
     /// The last state that `log_replica` has logged.
     pub(super) logged: [u64; 5],
+    /// True after [`Word::Drain`], and its callback until that is completed.
+    pub(super) is_draining: bool,
+    pub(super) drained: Option<Callback<()>>,
 }
 
 impl Driver {
@@ -100,6 +126,9 @@ impl Driver {
         match word {
             Word::Meet { store, disk, callback } => self.store.meet(store, disk, callback),
             Word::Rejected(why) => return Err(Error::Config(why)),
+            // A single member needs no other store to finish its requests.
+            Word::Drain(callback) if self.others.is_empty() => callback.complete(()),
+            Word::Drain(callback) => (self.is_draining, self.drained) = (true, Some(callback)),
             Word::Accepted(store) => {
                 self.accepted.insert(store);
                 if !self.store.has_joined() && self.others.is_subset(&self.accepted) {
@@ -141,6 +170,9 @@ impl Driven for Driver {
             _ if !self.store.has_joined() => Ok(()),
             Input::Tick => {
                 self.log_replica();
+                for to in self.executor.tick()? {
+                    self.store.snapshot_progress(to);
+                }
                 self.store.tick(now)
             }
             Input::Message(message) | Input::Part(message, ..)
@@ -156,6 +188,14 @@ impl Driven for Driver {
             }
             Input::SnapshotSent { to, arrived, .. } => {
                 self.store.snapshot_sent(to, arrived);
+                Ok(())
+            }
+            Input::Request(Request::Write(_, callback), _) if self.is_draining => {
+                callback.complete(Err(not_leader(FIRST_REGION, None)));
+                Ok(())
+            }
+            Input::Request(Request::Read(_, callback), _) if self.is_draining => {
+                callback.complete(Err(not_leader(FIRST_REGION, None)));
                 Ok(())
             }
             Input::Request(request, _) => self.store.request(request, now, now + TIMEOUT),
@@ -180,6 +220,9 @@ impl Driven for Driver {
                 written |= self.carry_out(effect, idle)?;
             }
             if !written {
+                if let Some(callback) = self.drained.take_if(|_| self.store.waiting() == 0) {
+                    callback.complete(());
+                }
                 return Ok(());
             }
             self.store.kv_written()?;
@@ -188,6 +231,10 @@ impl Driven for Driver {
 
     fn is_behind(&self) -> bool {
         self.store.is_behind() || self.executor.is_behind()
+    }
+
+    fn is_stuck(&self) -> bool {
+        self.executor.is_stuck()
     }
 
     fn close(&mut self) -> Result<()> {

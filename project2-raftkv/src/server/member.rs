@@ -8,10 +8,11 @@ use std::sync::Arc;
 use standalone::latches::Latches;
 use standalone::pd::{for_pd, with_etcd};
 use standalone::raw::RawApi;
-use standalone::server::net::Listener;
+use standalone::server::net::{GRACE, Listener};
 use standalone::server::{DataDir, Fork, Layout, Stop, SystemClock, TikvService};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
+use tokio::time::timeout;
 
 use super::disk::{Opened, STORE, draw, open};
 use super::driver::spawn;
@@ -22,6 +23,7 @@ use super::pd::{Facade, PeerTopology, ViewForwarder};
 use super::service::{StoreService, between_stores};
 use super::stages::{self, Extras};
 use super::transport::Transport;
+use crate::callback::callback;
 use crate::error::Error;
 use crate::peer::GcLimits;
 use crate::store::RegionJob;
@@ -62,6 +64,8 @@ pub struct Member {
     extras: Extras,
     stop: Stop,
     serving: JoinSet<()>,
+    /// The ticks outlast the calls, because held requests need them.
+    _ticking: JoinSet<()>,
     inputs: Inputs<Word>,
     ended: oneshot::Receiver<Result<()>>,
     _data: DataDir,
@@ -120,6 +124,7 @@ impl Member {
             me: config.id,
             disk: store.disk(),
             inputs: inputs.clone(),
+            clock: Arc::default(),
         };
         let others: BTreeSet<u64> =
             config.peers.keys().copied().filter(|&id| id != config.id).collect();
@@ -131,7 +136,15 @@ impl Member {
         }
         store.commit_lazily();
         let executor = Executor::start(kv, log, transport, done, RegionJob::run, |_, _| ())?;
-        let driver = Driver { store, executor, others, accepted: BTreeSet::new(), logged: [0; 5] };
+        let driver = Driver {
+            store,
+            executor,
+            others,
+            accepted: BTreeSet::new(),
+            logged: [0; 5],
+            is_draining: false,
+            drained: None,
+        };
         let ended = spawn(driver, incoming, dones)?;
 
         let stop = Stop::new();
@@ -154,9 +167,20 @@ impl Member {
         if let Some(extra) = extra {
             serving.spawn(extra.serve(pd, stop.clone()));
         }
-        serving.spawn(inputs.clone().tick(stop.clone()));
+        let mut ticking = JoinSet::new();
+        ticking.spawn(inputs.clone().tick(Stop::new()));
         tracing::info!(%addr, %pd_addr, id = config.id, data = ?config.data, "serving");
-        Ok(Member { addr, pd_addr, extras, stop, serving, inputs, ended, _data: data })
+        Ok(Member {
+            addr,
+            pd_addr,
+            extras,
+            stop,
+            serving,
+            _ticking: ticking,
+            inputs,
+            ended,
+            _data: data,
+        })
     }
 
     /// Returns the actual address of the store and its PD.
@@ -186,9 +210,14 @@ impl Member {
         })
     }
 
-    /// Shuts down gracefully: all accepted calls are answered first.
+    /// Shuts down gracefully: all accepted calls are answered first. The other members elect a new
+    /// leader afterwards, because handing over is part of project 3.
     pub async fn shutdown(mut self) {
         tracing::info!("shutting down");
+        // Accepted writes need the streams from the other members, which end with the stop.
+        let (drain, drained) = callback();
+        self.inputs.put(Input::Word(Word::Drain(drain))).await;
+        let _ = timeout(GRACE, drained).await;
         self.stop.now();
         while self.serving.join_next().await.is_some() {}
         self.inputs.put(Input::Stop).await;

@@ -14,13 +14,14 @@
 //!   in order. It is a thread, or a task if the runtime has only one worker.
 //! - [`block_on`] and [`Allocator`]: the threads and the memory of the process.
 //! - `backlog`: delays new entries while the disk is behind.
-//! - `executor`: passes each action of the pipeline to a worker or to the transport.
+//! - `executor`: passes each action of the pipeline to a worker or to the transport. Its
+//!   [`Watchdog`](crate::pipeline::Watchdog) silences a store whose disk is stuck.
 //! - `workers`: the log writer merges all waiting writes into one commit. The kv writer and the
 //!   region worker do one job after the other. If the loop is idle, it does small writes of the
 //!   data itself. `shrinker` gives unused disk space back. `sync_pace` keeps syncs short.
 //! - `transport`: two bounded queues and connections for each other store, so that a slow or dead
 //!   store does not delay the others, and heartbeats do not wait behind entries. There is a growing
-//!   pause between attempts to connect. A snapshot has its own stream.
+//!   pause between attempts to connect. A snapshot has its own stream; `transfers` limits them.
 //! - `frames`: packs messages into frames of limited size.
 //! - `service`: the calls from other stores.
 //! - [`endpoint`]: connections to other servers, encrypted or not.
@@ -39,7 +40,7 @@
 //! |---|---|---|
 //! | inputs of the loop | 4096 | clients' calls and other stores' streams wait |
 //! | parts of snapshots among these inputs | 64 | the streams with the parts wait |
-//! | entries in the backlog | 64 MiB | the oldest go to the store |
+//! | entries in the backlog | 64 MiB | appends are dropped; for a write, the oldest go to the store |
 //! | writes for the log writer | 64, or 256 KiB | new entries stay in the backlog |
 //! | writes for the kv writer | 1 | never: the store requests one commit at a time |
 //! | data for the next such commit | 256 KiB, or 2 MiB without readers | new entries stay in the backlog |
@@ -74,6 +75,7 @@ mod service;
 mod shrinker;
 mod stages;
 mod sync_pace;
+mod transfers;
 mod transport;
 mod uptime;
 mod workers;
@@ -85,7 +87,7 @@ pub use executor::Executor;
 pub use inputs::{Input, Inputs, TICK};
 pub use member::{Config, Member};
 pub use runtime::{Allocator, block_on, runtime};
-pub use service::{StoreService, between_stores, number};
+pub use service::{StoreService, between_stores, check_receiver, number};
 pub use shrinker::Shrinker;
 // Later projects use the type under this name.
 pub use stages::Extras;

@@ -41,6 +41,22 @@ pub fn number(metadata: &MetadataMap, name: &str) -> Option<u64> {
     metadata.get(name)?.to_str().ok()?.parse().ok()
 }
 
+/// The name of the metadata with the id of the store that a call is meant for.
+pub(super) const RECEIVER: &str = "raftkv-receiver";
+
+/// Refuses a call that is meant for another store than `me`, which had this address before.
+///
+/// # Errors
+/// `Unavailable`: the caller looks up the address again.
+pub fn check_receiver(metadata: &MetadataMap, me: u64) -> Result<(), Status> {
+    match number(metadata, RECEIVER).filter(|&wanted| wanted != me) {
+        Some(wanted) => {
+            Err(Status::unavailable(format!("the address of store {wanted} belongs to store {me}")))
+        }
+        None => Ok(()),
+    }
+}
+
 impl<N: Neighbours> StoreService<N> {
     /// Creates the service. It passes the messages of other stores to the loop, until `stop`.
     pub fn new(neighbours: N, inputs: Inputs<N::Word>, stop: Stop) -> Self {

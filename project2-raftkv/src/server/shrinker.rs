@@ -1,4 +1,5 @@
-//! The thread that shrinks the files of the data and the log; see [`Engine::shrink`].
+//! The thread that gives disk space back. It removes expired values ([`ExpiryCheck`]), and shrinks
+//! the files of the data and the log ([`Engine::shrink`]).
 
 use std::path::Path;
 use std::sync::Arc;
@@ -6,7 +7,9 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use standalone::engine::{Engine, WasteCheck};
+use standalone::clock::{Clock as _, UnixSeconds};
+use standalone::engine::{Engine, ExpiryCheck, WasteCheck};
+use standalone::server::SystemClock;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::workers::Done;
@@ -24,14 +27,16 @@ const RESERVE_BYTES: u64 = 64 << 20;
 pub struct Shrinker(Option<(Sender<()>, JoinHandle<()>)>);
 
 impl Shrinker {
-    /// Starts the thread. It reports a failure of the log to `done`.
+    /// Starts the thread. It reports a failure of the log to `done`. `confirmed` returns the time up
+    /// to which another clock agrees that values have expired.
     pub(super) fn start<J: Send + 'static>(
         kv: Engine,
         log: Arc<dyn LogStore>,
+        confirmed: impl Fn() -> UnixSeconds + Send + 'static,
         done: UnboundedSender<Done<J>>,
     ) -> Result<Self> {
         Self::spawn(move |stop| {
-            if let Err(error) = run(&kv, &*log, stop) {
+            if let Err(error) = run(&kv, &*log, confirmed, stop) {
                 // The loop may have ended already.
                 let _ = done.send(Done::Log(Err(error)));
             }
@@ -44,8 +49,9 @@ impl Shrinker {
     /// The thread cannot be started.
     pub fn of_data(kv: Engine) -> Result<Self> {
         Self::spawn(move |stop| {
-            let mut check = WasteCheck::default();
+            let (mut check, mut expiry) = (WasteCheck::default(), ExpiryCheck::default());
             while sleep(stop, CHECK) {
+                remove_expired(&kv, &mut expiry, UnixSeconds::MAX, stop);
                 shrink(&kv, &mut check, stop);
             }
         })
@@ -75,11 +81,21 @@ fn sleep(stop: &Receiver<()>, time: Duration) -> bool {
     stop.recv_timeout(time) == Err(RecvTimeoutError::Timeout)
 }
 
-fn run(kv: &Engine, log: &dyn LogStore, stop: &Receiver<()>) -> Result<()> {
+fn run(
+    kv: &Engine,
+    log: &dyn LogStore,
+    confirmed: impl Fn() -> UnixSeconds,
+    stop: &Receiver<()>,
+) -> Result<()> {
     let (mut kv_check, mut log_check) = (WasteCheck::default(), WasteCheck::default());
+    let mut expiry = ExpiryCheck::default();
     while sleep(stop, CHECK) {
+        remove_expired(kv, &mut expiry, confirmed(), stop);
         match log.reclaim()? {
-            Some(table) => shrink(&table, &mut log_check, stop),
+            Some(table) => {
+                shrink(&table, &mut log_check, stop);
+                table.check()?;
+            }
             None => log_check = WasteCheck::default(),
         }
         if sleep(stop, PAUSE) {
@@ -87,6 +103,18 @@ fn run(kv: &Engine, log: &dyn LogStore, stop: &Receiver<()>) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Removes the values that have expired both at the time `confirmed` and by this machine's clock.
+fn remove_expired(
+    kv: &Engine,
+    check: &mut ExpiryCheck,
+    confirmed: UnixSeconds,
+    stop: &Receiver<()>,
+) {
+    if let Err(error) = check.run(kv, SystemClock.now().min(confirmed), || sleep(stop, PAUSE)) {
+        tracing::warn!(%error, "could not remove expired values: will try again");
+    }
 }
 
 /// Shrinks a file if it is mostly unused.

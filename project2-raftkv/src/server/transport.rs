@@ -8,21 +8,26 @@
 //! are the messages that wait while a store cannot be reached. They are outdated by then, and Raft
 //! resends the necessary ones. [`Neighbours`] knows the address of each store and handles the
 //! introductions on a new connection.
+//!
+//! A snapshot has a connection of its own. It may take any time, as long as its chunks move.
 
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use proto::eraftpb::{Message, MessageType};
 use proto::raft_serverpb::{RaftMessage, SnapshotChunk};
 use proto::tikvpb::BatchRaftMessage;
 use proto::tikvpb::tikv_client::TikvClient;
-use standalone::server::Security;
+use standalone::clock::UnixSeconds;
+use standalone::server::{Security, with_causes};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::mpsc::{Sender, channel};
 use tokio::time::{sleep, timeout};
+use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
 use tonic::transport::{Channel, Endpoint};
@@ -31,6 +36,8 @@ use tonic::{Code, Request, Status};
 use super::endpoint::endpoint;
 use super::frames::Frames;
 use super::inputs::{Input, Inputs};
+use super::service::RECEIVER;
+use super::transfers::Transfers;
 use crate::store::SnapStream;
 
 /// The maximum number of messages that wait for a store.
@@ -45,9 +52,14 @@ const CHUNKS: usize = 4;
 /// The first and the longest pause between two attempts to connect.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
-/// The time limits for sending a snapshot and for connecting.
-const SNAPSHOT: Duration = Duration::from_secs(300);
+/// The time limit for connecting.
 const CONNECT: Duration = Duration::from_secs(1);
+
+/// The interval of the pings on a connection for messages, and the time limit for their answers.
+const PING: Duration = Duration::from_secs(5);
+
+/// A snapshot is given up after a whole interval of this length in which no chunk has left.
+const STALLED: Duration = Duration::from_secs(60);
 
 /// Identifies the stores to each other, before they exchange messages.
 pub trait Neighbours: Send + Sync + 'static {
@@ -87,6 +99,13 @@ pub trait Neighbours: Send + Sync + 'static {
     /// Called when another store will never accept us. Returns an input for the loop, if needed.
     fn rejected(&self, _why: &str) -> Option<Self::Word> {
         None
+    }
+
+    /// Returns a time that the clock of another store has reached, or the largest number if there
+    /// are no other stores. Values that expire later stay on the disk. So one wrong clock destroys
+    /// no data.
+    fn confirmed_time(&self) -> UnixSeconds {
+        0
     }
 }
 
@@ -129,13 +148,14 @@ pub struct Transport<N: Neighbours> {
 struct Line<N: Neighbours> {
     neighbours: N,
     inputs: Inputs<N::Word>,
+    transfers: Mutex<Transfers>,
 }
 
 impl<N: Neighbours> Transport<N> {
     /// Creates a transport. Call it on a tokio runtime, which will run its tasks.
     pub fn new(neighbours: N, inputs: Inputs<N::Word>) -> Self {
-        let (queues, line) = (BTreeMap::new(), Arc::new(Line { neighbours, inputs }));
-        Transport { queues, line, runtime: Handle::current() }
+        let line = Arc::new(Line { neighbours, inputs, transfers: Mutex::default() });
+        Transport { queues: BTreeMap::new(), line, runtime: Handle::current() }
     }
 
     /// Returns the queue for entries to a store, and creates it if necessary. Its task reconnects
@@ -171,35 +191,59 @@ impl<N: Neighbours> Transport<N> {
         }
     }
 
-    /// Sends a snapshot on a separate stream, and reports the result to the loop.
+    /// Sends a snapshot on a separate stream, and reports the result to the loop. If the region's
+    /// previous snapshot is still on its way to that store, its result counts for both.
     pub fn stream(&self, stream: SnapStream) {
         let (region, to) = (stream.message.region_id, stream.to_store());
         let line = self.line.clone();
+        let begun = line.transfers().begin(to, region, Instant::now());
+        let Some((pause, turns)) = begun else { return };
         self.runtime.spawn(async move {
-            let sent = timeout(SNAPSHOT, line.send_snapshot(to, stream)).await;
-            let arrived = matches!(sent, Ok(Ok(())));
-            tracing::info!(region, store = to, arrived, "snapshot sent");
+            sleep(pause).await;
+            let _turn = turns.acquire().await;
+            let error = line.send_snapshot(to, stream).await.err().map(|e| with_causes(&e));
+            let arrived = error.is_none();
+            tracing::info!(region, store = to, arrived, error, "snapshot sent");
+            line.transfers().end(to, region, Instant::now());
             line.inputs.put(Input::SnapshotSent { region, to, arrived }).await;
         });
+    }
+
+    /// Returns the receiver of each snapshot that is being sent, in ascending order.
+    pub(super) fn receivers(&self) -> Vec<u64> {
+        self.line.transfers().receivers()
+    }
+
+    /// Returns a function for [`Neighbours::confirmed_time`].
+    pub(super) fn confirmed_time(&self) -> impl Fn() -> UnixSeconds + Send + use<N> {
+        let line = self.line.clone();
+        move || line.neighbours.confirmed_time()
     }
 }
 
 impl<N: Neighbours> Line<N> {
-    async fn connect(&self, store: u64) -> Result<TikvClient<Channel>, Status> {
+    fn transfers(&self) -> MutexGuard<'_, Transfers> {
+        self.transfers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Connects to a store. The connection breaks if a ping has no answer within `patience`.
+    async fn connect(&self, store: u64, patience: Duration) -> Result<TikvClient<Channel>, Status> {
         let address = self.neighbours.address_of(store).await?;
         let endpoint = self.neighbours.endpoint(&address);
         let endpoint = endpoint
-            .map_err(|e| Status::invalid_argument(e.to_string()))?
+            .map_err(|e| Status::invalid_argument(with_causes(&e)))?
             .connect_timeout(CONNECT)
             .tcp_nodelay(true)
-            .http2_keep_alive_interval(Duration::from_secs(5))
-            .keep_alive_timeout(Duration::from_secs(5));
-        let channel = endpoint.connect().await.map_err(|e| Status::unavailable(e.to_string()))?;
+            .http2_keep_alive_interval(PING)
+            .keep_alive_timeout(patience);
+        let failed = |e| Status::unavailable(format!("{address}: {}", with_causes(&e)));
+        let channel = endpoint.connect().await.map_err(failed)?;
         Ok(TikvClient::new(channel).max_encoding_message_size(usize::MAX))
     }
 
-    fn on<T>(&self, stream: T) -> Request<T> {
+    fn on<T>(&self, to: u64, stream: T) -> Request<T> {
         let mut request = Request::new(stream);
+        request.metadata_mut().insert(RECEIVER, to.into());
         self.neighbours.introduce(request.metadata_mut());
         request
     }
@@ -212,9 +256,16 @@ impl<N: Neighbours> Line<N> {
 
     /// Delivers the messages to a store, and reconnects as often as needed.
     async fn deliver(self: Arc<Self>, store: u64, mut waiting: Frames) {
-        let mut pause = BACK_OFF.0;
+        let (mut pause, mut has_warned) = (BACK_OFF.0, false);
         while let Err(status) = self.converse(store, &mut waiting, &mut pause).await {
-            tracing::debug!(store, error = status.message(), "cannot be reached");
+            // Warn once for each outage that lasts for more than a moment.
+            let (error, lasts) = (with_causes(&status), pause == BACK_OFF.1);
+            if lasts && !has_warned {
+                tracing::warn!(store, error, "cannot reach a store: check it and its log");
+            } else {
+                tracing::debug!(store, error, "cannot reach a store");
+            }
+            has_warned = lasts;
             if status.code() == Code::FailedPrecondition {
                 self.tell(self.neighbours.rejected(status.message())).await;
             }
@@ -237,13 +288,13 @@ impl<N: Neighbours> Line<N> {
         waiting: &mut Frames,
         pause: &mut Duration,
     ) -> Result<(), Status> {
-        let mut client = self.connect(store).await?;
-        client.raft(self.on(tokio_stream::empty())).await?;
+        let mut client = self.connect(store, PING).await?;
+        client.raft(self.on(store, tokio_stream::empty())).await?;
         *pause = BACK_OFF.0;
         self.tell(self.neighbours.admitted(store)).await;
 
         let (frames, stream) = channel::<BatchRaftMessage>(FRAMES);
-        let call = client.batch_raft(self.on(ReceiverStream::new(stream)));
+        let call = client.batch_raft(self.on(store, ReceiverStream::new(stream)));
         tokio::pin!(call);
         let ended = || Status::unavailable("the stream ended");
         loop {
@@ -260,7 +311,8 @@ impl<N: Neighbours> Line<N> {
     }
 
     async fn send_snapshot(&self, to: u64, stream: SnapStream) -> Result<(), Status> {
-        let mut client = self.connect(to).await?;
+        // On a slow link, a ping waits behind the chunks.
+        let mut client = self.connect(to, STALLED).await?;
         let (chunks, outgoing) = channel(CHUNKS);
         let reading = tokio::task::spawn_blocking(move || -> crate::Result<()> {
             let first = SnapshotChunk { message: Some(stream.message), ..Default::default() };
@@ -277,7 +329,23 @@ impl<N: Neighbours> Line<N> {
             }
             Ok(())
         });
-        client.snapshot(self.on(ReceiverStream::new(outgoing))).await?;
+        let has_moved = Arc::new(AtomicBool::new(false));
+        let moves = has_moved.clone();
+        let outgoing = ReceiverStream::new(outgoing).map(move |chunk| {
+            moves.store(true, Ordering::Relaxed);
+            chunk
+        });
+        let call = client.snapshot(self.on(to, outgoing));
+        tokio::pin!(call);
+        loop {
+            match timeout(STALLED, &mut call).await {
+                Ok(answer) => break drop(answer?),
+                Err(_) if has_moved.swap(false, Ordering::Relaxed) => {}
+                Err(_) => {
+                    return Err(Status::deadline_exceeded("the store accepts no more chunks"));
+                }
+            }
+        }
         let read = reading.await.map_err(|e| Status::internal(e.to_string()))?;
         read.map_err(|e| Status::internal(e.to_string()))
     }

@@ -26,7 +26,7 @@ pub(super) struct Transfers {
     restoring: Option<(Install, LogBatch)>,
     /// True if the installation waits.
     restore_waits: bool,
-    /// For each receiver that has not reported yet, the ticks since its snapshot was sent.
+    /// For each receiver that has not reported yet, the ticks since its snapshot made progress.
     sent: BTreeMap<u64, u64>,
     /// The number of ticks since the built snapshot was last used.
     held: u64,
@@ -184,7 +184,13 @@ impl Store {
         self.peer.snapshot_sent(to, arrived);
     }
 
-    /// Ends transfers and drops snapshots that take too long.
+    /// Reports that the transport is still working on the snapshot to store `to`. Without such
+    /// reports, a snapshot counts as lost after `snapshot_patience`.
+    pub fn snapshot_progress(&mut self, to: u64) {
+        self.transfers.sent.entry(to).and_modify(|ticks| *ticks = 0);
+    }
+
+    /// Ends transfers that make no progress, and drops unused snapshots.
     pub(super) fn tick_transfers(&mut self) {
         let patience = self.config.snapshot_patience;
         for (to, mut ticks) in mem::take(&mut self.transfers.sent) {

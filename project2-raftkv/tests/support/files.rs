@@ -23,9 +23,14 @@ const WHOLE: &str = "whole";
 /// Graded tests damage no files, so they save the time for these checks.
 pub const CHECKED: &str = "checked";
 
+/// Returns true if the store has the file [`CHECKED`].
+pub fn is_checked(recorder: &Recorder) -> bool {
+    recorder.files().iter().any(|name| name == CHECKED)
+}
+
 /// Opens or creates the data and the log. Call [`note_whole`] once the store is open, too.
 pub fn open(recorder: &Recorder, with_journal: bool) -> Result<(Engine, Arc<dyn LogStore>)> {
-    let checked = recorder.files().iter().any(|name| name == CHECKED);
+    let checked = is_checked(recorder);
     let exists = |name: &str| recorder.disk(name).len().is_ok_and(|len| len > 0);
     if !exists(WHOLE) {
         for name in FILES {

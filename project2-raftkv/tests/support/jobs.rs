@@ -8,7 +8,7 @@ use prost::Message as _;
 use proto::raft_serverpb::SnapshotChunk;
 use raftkv::Result;
 use raftkv::log_store::LogStore;
-use raftkv::pipeline::{Action, answer};
+use raftkv::pipeline::{Action, Watchdog, answer};
 use sim::cluster::protocol::{Channel, Effect, Lane};
 use sim::cluster::recorder::Recorder;
 use standalone::engine::Engine;
@@ -32,15 +32,39 @@ pub struct Jobs<J> {
     recorder: Recorder,
     waiting: BTreeMap<u64, Action<J>>,
     last_id: u64,
+    /// True if the store has the server's guards against stuck disks and slow links.
+    is_checked: bool,
+    watchdog: Watchdog,
 }
 
 impl<J> Jobs<J> {
     pub fn new(kv: Engine, log: Arc<dyn LogStore>, recorder: Recorder) -> Self {
-        Jobs { kv, log, recorder, waiting: BTreeMap::new(), last_id: 0 }
+        let (is_checked, watchdog) = (super::files::is_checked(&recorder), Watchdog::default());
+        Jobs { kv, log, recorder, waiting: BTreeMap::new(), last_id: 0, is_checked, watchdog }
+    }
+
+    /// Handles a tick.
+    pub fn tick(&mut self) {
+        if self.is_checked {
+            self.watchdog.tick();
+        }
+    }
+
+    /// Confirms a chunk of a snapshot with an empty one, as a real connection would. Returns true if
+    /// `chunk` is such a confirmation.
+    pub fn confirms(&self, from: u64, chunk: &[u8]) -> bool {
+        if self.is_checked && !chunk.is_empty() {
+            let bytes = Vec::new().into();
+            self.recorder.note(Effect::Send { to: from, channel: Channel::Snapshot, bytes });
+        }
+        self.is_checked && chunk.is_empty()
     }
 
     /// Sends a message or an answer now. Asks the world to run any other action later.
     pub fn carry_out(&mut self, action: Action<J>) -> Result<()> {
+        if !self.watchdog.admits(&action) {
+            return Ok(());
+        }
         let lane = match action {
             Action::Send(_) | Action::Answer(_) => return self.execute(action).map(drop),
             Action::WriteLog(_) => Lane::LogWrite,
@@ -58,12 +82,16 @@ impl<J> Jobs<J> {
         self.waiting.remove(&id).map_or(Ok(Ran::Nothing), |action| self.execute(action))
     }
 
-    fn execute(&self, action: Action<J>) -> Result<Ran<J>> {
+    fn execute(&mut self, action: Action<J>) -> Result<Ran<J>> {
         match action {
             Action::WriteLog(write) => {
+                self.watchdog.log_written(write.id);
                 return self.log.commit(&write.batch).map(|()| Ran::Log(write.id));
             }
-            Action::WriteKv(write) => return write.run(&self.kv).map(|()| Ran::Kv),
+            Action::WriteKv(write) => {
+                self.watchdog.kv_written();
+                return write.run(&self.kv).map(|()| Ran::Kv);
+            }
             Action::Job(job) => return Ok(Ran::Job(job)),
             Action::Answer(given) => answer(given, &self.kv)?,
             Action::Send(message) => {

@@ -98,7 +98,10 @@ impl Running {
         match event {
             // Inspecting a store must not change it: its pending work belongs to the next event.
             Event::Open(_) | Event::Look => return Ok(()),
-            Event::Tick => self.store.tick(now)?,
+            Event::Tick => {
+                self.jobs.tick();
+                self.store.tick(now)?;
+            }
             Event::Message { from, channel, bytes } => {
                 self.message(from, channel, &Bytes::from(bytes.into_vec()))?;
             }
@@ -127,6 +130,10 @@ impl Running {
         // The envelope must name the sender of the connection.
         let sent_by = |message: &RaftMessage| message.from_peer.is_some_and(|p| p.store_id == from);
         match channel {
+            Channel::Snapshot if self.jobs.confirms(from, bytes) => {
+                self.store.snapshot_progress(from);
+                Ok(())
+            }
             Channel::Snapshot => {
                 let Ok(chunk) = SnapshotChunk::decode(bytes.clone()) else { return Ok(()) };
                 let Some(message) = chunk.message.filter(sent_by) else { return Ok(()) };

@@ -14,6 +14,7 @@
 //! - `clients`: sessions that retry as official clients do, and the history of their results.
 //! - `faults`: begins and ends the scheduled faults.
 //! - `operator`: missing, older and damaged files, and clocks that jump.
+//! - `sickness`: disks that hang, and links with little bandwidth.
 //! - `finish`: ends all faults and waits for recovery, with a deadline in virtual time. If the
 //!   cluster does not recover, the failure lists what each client and store waits for. Otherwise,
 //!   the checkers run.
@@ -32,6 +33,7 @@ mod network;
 mod node;
 mod operator;
 mod rounds;
+mod sickness;
 mod stores;
 mod traffic;
 
@@ -65,6 +67,7 @@ enum Due {
     Release { node: NodeId, life: u64 },
     StallEnds { node: NodeId, life: u64 },
     RunJob { node: NodeId, life: u64, job: u64 },
+    DiskResumes(NodeId),
     Ask(CallId),
     Told(CallId, CallEnd),
     TimesOut(CallId),
@@ -381,6 +384,7 @@ impl<'w, 'a> World<'w, 'a> {
             Due::Release { node, life } => self.release(node, life),
             Due::StallEnds { node, life } => self.stall_ends(node, life),
             Due::RunJob { node, life, job } => self.run_job(node, life, job),
+            Due::DiskResumes(node) => self.disk_resumes(node),
             Due::Ask(call) => self.arrives(call),
             Due::Told(call, end) => self.told(call, end),
             Due::TimesOut(call) => self.told(call, CallEnd::TimedOut),

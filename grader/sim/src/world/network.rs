@@ -26,6 +26,11 @@ struct Link {
     // The latest arrival on each channel so far. Later messages do not overtake it, except for
     // those that are delayed at random.
     last: BTreeMap<Channel, Micros>,
+    /// The bytes per second of each channel, or 0 for no limit.
+    rate: u64,
+    /// With a limit: the time at which each channel is free again, and the bytes of all channels.
+    free: BTreeMap<Channel, Micros>,
+    carried: u64,
 }
 
 /// The links between all stores.
@@ -59,6 +64,31 @@ impl Network {
         self.link(from, to).extra = extra;
     }
 
+    pub fn limit(&mut self, from: NodeId, to: NodeId, rate: u64) {
+        self.link(from, to).rate = rate;
+    }
+
+    pub fn carried(&self, from: NodeId, to: NodeId) -> u64 {
+        self.links.get(&(from, to)).map_or(0, |link| link.carried)
+    }
+
+    /// Returns the time at which the last byte of a message leaves its sender.
+    pub fn leaves(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        channel: Channel,
+        bytes: u64,
+        now: Micros,
+    ) -> Micros {
+        let link = self.link(from, to);
+        let Some(takes) = (bytes * 1_000_000).checked_div(link.rate) else { return now };
+        link.carried += bytes;
+        let free = link.free.entry(channel).or_default();
+        *free = now.max(*free) + takes;
+        *free
+    }
+
     pub fn drop_next(&mut self, from: NodeId, to: NodeId, channel: Channel, count: u32) {
         self.link(from, to).drops.insert(channel, count);
     }
@@ -67,7 +97,7 @@ impl Network {
     pub fn heal(&mut self, model: NetworkModel) {
         self.model = model;
         for link in self.links.values_mut() {
-            (link.cuts, link.extra) = (0, 0);
+            (link.cuts, link.extra, link.rate) = (0, 0, 0);
             link.drops.clear();
         }
     }

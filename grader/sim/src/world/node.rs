@@ -146,6 +146,8 @@ pub(super) struct Node {
     pub jobs: BTreeMap<u64, Lane>,
     /// The jobs whose time has come, until the store runs them.
     pub due_jobs: BTreeMap<u64, Lane>,
+    /// While the disk hangs: the life and the id of each job whose time has come.
+    pub hung_jobs: Option<Vec<(u64, u64)>>,
     pub requests: BTreeMap<u64, OpenRequest>,
     pub answered: BTreeSet<u64>,
     pub traps: Vec<Trap>,
@@ -184,6 +186,7 @@ impl Node {
             lanes: BTreeMap::new(),
             jobs: BTreeMap::new(),
             due_jobs: BTreeMap::new(),
+            hung_jobs: None,
             requests: BTreeMap::new(),
             answered: BTreeSet::new(),
             traps: Vec::new(),

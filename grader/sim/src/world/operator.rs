@@ -77,7 +77,7 @@ impl World<'_, '_> {
     }
 
     // Adds a fault without a duration to the trace.
-    fn trace_instant(&mut self, id: NodeId, text: String) {
+    pub(super) fn trace_instant(&mut self, id: NodeId, text: String) {
         let fault = self.next_fault;
         self.next_fault += 1;
         self.trace.mix(&[11, self.now, fault as u64], text.as_bytes());

@@ -242,6 +242,10 @@ impl World<'_, '_> {
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.life == life) else {
             return Ok(());
         };
+        if let Some(hung) = &mut node.hung_jobs {
+            hung.push((life, job));
+            return Ok(());
+        }
         let Some(lane) = node.jobs.remove(&job) else { return Ok(()) };
         node.due_jobs.insert(job, lane);
         self.trace.line(self.now, || Traced::Run { n: id, life, job });

@@ -64,7 +64,8 @@ impl World<'_, '_> {
             self.dropped(id, "sent to itself");
             return Ok(());
         }
-        match self.network.send(from, to, channel, now) {
+        let leaves = self.network.leaves(from, to, channel, size as u64, now);
+        match self.network.send(from, to, channel, leaves) {
             Delivery::Lost(why) => {
                 self.dropped(id, why);
                 if why == "partition" {

@@ -1,0 +1,39 @@
+//! Machines that half work: a disk that hangs, and a link with little bandwidth.
+//!
+//! Unlike a [`Fault`](crate::cluster::faults::Fault), neither stops the store or its heartbeats. So
+//! the store must notice by itself that its work makes no progress, or slow progress.
+
+use super::{Due, World};
+use crate::cluster::protocol::{Micros, NodeId};
+use crate::failure::Outcome;
+
+impl World<'_, '_> {
+    /// Makes a store's disk hang for this time: none of its jobs ends, while its loop goes on.
+    pub fn hang_disk(&mut self, id: NodeId, lasts: Micros) {
+        self.trace_instant(id, format!("the disk of n{id} hangs for {} ms", lasts / 1_000));
+        if let Some(node) = self.nodes.get_mut(&id) {
+            node.hung_jobs.get_or_insert_default();
+            self.later(self.now.saturating_add(lasts), Due::DiskResumes(id));
+        }
+    }
+
+    pub(super) fn disk_resumes(&mut self, id: NodeId) -> Outcome {
+        let hung = self.nodes.get_mut(&id).and_then(|node| node.hung_jobs.take());
+        hung.into_iter().flatten().try_for_each(|(life, job)| self.run_job(id, life, job))
+    }
+
+    /// Limits each channel from one store to another to this many bytes per second, until the end
+    /// of the faults. Messages wait for their turn.
+    pub fn limit_link(&mut self, from: NodeId, to: NodeId, bytes_per_second: u64) {
+        self.trace_instant(
+            to,
+            format!("n{from} -> n{to} carries {bytes_per_second} bytes a second"),
+        );
+        self.network.limit(from, to, bytes_per_second);
+    }
+
+    /// Returns the bytes that have been sent over a link since [`World::limit_link`].
+    pub fn carried(&self, from: NodeId, to: NodeId) -> u64 {
+        self.network.carried(from, to)
+    }
+}
