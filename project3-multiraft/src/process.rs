@@ -7,6 +7,7 @@
 //! - Standard output gets one line that begins with `ready`, as soon as clients may connect.
 //!   Programs that start a server read its addresses from that line.
 //! - Ctrl-c and SIGTERM cause a clean shutdown.
+//! - A panic in any thread ends the process.
 
 use std::fmt;
 use std::io::{self, Write as _};
@@ -15,7 +16,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use axum::Router;
-use standalone::server::interrupted;
+use standalone::server::{exit_on_panic, interrupted};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 
@@ -46,6 +47,7 @@ pub async fn run_store(
     data: &Path,
     start: impl Future<Output = Result<StoreServer, AnyError>>,
 ) -> Result<(), AnyError> {
+    exit_on_panic();
     let interrupted = interrupted()?;
     tokio::pin!(interrupted);
     // Startup waits for the scheduler indefinitely. A signal may cut it short, like a crash.
@@ -78,6 +80,7 @@ pub async fn run_scheduler<Tasks>(
     pages: impl FnOnce(Arc<Driver>) -> Router,
     start_tasks: impl FnOnce(&Scheduler) -> Tasks,
 ) -> Result<(), AnyError> {
+    exit_on_panic();
     // Watch for signals before anything is open. Then a signal during the start also causes a clean
     // shutdown.
     let interrupted = interrupted()?;

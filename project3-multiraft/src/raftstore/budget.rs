@@ -47,6 +47,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     pub(super) fn tick_budget(&mut self) {
         let Some(budget) = self.budget else { return };
+        self.tick_patrol();
         self.trim_caches(budget.cache_bytes);
         if self.ticks.is_multiple_of(LOG_TICKS) {
             self.trim_logs(budget.log_bytes);
@@ -84,7 +85,11 @@ impl<N: MembershipNode> MultiStore<N> {
                     large && total > budget && !replica.peer.node().storage().holds_snapshot();
                 // `log_gc` ignores slow members if the log has twice this size.
                 let bytes = if forced { bytes / 2 } else { bytes };
-                long.push((region, GcLimits { bytes, ..self.config.gc }));
+                let limits = GcLimits { bytes, ..self.config.gc };
+                // While a member is down, there may be nothing to remove. Let the region sleep then.
+                if replica.peer.log_gc(limits, replica.durable_applied).is_some() {
+                    long.push((region, limits));
+                }
             }
         }
         for (region, limits) in long {

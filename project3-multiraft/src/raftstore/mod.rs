@@ -17,6 +17,8 @@
 //! | `rounds` | the round, and the order of its effects |
 //! | `ids` | the ids in use here: reported to the scheduler, refused in splits |
 //! | `scheduler` | heartbeats of the leaders, and the operators that answer them |
+//! | `sizes` | the scans that measure regions, and the decision to split |
+//! | `handover` | moving all leaders away before the store stops |
 //! | `sleep` | idle regions go to sleep and cost nothing |
 //! | `budget` | limits for the cached entries and the logs of all regions together |
 //! | `look` | reports for status pages |
@@ -92,6 +94,7 @@ mod config;
 mod death;
 pub mod effect;
 mod former_names;
+mod handover;
 mod ids;
 pub mod keys;
 mod look;
@@ -103,6 +106,7 @@ mod route;
 mod scheduler;
 #[cfg(feature = "server")]
 pub mod server;
+mod sizes;
 mod sleep;
 mod snapshots;
 pub mod split_check;
@@ -187,6 +191,7 @@ pub struct MultiStore<N: MembershipNode> {
     /// makes durable.
     syncing: Vec<(u64, u64, u64)>,
     liveness: sleep::Liveness,
+    patrol: sizes::Patrol,
 }
 
 impl<N: MembershipNode> MultiStore<N> {
@@ -271,6 +276,7 @@ impl<N: MembershipNode> MultiStore<N> {
             if self.config.sleep_ticks > 0 {
                 self.wake_leader(region);
                 self.tick_sleep(region);
+                self.sleep_without_the_absent(region);
             }
         }
         self.tick_liveness();

@@ -31,7 +31,7 @@ use standalone::keys::KeyRange;
 
 use super::admin::RegionAdmin;
 use super::replica::Replica;
-use super::{Config, MakeNode, MultiStore, RegionMap, Resting, cleanup, sleep};
+use super::{Config, MakeNode, MultiStore, RegionMap, Resting, cleanup, sizes, sleep};
 use crate::membership::MembershipNode;
 
 /// Returns the key range of all region states.
@@ -89,6 +89,7 @@ impl<N: MembershipNode> MultiStore<N> {
             unsynced_regions: BTreeSet::new(),
             syncing: Vec::new(),
             liveness: sleep::Liveness::default(),
+            patrol: sizes::Patrol::default(),
         };
         let mut states = Vec::new();
         let view = kv.snapshot()?;

@@ -14,6 +14,7 @@ use raftkv::snapshot::{Incoming, Install};
 use raftkv::store::retry_queue::RetryQueue;
 
 use super::admin::RegionAdmin;
+use super::sizes::Scan;
 use super::sleep::Sleep;
 use crate::membership::MembershipNode;
 
@@ -27,7 +28,7 @@ pub(super) struct Transfers {
     pub offered: bool,
     /// The installation under way, the region before it, and the log operations that follow it.
     pub restoring: Option<(Install, Region, LogBatch)>,
-    /// Ticks since a snapshot was sent, by receiving store. Removed when the result is known.
+    /// Ticks since a snapshot made progress, by receiving store. Removed when the result is known.
     pub sent: BTreeMap<u64, u64>,
     /// Ticks since a built snapshot was last used.
     pub held: u64,
@@ -76,6 +77,7 @@ pub(super) struct Replica<N: MembershipNode> {
     /// Bytes written since the last scan (`grown`) and since the last heartbeat (`written`).
     pub grown: u64,
     pub written: u64,
+    pub scan: Scan,
     /// Ticks since the store began to prepare a split.
     pub splitting: Option<u64>,
     /// The keys at which to split the region once the scheduler has sent ids.
@@ -114,6 +116,7 @@ impl<N: MembershipNode> Replica<N> {
             size: 0,
             grown: 0,
             written: 0,
+            scan: Scan::default(),
             splitting: None,
             split_at: Vec::new(),
             told: None,

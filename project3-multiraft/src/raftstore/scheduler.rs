@@ -7,8 +7,7 @@
 //! epoch check refuses it. If it is lost, the scheduler sends it again after the next heartbeat. So
 //! the store does not remember operators.
 //!
-//! The region worker measures a region that has grown. If the region is too large, the store asks
-//! the scheduler for ids, and then proposes the split with them.
+//! For a split, the store asks the scheduler for ids, and then proposes the split with them.
 
 use bytes::Bytes;
 use proto::metapb::{Region, RegionEpoch};
@@ -18,12 +17,8 @@ use proto::raft_cmdpb::{
     SplitRequest, TransferLeaderRequest,
 };
 
-use super::split_check::Measured;
-use super::{Job, MultiStore, ToScheduler, keys};
+use super::{MultiStore, ToScheduler, keys};
 use crate::membership::MembershipNode;
-
-/// Ticks after which a split is requested again, if the first request had no effect.
-const SPLIT_TIMEOUT: u64 = 100;
 
 /// Seconds of silence after which a member is reported as down.
 const DOWN_SECONDS: u64 = 10;
@@ -58,7 +53,7 @@ impl<N: MembershipNode> MultiStore<N> {
         for peer in others {
             let heard = *replica.heard.entry(peer.id).or_insert(now);
             let down_seconds = now.saturating_sub(heard) / 1_000_000;
-            if down_seconds >= DOWN_SECONDS && !replica.sleep.asleep() {
+            if down_seconds >= DOWN_SECONDS && !replica.sleep.excuses(peer.id) {
                 down_peers.push(pdpb::PeerStats { peer: Some(*peer), down_seconds });
             }
         }
@@ -79,8 +74,11 @@ impl<N: MembershipNode> MultiStore<N> {
     ///
     /// The operator wakes the region. It is ignored if the store does not lead the region, or if
     /// the region has changed since the scheduler saw it. A split without keys is made at the
-    /// region's middle.
+    /// region's middle. An operator of another cluster's scheduler has no effect.
     pub fn operator(&mut self, operator: pdpb::RegionHeartbeatResponse) {
+        if operator.header.as_ref().is_some_and(|from| from.cluster_id != self.config.cluster_id) {
+            return;
+        }
         self.wake(operator.region_id);
         let Some(header) = self.header(operator.region_id, operator.region_epoch) else { return };
         if let Some(change) = operator.change_peer {
@@ -169,46 +167,5 @@ impl<N: MembershipNode> MultiStore<N> {
             ..Default::default()
         };
         self.command(header, admin);
-    }
-
-    /// Measures a region that may have grown too large.
-    pub(super) fn tick_split(&mut self, region: u64) {
-        let Some(replica) = self.replicas.get_mut(&region) else { return };
-        if let Some(ticks) = &mut replica.splitting {
-            *ticks += 1;
-            if *ticks < SPLIT_TIMEOUT {
-                return;
-            }
-            replica.splitting = None;
-        }
-        // A scan takes time. So do not start one before the region has grown by a fraction of the
-        // limit.
-        let grown = replica.grown >= (self.config.split_bytes / 16).max(1);
-        if replica.leads() && grown && replica.size.max(replica.grown) >= self.config.split_bytes {
-            self.measure(region, self.config.split_bytes);
-        }
-    }
-
-    fn measure(&mut self, region: u64, split_bytes: u64) {
-        let Some(replica) = self.replicas.get_mut(&region) else { return };
-        replica.splitting = Some(0);
-        replica.grown = 0;
-        let region = replica.region().clone();
-        self.resting.jobs.push(Job::SplitCheck { region, split_bytes });
-        self.busy.insert(0);
-    }
-
-    /// Handles the measured size of a region, and prepares a split if the region is too large.
-    pub(super) fn measured(&mut self, region: &Region, measured: Measured) {
-        let Some(replica) = self.replicas.get_mut(&region.id) else { return };
-        replica.splitting = None;
-        if replica.region().region_epoch != region.region_epoch {
-            return;
-        }
-        replica.size = measured.size;
-        if let Some(middle) = measured.middle {
-            self.ask_for_split(region.id, vec![middle.into()]);
-        }
-        self.busy.insert(region.id);
     }
 }

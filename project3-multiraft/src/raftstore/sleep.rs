@@ -16,6 +16,9 @@
 //!   has failed. So *stores* send each other liveness messages, one for each pair of stores instead
 //!   of one for each region. If a store is silent for too long, every sleeping region whose leader
 //!   is there wakes.
+//! - **A failed store does not keep regions awake**; see [`absent`].
+
+mod absent;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,11 +40,18 @@ pub(super) struct Sleep {
     agreed: Option<BTreeSet<u64>>,
     /// The last index of the log at the previous tick.
     seen: u64,
+    /// On a leader: the absent members, whose agreement it does not wait for.
+    without: Vec<Member>,
 }
 
 impl Sleep {
     pub fn asleep(&self) -> bool {
         self.asleep
+    }
+
+    /// Returns true if this member is silent only because the region sleeps.
+    pub fn excuses(&self, member: u64) -> bool {
+        self.asleep && !self.without.iter().any(|absent| absent.id == member)
     }
 
     fn wake(&mut self) {
@@ -82,7 +92,7 @@ impl<N: MembershipNode> Replica<N> {
     fn wake(&mut self) {
         if self.sleep.asleep {
             // Sleeping members were silent, but not down.
-            self.heard.clear();
+            self.heard.retain(|member, _| !self.sleep.excuses(*member));
             self.leader_may_sleep = true;
             self.peer.node_mut().resume_lease();
         }
@@ -206,7 +216,9 @@ impl<N: MembershipNode> MultiStore<N> {
         let Some(replica) = self.replicas.get_mut(&region) else { return };
         let Some(agreed) = &replica.sleep.agreed else { return };
         let me = replica.me.id;
-        let all = replica.peer.region().peers.iter().all(|p| p.id == me || agreed.contains(&p.id));
+        let mut needed =
+            replica.region().peers.iter().filter(|p| !replica.sleep.without.contains(p));
+        let all = needed.all(|p| p.id == me || agreed.contains(&p.id));
         if all && replica.leads() && is_quiet(replica) {
             replica.sleep.asleep = true;
             // A sleeping leader sends no heartbeats, so its lease is not renewed. After it wakes,
@@ -244,7 +256,8 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     /// Exchanges liveness messages with the stores that share sleeping regions with this one. If a
-    /// leader's store is silent for too long, the sleeping regions of that leader wake.
+    /// leader's store is silent for too long, the sleeping regions of that leader wake. A region
+    /// also wakes when an absent member's store is back.
     pub(super) fn tick_liveness(&mut self) {
         if self.config.sleep_ticks == 0 {
             return;
@@ -253,6 +266,9 @@ impl<N: MembershipNode> MultiStore<N> {
         let patience = 2 * self.config.raft.election_tick;
         for (region, replica) in self.replicas.iter().filter(|(_, replica)| replica.sleep.asleep) {
             let leader = replica.peer.status().leader_id;
+            if replica.sleep.without.iter().any(|member| !self.is_absent(member)) {
+                missed.push(*region);
+            }
             for member in &replica.region().peers {
                 if member.id == replica.me.id {
                     continue;
@@ -260,6 +276,10 @@ impl<N: MembershipNode> MultiStore<N> {
                 if leader == replica.me.id {
                     tell.insert(member.store_id);
                 } else if leader == member.id {
+                    // The leader may have gone on without this store, and waits for a sign of it.
+                    if self.ticks.is_multiple_of(absent::ABSENT_TICKS / 2) {
+                        tell.insert(member.store_id);
+                    }
                     let heard = self.liveness.heard.entry(member.store_id).or_insert(self.ticks);
                     if self.ticks - *heard > patience {
                         missed.push(*region);
@@ -268,7 +288,7 @@ impl<N: MembershipNode> MultiStore<N> {
             }
         }
         let every = (self.config.raft.election_tick / 2).max(1);
-        if self.ticks.is_multiple_of(every) {
+        if self.ticks.is_multiple_of(every) || self.ticks.is_multiple_of(absent::ABSENT_TICKS / 2) {
             for store_id in tell {
                 let me = Member { store_id: self.config.store_id, ..Default::default() };
                 self.outbox.push(Effect::Send(Box::new(RaftMessage {

@@ -260,6 +260,14 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
+    /// Reports that the transport is still working on the snapshots for that store. Without such
+    /// reports, a snapshot counts as lost after `snapshot_patience`.
+    pub fn snapshot_progress(&mut self, to: u64) {
+        for replica in self.replicas.values_mut() {
+            replica.transfers.sent.entry(to).and_modify(|ticks| *ticks = 0);
+        }
+    }
+
     /// Reports that the transport has lost all snapshots for that store.
     pub fn snapshots_lost(&mut self, to: u64) {
         let sent = |r: &super::Replica<N>| r.transfers.sent.contains_key(&to);
@@ -270,7 +278,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Gives up on snapshots that take too long, and releases unused ones.
+    /// Gives up on snapshots that make no progress, and releases unused ones.
     pub(super) fn tick_transfers(&mut self, region: u64) {
         let patience = self.config.snapshot_patience;
         let Some(replica) = self.replicas.get_mut(&region) else { return };

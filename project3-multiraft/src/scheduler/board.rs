@@ -75,11 +75,13 @@ impl Board<'_> {
         sources
     }
 
-    /// Returns the stores that are `Up` and alive. balance-leader moves leaders between them.
+    /// Returns the stores that are `Up` and alive, and neither stuck nor stopping. balance-leader
+    /// moves leaders between them.
     pub fn in_service(&self) -> Vec<u64> {
         let fit = |info: &&StoreInfo| {
             info.store.state() == proto::metapb::StoreState::Up
                 && info.health(self.now, self.config) == Health::Alive
+                && !info.stats.as_ref().is_some_and(|stats| stats.is_busy || stats.is_stopping)
         };
         self.stores.values().filter(fit).map(StoreInfo::id).collect()
     }

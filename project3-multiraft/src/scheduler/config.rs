@@ -37,7 +37,7 @@ pub struct Config {
     pub region_schedule_policy: Policy,
     /// The timeout of an operator that only transfers leadership.
     pub leader_operator_timeout: Millis,
-    /// The timeout of an operator that changes peers. Allow time for a snapshot.
+    /// The timeout of an operator that changes peers. A snapshot that is being sent extends it.
     pub region_operator_timeout: Millis,
     /// The number of regions that the replica checker looks at per tick.
     pub patrol_regions: usize,

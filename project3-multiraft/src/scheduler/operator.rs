@@ -36,7 +36,7 @@ pub struct Operator {
     pub at: usize,
     /// The region's epoch when the plan was made.
     pub epoch: RegionEpoch,
-    /// The time when the plan was made, in uptime.
+    /// The time when the plan was made or its snapshot last made progress, in uptime.
     pub started: Millis,
     /// The time of the last order, in uptime.
     pub ordered: Millis,

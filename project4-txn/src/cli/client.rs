@@ -23,7 +23,7 @@ use txn::client::{Request, Response};
 
 use super::calls::{self, Call};
 use super::gc::holds::Holds;
-use super::pd::{Scheduler, said};
+use super::pd::Scheduler;
 use super::stream::CommandStream;
 use super::tso::Tso;
 use crate::AnyError;
@@ -440,7 +440,7 @@ impl Map {
 /// Decides whether a gRPC status allows a retry. A failed connection allows one, because no store
 /// has refused the request.
 fn judged(status: &Status, who: &str) -> Attempt {
-    let why = format!("{who}: {}", said(status));
+    let why = format!("{who}: {}", standalone::server::with_causes(status));
     match status.code() {
         Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled | Code::Unknown => {
             Attempt::Later(why)

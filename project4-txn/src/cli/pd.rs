@@ -9,11 +9,11 @@ use proto::pdpb::pd_client::PdClient;
 use proto::pdpb::{
     ErrorType, GcState, GetAllStoresRequest, GetClusterConfigRequest, GetClusterConfigResponse,
     GetGcStateRequest, GetMembersRequest, GetRegionByIdRequest, GetRegionRequest,
-    GetRegionResponse, Region, ResponseHeader, ScanRegionsRequest, UpdateGcSafePointRequest,
-    UpdateServiceGcSafePointRequest,
+    GetRegionResponse, GetStoreRequest, Region, ResponseHeader, ScanRegionsRequest,
+    UpdateGcSafePointRequest, UpdateServiceGcSafePointRequest,
 };
 use raftkv::server::endpoint;
-use standalone::server::Security;
+use standalone::server::{Security, with_causes};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tonic::transport::Channel;
@@ -88,6 +88,16 @@ impl Scheduler {
     pub async fn stores(&self) -> Result<Vec<Store>, String> {
         let ask = GetAllStoresRequest { header: Some(self.pd.header()), ..Default::default() };
         Ok(self.look_up(async |client| client.get_all_stores(ask).await).await?.stores)
+    }
+
+    /// Returns true if a store has last reported that its disk is stuck.
+    ///
+    /// # Errors
+    /// The errors of [`Scheduler::region_at`].
+    pub async fn is_stuck(&self, store_id: u64) -> Result<bool, String> {
+        let ask = GetStoreRequest { header: Some(self.pd.header()), store_id };
+        let answer = self.look_up(async |client| client.get_store(ask).await).await?;
+        Ok(answer.stats.is_some_and(|stats| stats.is_busy))
     }
 
     /// Returns the regions that PD knows, in order. There may be gaps between them.
@@ -178,26 +188,11 @@ impl Scheduler {
         let address = &self.address;
         match timeout(TIMEOUT, asking).await {
             Ok(Ok(answer)) => Ok(answer),
-            Ok(Err(PdError::Failed(status))) => Err(format!("PD at {address}: {}", said(&status))),
             Ok(Err(PdError::Refused(error))) => Err(format!("PD at {address}: {}", error.message)),
             Ok(Err(error)) => Err(format!("PD at {address}: {error}")),
             Err(_) => Err(format!("PD at {address} did not answer in {} s", TIMEOUT.as_secs())),
         }
     }
-}
-
-/// Returns the text of a status with its causes, because "transport error" alone explains nothing.
-pub fn said(status: &Status) -> String {
-    let mut text = status.message().to_owned();
-    let mut source = std::error::Error::source(status);
-    while let Some(error) = source {
-        let more = error.to_string();
-        if !text.contains(&more) {
-            text = if text.is_empty() { more } else { format!("{text}: {more}") };
-        }
-        source = error.source();
-    }
-    if text.is_empty() { format!("{:?}", status.code()) } else { text }
 }
 
 /// Finds out why PD's cluster id is not available at this address.
@@ -206,6 +201,9 @@ async fn who_is_there(address: &str, security: &Security) -> String {
         Ok(Ok(_)) => {}
         Ok(Err(error)) => return format!("cannot connect ({error}). {START}"),
         Err(_) => return format!("cannot connect in time. {START}"),
+    }
+    if let Err(flaw) = security.verify(None) {
+        return format!("it accepts no connection, because {flaw}");
     }
     let ask = async {
         let channel = endpoint(address, security)?.connect().await?;
@@ -218,13 +216,14 @@ async fn who_is_there(address: &str, security: &Security) -> String {
             format!("this is a store or another service, not PD. {START}")
         }
         Ok(Ok(Some(status))) => {
-            let said = said(&status);
+            let said = with_causes(&status);
             format!(
                 "the call failed ({said}). If PD uses TLS, pass --cacert, --cert and --key. \
                  Otherwise this is not PD, but it may be the status pages. {START}"
             )
         }
         Ok(Err(error)) if security.is_on() => {
+            let error = with_causes(&error);
             format!(
                 "there is no PD with TLS and a certificate of your authority ({error}). {START}"
             )

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use multiraft::raftstore::server::{Links, StoreServer};
 use multiraft::scheduler::server::FileConfig;
-use standalone::server::{Security, interrupted};
+use standalone::server::{Security, exit_on_panic, interrupted};
 use tempfile::TempDir;
 use txn::server::{Config, Pages, Part, Playground, PlaygroundConfig, Solo};
 
@@ -72,6 +72,7 @@ impl Args {
 
 /// Runs a playground until it is interrupted.
 pub async fn run(args: &Args) -> Result<(), AnyError> {
+    exit_on_panic();
     // Watch for signals before anything is open. Then a signal during the start also causes a clean
     // shutdown.
     let interrupted = interrupted()?;
@@ -153,10 +154,13 @@ async fn solo(
     let (addr, pd_addr) = (server.addr(), server.pd_addr());
     tell(&format!("ready addr={addr} pd-addr={pd_addr} data={what}\n"));
     let collecting = collector.start(pd_addr.to_string(), Security::default());
-    interrupted.await;
+    let ended = tokio::select! {
+        why = server.ended() => Err(why.into()),
+        () = interrupted => Ok(()),
+    };
     drop(collecting);
     server.shutdown().await;
-    Ok(())
+    ended
 }
 
 /// Returns the address with a port that is higher by `n`. Port 0 stays 0.

@@ -43,6 +43,13 @@ pub(super) async fn of(watch: &Watch) -> Value {
     })
 }
 
+/// Returns true if the store's disk does not finish a commit.
+pub(super) fn is_stuck(watch: &Watch) -> bool {
+    let metrics = watch.metrics();
+    let stuck = metrics.iter().filter(|family| family.name() == "multiraft_disk_stuck");
+    stuck.flat_map(MetricFamily::get_metric).any(|metric| metric.get_gauge().get_value() > 0.)
+}
+
 /// Returns the sum of a metric's histograms, for the labels that `wanted` accepts.
 fn histogram(family: Option<&MetricFamily>, wanted: impl Fn(&str) -> bool) -> Value {
     let (mut count, mut sum, mut buckets) = (0, 0., Vec::<(f64, u64)>::new());

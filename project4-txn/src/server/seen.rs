@@ -13,12 +13,12 @@
 //! at once. It is written every two seconds, and the scheduler leaves a gap for this time. A store
 //! without the file reports nothing until the scheduler has given it a timestamp.
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+use std::{fs, io};
 
 use multiraft::raftstore::server::{Pd, PdError};
 use proto::pdpb::{RequestHeader, SyncMaxTsRequest, Timestamp};
+use standalone::engine::replace_file;
 
 use crate::TimeStamp;
 
@@ -78,19 +78,12 @@ impl Seen {
         if self.largest.physical() < self.saved.physical() + SAVE_EVERY {
             return;
         }
-        let (data, largest) = (self.data.clone(), self.largest);
-        let saving = tokio::task::spawn_blocking(move || save(&data, largest));
+        let (path, largest) = (self.data.join(FILE), self.largest);
+        let text = largest.get().to_string();
+        let saving = tokio::task::spawn_blocking(move || replace_file(&path, text.as_bytes()));
         match saving.await {
             Ok(Ok(())) => self.saved = largest,
             failed => tracing::warn!(?failed, "cannot save the largest timestamp"),
         }
     }
-}
-
-fn save(data: &Path, largest: TimeStamp) -> io::Result<()> {
-    let new = data.join(format!("{FILE}.new"));
-    let mut file = File::create(&new)?;
-    write!(file, "{}", largest.get())?;
-    file.sync_all()?;
-    fs::rename(&new, data.join(FILE))
 }

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use proto::kvrpcpb::Context;
 use raftkv::server::Shrinker;
+use standalone::engine::Engine;
 use standalone::latches::Latches;
 use standalone::pd::{Cluster, Entry, Ledger, PdService, SoloRegions, with_etcd};
 use standalone::raw::RawApi;
 use standalone::server::net::Listener;
-use standalone::server::{DataDir, GroupCommit, Stop, SystemClock, TikvService, open};
+use standalone::server::{DataDir, GroupCommit, Stop, SystemClock, TikvService, damage_of, open};
 use standalone::{Result, StandaloneStorage, Storage};
 use tokio::task::JoinSet;
 
@@ -75,6 +76,7 @@ pub struct Solo {
     stop: Stop,
     serving: JoinSet<()>,
     storage: Arc<GroupCommit<StandaloneStorage>>,
+    engine: Engine,
     _shrinker: Shrinker,
     _data: Option<DataDir>,
 }
@@ -94,7 +96,7 @@ impl Solo {
 
         let shrinker = Shrinker::of_data(engine.clone())
             .map_err(|e| standalone::Error::Io { doing: "start a thread", what: e.to_string() })?;
-        let storage = Arc::new(GroupCommit::new(StandaloneStorage::new(engine))?);
+        let storage = Arc::new(GroupCommit::new(StandaloneStorage::new(engine.clone()))?);
         let ledger = Ledger::new(storage.clone());
         let id = ledger.cluster_id(SystemClock.unix_millis()).await?;
         let cluster = Cluster::solo(id, addr, pd_addr);
@@ -127,7 +129,7 @@ impl Solo {
         serving.spawn(pd.serve(with_etcd(scheduler), stop.clone()));
         let place = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
         tracing::info!(%addr, %pd_addr, data = place, "serving");
-        Ok(Solo { addr, pd_addr, stop, serving, storage, _shrinker: shrinker, _data: data })
+        Ok(Solo { addr, pd_addr, stop, serving, storage, engine, _shrinker: shrinker, _data: data })
     }
 
     /// Returns the store's actual address.
@@ -138,6 +140,12 @@ impl Solo {
     /// Returns PD's actual address.
     pub fn pd_addr(&self) -> SocketAddr {
         self.pd_addr
+    }
+
+    /// Completes when the server must stop, because its data is damaged. Returns the reason with
+    /// the next step.
+    pub async fn ended(&self) -> String {
+        damage_of(&self.engine).await
     }
 
     /// Shuts down cleanly, like project 1's server. Returns when every accepted write is on disk.

@@ -13,6 +13,7 @@ use raftkv::server::{self, Done, Driven, Executor, Input, TIMEOUT, Transport};
 use raftkv::store::Request;
 use raftkv::{Error, Result};
 use standalone::engine::{Durability, Engine};
+use standalone::server::Stop;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::commits::Commits;
@@ -52,6 +53,11 @@ pub(super) struct Counts {
     pub(super) leaders: usize,
     pub(super) asleep: usize,
     pub(super) waiting: usize,
+    /// The snapshots that are being sent.
+    pub(super) sending: usize,
+    pub(super) is_stuck: bool,
+    /// Once the store is stopping: the regions that still need it.
+    pub(super) duties: Option<usize>,
 }
 
 /// The state of the store's loop.
@@ -64,6 +70,8 @@ pub(super) struct Driver {
     pub(super) counts: watch::Sender<Counts>,
     pub(super) links: Links,
     pub(super) ticks: u64,
+    /// Thrown when the store must hand over its leaderships.
+    pub(super) stopping: Stop,
 }
 
 impl Driver {
@@ -110,8 +118,28 @@ impl Driver {
         }
     }
 
-    fn count(&self) {
-        let mut counts = Counts { waiting: self.store.waiting(), ..Counts::default() };
+    fn tick(&mut self, now: Micros) -> Result<()> {
+        let mut receivers = self.executor.tick()?;
+        let sending = receivers.len();
+        receivers.dedup();
+        for to in receivers {
+            self.store.snapshot_progress(to);
+        }
+        self.store.tick(now)?;
+        self.ticks += 1;
+        let duties = self.stopping.is_thrown().then(|| self.store.hand_over_all());
+        if duties.is_some() || self.ticks.is_multiple_of(TOLD_TICKS) {
+            self.count(sending, duties);
+        }
+        Ok(())
+    }
+
+    fn count(&self, sending: usize, duties: Option<usize>) {
+        let (waiting, is_stuck) = (self.store.waiting(), self.executor.is_stuck());
+        self.metrics.stuck.set(is_stuck.into());
+        let snapshots = self.metrics.snapshots.with_label_values(&["sending"]);
+        snapshots.set(i64::try_from(sending).unwrap_or(i64::MAX));
+        let mut counts = Counts { waiting, sending, is_stuck, duties, ..Counts::default() };
         for (region, peer) in self.store.peers() {
             counts.regions += 1;
             counts.leaders += usize::from(peer.status().is_leader());
@@ -130,13 +158,16 @@ impl Driver {
         };
         let is_cut =
             |m: &RaftMessage| self.links.are_cut(store_of(m.from_peer), store_of(m.to_peer));
-        match &action {
-            Action::Send(message) if is_cut(message) => return Ok(false),
+        match action {
+            Action::Send(message) if is_cut(&message) => return Ok(false),
             Action::Stream(stream) if is_cut(&stream.message) => {
                 self.store.snapshot_sent(stream.message.region_id, stream.to_store(), false);
                 return Ok(false);
             }
-            Action::Stream(_) => self.metrics.snapshot("sending", 1),
+            // Snapshots repair regions, so they must not wait behind many scans.
+            Action::Job(job) if matches!(*job, Job::SplitCheck { .. }) => {
+                return self.executor.add_chore(job).map(|()| false);
+            }
             Action::WriteKv(_) => {
                 failpoints::reached("on_handle_apply");
                 // This is outside the core, so the metrics may read the clock.
@@ -187,18 +218,11 @@ impl Driven for Driver {
 
     fn input(&mut self, input: Input<Order>, now: Micros) -> Result<()> {
         match input {
-            Input::Tick => {
-                self.store.tick(now)?;
-                self.ticks += 1;
-                if self.ticks.is_multiple_of(TOLD_TICKS) {
-                    self.count();
-                }
-            }
+            Input::Tick => self.tick(now)?,
             Input::Message(message) => self.store.message(*message)?,
             Input::Part(message, part, _room) => self.store.snapshot_part(*message, &part)?,
             Input::Unreachable(store) => self.store.unreachable(store),
             Input::SnapshotSent { region, to, arrived } => {
-                self.metrics.snapshot("sending", -1);
                 self.store.snapshot_sent(region, to, arrived);
             }
             Input::Request(request, since) => {
@@ -252,6 +276,10 @@ impl Driven for Driver {
 
     fn is_behind(&self) -> bool {
         self.store.is_behind() || self.executor.is_behind()
+    }
+
+    fn is_stuck(&self) -> bool {
+        self.executor.is_stuck()
     }
 
     fn close(&mut self) -> Result<()> {

@@ -16,8 +16,7 @@
 //! Step 4 comes last, so that a failed start changes nothing for a running store. It also means
 //! that an announced store had data: if the data is missing, it was lost.
 
-use std::fs::{self, File};
-use std::io::Write as _;
+use std::fs;
 use std::path::Path;
 
 use prost::Message as _;
@@ -27,7 +26,7 @@ use proto::pdpb::{
     PutStoreRequest,
 };
 use raftkv::server::STORE;
-use standalone::engine::sync_dir;
+use standalone::engine::replace_file;
 use standalone::server::DataDir;
 use tonic::Request;
 
@@ -135,12 +134,7 @@ async fn draw(data: &Path, pd: &Pd) -> Result<BootstrapRequest, AnyError> {
     };
     let store = Some(Store { id, ..Default::default() });
     let known = BootstrapRequest { header: Some(pd.header()), store, region };
-    let making = data.join("identity.new");
-    let mut file = File::create(&making)?;
-    file.write_all(&known.encode_to_vec())?;
-    file.sync_all()?;
-    fs::rename(&making, data.join(FILE))?;
-    sync_dir(data)?;
+    replace_file(&data.join(FILE), &known.encode_to_vec())?;
     Ok(known)
 }
 

@@ -21,6 +21,7 @@
 //! - `reports`: heartbeats to the scheduler, and its operators.
 //! - `start`: starts the server. [`StoreServer::start`] gets a function that builds the service for
 //!   clients on the replicated storage. So project 4 can serve more than raw calls.
+//! - `leave`: hands the leaderships over before the server stops.
 //! - `status`: pages for people and for Prometheus. The caller that starts a store may add more
 //!   pages ([`Served`]).
 //! - `links`: the links that the playground has cut.
@@ -42,6 +43,7 @@ mod commits;
 mod config;
 mod driver;
 mod identity;
+mod leave;
 mod links;
 mod neighbours;
 mod pd;

@@ -13,7 +13,8 @@ use proto::pdpb::{
     GetAllStoresRequest, GetGcSafePointRequest, GetStoreRequest, UpdateGcSafePointRequest,
 };
 use proto::tikvpb::tikv_client::TikvClient;
-use raftkv::server::{Neighbours, number};
+use raftkv::server::{Neighbours, check_receiver, number};
+use standalone::clock::UnixSeconds;
 use tokio::time::timeout;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Endpoint;
@@ -141,6 +142,7 @@ impl Neighbours for Stores {
         };
         let own = self.pd.cluster();
         if cluster == own {
+            check_receiver(metadata, self.me)?;
             if store == self.me {
                 return Err(Status::already_exists(format!("store {store} is running here")));
             }
@@ -153,5 +155,13 @@ impl Neighbours for Stores {
         Err(Status::failed_precondition(format!(
             "this store belongs to cluster {own}, but store {store} to cluster {cluster}"
         )))
+    }
+
+    /// A store's stamp is its clock of a few seconds ago.
+    fn confirmed_time(&self) -> UnixSeconds {
+        let record = self.record();
+        let others = record.stores.iter().filter(|(id, known)| **id != self.me && !known.removed);
+        let latest = others.map(|(_, known)| known.stamp / 1_000_000_000).max();
+        latest.map_or(UnixSeconds::MAX, |seconds| seconds.try_into().unwrap_or(0))
     }
 }

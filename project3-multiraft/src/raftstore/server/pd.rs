@@ -5,15 +5,17 @@
 //! delete versions that are still needed. So [`Pd::call`] returns an answer only if its header names
 //! this cluster and has no error. Clippy forbids other uses of the generated client.
 
+use std::error::Error;
+use std::iter::successors;
 use std::time::Duration;
 
 use proto::pdpb::pd_client::PdClient;
 use proto::pdpb::{self, ErrorType, GetMembersRequest, RequestHeader, ResponseHeader};
 use raftkv::server::endpoint;
-use standalone::server::Security;
+use standalone::server::{Security, with_causes};
 use tokio::time::sleep;
 use tonic::transport::{Channel, Endpoint};
-use tonic::{Response, Status};
+use tonic::{ConnectError, Response, Status};
 
 /// The pause between two attempts to reach the scheduler.
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
@@ -29,7 +31,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 #[non_exhaustive]
 pub enum PdError {
     /// The call has failed. It may have taken effect.
-    #[error("{}", .0.message())]
+    #[error("{}", with_causes(.0))]
     Failed(#[from] Status),
     /// The scheduler at this address belongs to another cluster.
     #[error("the scheduler belongs to cluster {theirs}, not to this cluster {ours}")]
@@ -92,6 +94,21 @@ pub struct Pd {
     security: Security,
 }
 
+/// Returns the advice for a scheduler that does not answer its first call.
+fn next_step(status: &Status, security: &Security) -> &'static str {
+    let mut causes = successors(Some(status as &dyn Error), |&error| error.source());
+    match (causes.any(<dyn Error>::is::<ConnectError>), security.is_on()) {
+        (false, false) => {
+            "a server accepts the connection. If it uses TLS, give --cacert, --cert and --key. \
+             Otherwise correct --scheduler"
+        }
+        (_, true) => {
+            "run `tinykv scheduler` with a certificate of the same authority, or correct --scheduler"
+        }
+        (true, false) => "run `tinykv scheduler`, or correct --scheduler",
+    }
+}
+
 impl Pd {
     /// Connects to the scheduler at this address, and asks for its cluster id.
     ///
@@ -128,8 +145,9 @@ impl Pd {
                 Ok(answer) => break answer.into_inner().header,
                 Err(status) if attempts.is_multiple_of(ATTEMPTS_PER_LINE) => tracing::warn!(
                     address,
-                    error = status.message(),
-                    "waiting for the scheduler: run `tinykv scheduler`, or correct --scheduler"
+                    error = with_causes(&status),
+                    "waiting for the scheduler: {}",
+                    next_step(&status, security)
                 ),
                 Err(_) => {}
             }

@@ -23,15 +23,14 @@
 //! Older releases neither write nor read the file. Without it, all stamps are 0.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Write as _};
 use std::path::Path;
+use std::{fs, io};
 
 use proto::metapb::{Store, StoreState};
 use raftkv::Error;
 use raftkv::server::STORE;
 use serde::{Deserialize, Serialize};
-use standalone::engine::sync_dir;
+use standalone::engine::replace_file;
 
 use super::identity;
 
@@ -44,10 +43,19 @@ pub(crate) const STAMP: &str = "multiraft-stamp";
 /// The facts about a cluster that must outlive its scheduler's disk.
 ///
 /// - Stamps and the safe point never go back, and a removed store stays removed.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 pub(crate) struct Record {
     pub(crate) gc_safe_point: u64,
     pub(crate) stores: BTreeMap<u64, KnownStore>,
+}
+
+/// The content of the file.
+#[derive(Serialize, Deserialize)]
+struct Saved {
+    gc_safe_point: u64,
+    stores: BTreeMap<u64, KnownStore>,
+    /// A changed digit could raise the safe point. Older releases write no checksum.
+    checksum: Option<u32>,
 }
 
 /// One store in a [`Record`].
@@ -65,11 +73,25 @@ impl Record {
     pub(super) fn load(data: &Path) -> raftkv::Result<Record> {
         let path = data.join(STORE).join(FILE);
         match fs::read(&path) {
-            Ok(bytes) => serde_json::from_slice(&bytes)
+            Ok(bytes) => Record::decode(&bytes)
                 .map_err(|e| Error::Corrupt(format!("{} is damaged: {e}", path.display()))),
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(Record::default()),
             Err(e) => Err(standalone::Error::Unusable { path, what: e.to_string() }.into()),
         }
+    }
+
+    fn decode(bytes: &[u8]) -> io::Result<Record> {
+        let Saved { gc_safe_point, stores, checksum } = serde_json::from_slice(bytes)?;
+        let record = Record { gc_safe_point, stores };
+        let found = record.checksum()?;
+        if checksum.is_some_and(|checksum| checksum != found) {
+            return Err(io::Error::other("its checksum does not match"));
+        }
+        Ok(record)
+    }
+
+    fn checksum(&self) -> io::Result<u32> {
+        Ok(crc32fast::hash(&serde_json::to_vec(self)?))
     }
 
     /// Returns the cluster id and the record of the store in `data`, which may be running. The
@@ -83,13 +105,9 @@ impl Record {
 
     /// Replaces the file atomically and durably.
     pub(super) fn save(&self, data: &Path) -> io::Result<()> {
-        let dir = data.join(STORE);
-        let making = dir.join("cluster.new");
-        let mut file = File::create(&making)?;
-        file.write_all(&serde_json::to_vec_pretty(self)?)?;
-        file.sync_all()?;
-        fs::rename(&making, dir.join(FILE))?;
-        sync_dir(&dir)
+        let Record { gc_safe_point, stores } = self.clone();
+        let saved = Saved { gc_safe_point, stores, checksum: Some(self.checksum()?) };
+        replace_file(&data.join(STORE).join(FILE), &serde_json::to_vec_pretty(&saved)?)
     }
 
     /// Returns the largest known stamp of a store, or 0.
@@ -118,5 +136,23 @@ impl Record {
             last_heartbeat: known.stamp,
             ..Default::default()
         })
+    }
+}
+
+#[test]
+fn a_changed_byte_is_refused_or_changes_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::create_dir(dir.path().join(STORE)).unwrap();
+    let known = KnownStore { address: "host:1".into(), stamp: 23, removed: false };
+    let record = Record { gc_safe_point: 456, stores: [(7, known)].into() };
+    record.save(dir.path()).unwrap();
+    let bytes = fs::read(dir.path().join(STORE).join(FILE)).unwrap();
+    assert_eq!(Record::decode(&bytes).unwrap().gc_safe_point, 456);
+    for bit in 0..bytes.len() * 8 {
+        let mut damaged = bytes.clone();
+        damaged[bit / 8] ^= 1 << (bit % 8);
+        if let Ok(found) = Record::decode(&damaged) {
+            assert_eq!(format!("{found:?}"), format!("{record:?}"));
+        }
     }
 }

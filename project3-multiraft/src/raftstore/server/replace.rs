@@ -46,6 +46,34 @@ pub(super) fn advise_start(data: &Path, error: AnyError) -> AnyError {
     }
 }
 
+/// Returns the error for a directory that has missed later states of its store. `what` says who
+/// knows that.
+pub(super) fn older_copy(store: u64, what: &str) -> AnyError {
+    format!(
+        "{what}. A copy has forgotten votes and acknowledged writes, so start the store on its current \
+         directory. To restore a backup, stop all servers of the cluster, and restore all \
+         directories. Only if the current directory is lost, start a new store with an empty `data` \
+         and another `addr`, and run {}",
+        removal(&store.to_string())
+    )
+    .into()
+}
+
+/// Adds the next step to the error that has ended a running store. A disk may misread a page once,
+/// so only the next start can tell whether the store must be replaced.
+pub(super) fn advise_end(data: &Path, error: Error) -> AnyError {
+    let what = match error {
+        Error::Corrupt(what) => format!("the store has met damaged data ({what})"),
+        Error::Raft(error) => error.to_string(),
+        other => return advise(data, other),
+    };
+    format!(
+        "{what}. The other stores go on without it. Check the disk, then start the store again: it \
+         verifies its files, and names the next step if they are damaged"
+    )
+    .into()
+}
+
 /// Adds the next step to an error of the store in `data`.
 pub(super) fn advise(data: &Path, error: Error) -> AnyError {
     match error {

@@ -4,6 +4,7 @@
 //! Nothing is remembered here, because lost messages are repeated. Leaders send heartbeats
 //! regularly, and the store asks again for ids that did not arrive.
 
+use std::mem::replace;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use proto::metapb::Store;
@@ -12,7 +13,7 @@ use proto::pdpb::{
     StoreReport, StoreStats,
 };
 use raftkv::server::Input;
-use standalone::server::Stop;
+use standalone::server::{Stop, with_causes};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::sync::{oneshot, watch};
 use tokio::time::sleep;
@@ -29,6 +30,9 @@ const QUEUE: usize = 4096;
 
 /// The interval between two heartbeats of a store.
 const ALIVE: Duration = Duration::from_secs(2);
+
+/// The number of heartbeats without new counts after which the loop itself counts as stuck.
+const BLOCKED_BEATS: u32 = 3;
 
 /// The loop's queue to the scheduler.
 pub(super) struct Reports {
@@ -55,7 +59,7 @@ async fn report(pd: Pd, mut waiting: Receiver<ToScheduler>, inputs: Inputs) {
         match converse(&pd, &mut waiting, &inputs).await {
             Ok(()) => return,
             Err(status) => {
-                tracing::debug!(error = status.message(), "the scheduler is unreachable");
+                tracing::debug!(error = with_causes(&status), "the scheduler is unreachable");
             }
         }
         sleep(PAUSE).await;
@@ -120,7 +124,8 @@ async fn report_split(pd: Pd, mut split: ReportBatchSplitRequest) {
     }
 }
 
-/// Sends a heartbeat of this store every two seconds, with its size, until the store ends.
+/// Sends a heartbeat of this store every two seconds, with its size and its state. Sends one at
+/// once when `stopping` is thrown, so that the scheduler moves no leaders back. Never returns.
 ///
 /// A scheduler that was restored from an older copy may not know the store. Then the store
 /// announces itself again. The scheduler may also ask for a report of all peers, which the store
@@ -129,16 +134,26 @@ pub(super) async fn live(
     pd: Pd,
     store: Store,
     data: std::path::PathBuf,
-    counts: watch::Receiver<Counts>,
+    mut counts: watch::Receiver<Counts>,
     inputs: Inputs,
-    stop: Stop,
+    stopping: Stop,
 ) {
     // This is outside the core, so it may read the machine's clock.
     let seconds = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let start_time = u32::try_from(seconds).unwrap_or(u32::MAX);
-    let mut beats = stop.beats(ALIVE);
-    while beats.wait().await {
-        let regions = counts.borrow().regions;
+    let (mut beats, mut is_stopping) = (Stop::new().beats(ALIVE), false);
+    let (mut silent_beats, mut was_unreachable) = (0, false);
+    loop {
+        tokio::select! {
+            _ = beats.wait() => {}
+            () = stopping.clone().thrown(), if !is_stopping => is_stopping = true,
+        }
+        // The loop reads the log and writes small commits itself, so the disk can block it.
+        silent_beats = if matches!(counts.has_changed(), Ok(true)) { 0 } else { silent_beats + 1 };
+        if silent_beats == BLOCKED_BEATS {
+            tracing::error!("the store's loop is stuck, so other stores take over: check the disk");
+        }
+        let Counts { regions, sending, is_stuck, .. } = *counts.borrow_and_update();
         let (capacity, available) = space(&data);
         let stats = StoreStats {
             store_id: store.id,
@@ -146,15 +161,21 @@ pub(super) async fn live(
             available,
             used_size: used(&data),
             region_count: u32::try_from(regions).unwrap_or(u32::MAX),
+            sending_snap_count: u32::try_from(sending).unwrap_or(u32::MAX),
+            is_busy: is_stuck || silent_beats >= BLOCKED_BEATS,
+            is_stopping,
             start_time,
             ..Default::default()
         };
-        let (why, next) = match beat(&pd, &store, stats, &inputs).await {
+        let sent = beat(&pd, &store, stats, &inputs).await;
+        let is_repeated = replace(&mut was_unreachable, matches!(sent, Err(PdError::Failed(_))));
+        let (why, next) = match sent {
             Ok(()) => continue,
             Err(why @ PdError::Refused(_)) => (why, "tinykv ctl store"),
             Err(why @ PdError::Foreign { .. }) => (why, "tinykv recover-scheduler --help"),
+            Err(_) if is_repeated => continue,
             Err(why) => {
-                tracing::debug!(%why, "the scheduler is unreachable");
+                tracing::warn!(%why, "cannot reach the scheduler: check it and its log");
                 continue;
             }
         };

@@ -10,12 +10,13 @@ use proto::metapb::Store;
 use proto::pdpb::ErrorType;
 use standalone::server::{Stop, SystemClock};
 use tokio::task::spawn_blocking;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::identity::announce;
 use super::neighbours::{Objection, Stores};
+use super::pd::PAUSE;
 use super::record::{FILE, Record};
-use super::replace::advise;
+use super::replace::older_copy;
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -24,6 +25,9 @@ const EVERY: Duration = Duration::from_secs(2);
 
 /// The number of updates per new stamp. Each stamp costs an fsync here and in the scheduler.
 const UPDATES_PER_STAMP: u32 = 3;
+
+/// The time for which a store waits until the scheduler gives it the address of a silent store.
+const ADDRESS_PATIENCE: Duration = Duration::from_secs(8);
 
 /// The error of a process whose store runs in another process, too.
 #[derive(Debug, thiserror::Error)]
@@ -65,9 +69,7 @@ pub(super) async fn check(stores: &Stores, data: &Path, accept: bool) -> Result<
         tracing::warn!("{what}. It starts anyway, and acknowledged writes may be lost");
         return Ok(());
     }
-    let refusal = advise(data, raftkv::Error::Corrupt(what));
-    Err(format!("{refusal}. To restore a backup, stop all servers and restore all directories")
-        .into())
+    Err(older_copy(me, &what))
 }
 
 /// Returns the name of another store that knows a later stamp of this one, if any answers so.
@@ -99,7 +101,16 @@ pub(super) async fn renew(stores: &Stores, data: &Path, about: &mut Store) -> Re
     stores.record().learn([about.clone()]);
     let record = stores.record().clone();
     save(record, data).await?;
-    match announce(about, previous, &stores.pd).await {
+    let (began, is_known) = (Instant::now(), previous != 0);
+    let mut announced = announce(about, previous, &stores.pd).await;
+    while announced.as_ref().is_err_and(|error| error.is(ErrorType::DuplicatedEntry))
+        && is_known
+        && began.elapsed() < ADDRESS_PATIENCE
+    {
+        sleep(PAUSE).await;
+        announced = announce(about, previous, &stores.pd).await;
+    }
+    match announced {
         Err(error) if error.is(ErrorType::IncompatibleVersion) => {
             // With the new stamp, the directory would pass for the current one at its next start.
             save(before, data).await?;

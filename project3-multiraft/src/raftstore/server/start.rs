@@ -26,9 +26,9 @@ use super::identity::{self, identify};
 use super::neighbours::Stores;
 use super::pd::Pd;
 use super::record::Record;
-use super::replace::{advise, advise_start};
+use super::replace::{advise, advise_end, advise_start};
 use super::reports::{Reports, live};
-use super::{stamps, status};
+use super::{leave, stamps, status};
 use crate::membership::Node;
 use crate::raftstore::{Budget, Config, Store};
 
@@ -74,7 +74,12 @@ pub struct StoreServer {
     status_addr: SocketAddr,
     extras: Extras,
     stop: Stop,
+    /// Thrown before `stop`, to hand the leaderships over.
+    stopping: Stop,
+    counts: watch::Receiver<Counts>,
     serving: JoinSet<()>,
+    /// The ticks outlast the calls, because held requests need them.
+    _ticking: JoinSet<()>,
     inputs: Inputs,
     ended: oneshot::Receiver<raftkv::Result<()>>,
     /// The reason, if the store was stopped because it has a twin.
@@ -115,7 +120,9 @@ impl StoreServer {
         let advertised = options.advertise_addr.as_deref();
         // Only check the address for now. Opening large files takes many seconds, and clients would
         // wait at an open port instead of going to the new leaders.
-        drop(Listener::bind_advertised(&settings.addr, advertised).await?);
+        let trial = Listener::bind_advertised(&settings.addr, advertised).await?;
+        settings.security.verify(Some(trial.advertised()))?;
+        drop(trial);
         let pages = crate::pages::bind(&settings.status_addr).await?;
         let pd = Pd::wait_for(&settings.scheduler, &settings.security).await?;
         let identity = identify(&data, &pd).await.map_err(failed)?;
@@ -160,7 +167,7 @@ impl StoreServer {
             store.observe(observer);
         }
 
-        let stop = Stop::new();
+        let (stop, stopping) = (Stop::new(), Stop::new());
         let (inputs, incoming) = Inputs::new();
         let (done, dones) = mpsc::unbounded_channel();
         let (counts, counted) = watch::channel(Counts::default());
@@ -185,6 +192,7 @@ impl StoreServer {
             counts,
             links: settings.links.clone(),
             ticks: 0,
+            stopping: stopping.clone(),
         };
         let ended = server::spawn(driver, incoming, dones)?;
 
@@ -202,9 +210,10 @@ impl StoreServer {
         let all = Fork { takes: between_stores, first: stores, second: clients };
         let mut serving = JoinSet::new();
         serving.spawn(listener.serve(all, stop.clone()));
-        serving.spawn(inputs.clone().tick(stop.clone()));
+        let mut ticking = JoinSet::new();
+        ticking.spawn(inputs.clone().tick(Stop::new()));
         let (disk, counted_too) = (settings.data.clone(), counted.clone());
-        let live = live(pd, about, disk, counted_too, inputs.clone(), stop.clone());
+        let live = live(pd, about, disk, counted_too, inputs.clone(), stopping.clone());
         let stopped = stop.clone().thrown();
         let ((found, twin), to_loop) = (oneshot::channel(), inputs.clone());
         // A call to a scheduler that hangs must not delay the shutdown.
@@ -218,10 +227,24 @@ impl StoreServer {
                 () = stopped => {}
             }
         });
-        let router = status::router(metrics, counted).merge(more);
+        let router = status::router(metrics, counted.clone()).merge(more);
         serving.spawn(pages.serve(router, stop.clone()));
         tracing::info!(%addr, %status_addr, id, data = %settings.data.display(), "serving");
-        Ok(StoreServer { id, addr, status_addr, extras, stop, serving, inputs, ended, twin, data })
+        Ok(StoreServer {
+            id,
+            addr,
+            status_addr,
+            extras,
+            stop,
+            stopping,
+            counts: counted,
+            serving,
+            _ticking: ticking,
+            inputs,
+            ended,
+            twin,
+            data,
+        })
     }
 
     /// Returns the store's id.
@@ -251,7 +274,7 @@ impl StoreServer {
     pub async fn ended(&mut self) -> Result<(), AnyError> {
         match (&mut self.ended).await {
             Ok(ended) => ended.map_err(|error| {
-                self.twin.try_recv().unwrap_or_else(|_| advise(self.data.path(), error))
+                self.twin.try_recv().unwrap_or_else(|_| advise_end(self.data.path(), error))
             }),
             Err(_) => Err("the loop has panicked".into()),
         }
@@ -270,8 +293,9 @@ impl StoreServer {
         tracing::info!(id = self.id, "killed");
     }
 
-    /// Stops the server after it has answered all accepted calls.
+    /// Stops the server after it has handed over its leaderships and answered all accepted calls.
     pub async fn shutdown(mut self) {
+        leave::hand_over(&self.stopping, self.counts.clone()).await;
         self.stop.now();
         while self.serving.join_next().await.is_some() {}
         self.inputs.put(Input::Stop).await;

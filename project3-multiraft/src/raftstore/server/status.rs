@@ -9,7 +9,8 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 use axum::{Json, Router};
 use prometheus::{
-    Histogram, HistogramOpts, IntCounterVec, IntGaugeVec, Opts, Registry, exponential_buckets,
+    Histogram, HistogramOpts, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
+    exponential_buckets,
 };
 use proto::eraftpb::Entry;
 use proto::raft_serverpb::RaftLocalState;
@@ -28,6 +29,8 @@ pub(super) struct Metrics {
     registry: Registry,
     regions: IntGaugeVec,
     sleepers: IntGaugeVec,
+    /// 1 while a commit is stuck, and 0 otherwise.
+    pub(super) stuck: IntGauge,
     /// The time that a request has waited for the loop.
     pub(super) propose: Histogram,
     /// The number of requests, by kind.
@@ -84,8 +87,11 @@ const TIME: f64 = 0.000_05;
 impl Metrics {
     pub(super) fn new(store: u64) -> prometheus::Result<Metrics> {
         let all = Registrar(Registry::new());
+        let stuck = IntGauge::new("multiraft_disk_stuck", "1 while a commit is stuck.")?;
+        all.0.register(Box::new(stuck.clone()))?;
         Ok(Metrics {
             store,
+            stuck,
             regions: all.gauge("tikv_raftstore_region_count", "Peers on this store.", "type")?,
             sleepers: all.gauge(
                 "tikv_raftstore_hibernated_peer_state",
@@ -216,6 +222,7 @@ async fn status(State(seen): State<Seen>) -> impl IntoResponse {
         "leaders": counts.leaders,
         "asleep": counts.asleep,
         "waiting_requests": counts.waiting,
+        "stuck": counts.is_stuck,
     }))
 }
 

@@ -200,6 +200,12 @@ impl Cluster {
             Kind::Leader => self.config.leader_operator_timeout,
             Kind::Region | Kind::Replica | Kind::Admin => self.config.region_operator_timeout,
         };
+        // A snapshot may take any time while it moves. Its sender gives up if it does not.
+        let sender = self.stores.get(&info.leader_store()).and_then(|store| store.stats.as_ref());
+        let is_sending = sender.is_some_and(|stats| stats.sending_snap_count > 0);
+        if is_sending && !info.pending.is_empty() && operator.kind != Kind::Leader {
+            operator.started = now;
+        }
         match operator.advance(info, now, timeout) {
             Next::End(status, reason) => self.operators.end(region, status, reason, now),
             Next::Order(order) => {

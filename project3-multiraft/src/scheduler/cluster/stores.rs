@@ -149,11 +149,43 @@ impl Cluster {
         let is_later =
             |info: &StoreInfo| !info.is_tombstone() && info.store.last_heartbeat > previous;
         if !self.stores.get(&id).is_some_and(is_later) {
+            if let Some(store) = &request.store
+                && self.check_open(request.header.as_ref()).is_ok()
+            {
+                self.free_address(store, now);
+            }
             return self.put_store(request, now);
         }
         let text = format!("another process has announced itself as store {id}");
         PutStoreResponse {
             header: self.header(Some(refusal(ErrorType::IncompatibleVersion, text))),
+        }
+    }
+
+    /// Takes the address that a known store announces away from a silent store. So stores can swap
+    /// their addresses. A new store gets no such help, because it may run on a lost store's machine.
+    #[cfg(feature = "server")]
+    fn free_address(&mut self, store: &metapb::Store, now: Millis) {
+        /// The silence after which a store has missed two heartbeats.
+        const SILENT: Millis = 5_000;
+        /// An address that nothing can listen on. An empty one would mean that the store has no data.
+        const NOWHERE: &str = "0.0.0.0:0";
+
+        if self.stores.get(&store.id).is_none_or(StoreInfo::is_tombstone) {
+            return;
+        }
+        for other in self.stores.values_mut().filter(|other| !other.is_tombstone()) {
+            let is_in_the_way = other.id() != store.id && other.store.address == store.address;
+            if is_in_the_way && now.saturating_sub(other.heard) > SILENT {
+                tracing::info!(
+                    from = other.id(),
+                    to = store.id,
+                    store.address,
+                    "an address has moved"
+                );
+                other.store.address = NOWHERE.into();
+                self.outbox.save(saved::store_key(other.id()), other.store.encode_to_vec());
+            }
         }
     }
 
@@ -185,11 +217,7 @@ impl Cluster {
             !other.is_tombstone() && other.id() != store.id && other.store.address == store.address
         };
         if let Some(other) = self.stores.values().find(twin) {
-            let text = format!(
-                "store {} already has the address {}: remove that store first",
-                other.id(),
-                store.address
-            );
+            let text = format!("store {} already has the address {}", other.id(), store.address);
             return Err(refusal(ErrorType::DuplicatedEntry, text));
         }
         if self.stores.get(&store.id).is_some_and(StoreInfo::is_tombstone) {

@@ -64,6 +64,10 @@ impl Scheduler {
         let disk = Disk::open(&settings.data).map_err(advise)?;
         let advertised = options.advertise_addr.as_deref();
         let listener = Listener::bind_advertised(&settings.addr, advertised).await?;
+        // Some clients may dial a name that the certificate has, so this is not an error.
+        if let Err(why) = settings.security.verify(Some(listener.advertised())) {
+            tracing::warn!("connections will be refused: {why}");
+        }
         let listener = listener.with_security(settings.security.clone());
         let pages = crate::pages::bind(&settings.status_addr).await?;
         let (addr, status_addr) = (listener.addr(), pages.addr()?);

@@ -116,6 +116,7 @@ fn as_json(cluster: &Cluster, times: Times) -> Value {
                 "address": info.store.address,
                 "state": info.store.state().as_str_name(),
                 "health": format!("{:?}", info.health(times.uptime, cluster.config())),
+                "stuck": info.stats.as_ref().is_some_and(|stats| stats.is_busy),
                 "silent_ms": times.uptime.saturating_sub(info.heard),
                 "regions": regions.peers(),
                 "leaders": regions.leaders.len(),

@@ -68,6 +68,8 @@ pub struct Pd {
     unrest: Option<Unrest>,
     last_id: u64,
     beats: u64,
+    /// The cluster that the orders name, if any.
+    cluster: Option<u64>,
     /// A request (method and bytes) that replaces the next operation of the client
     /// [`COMMANDER`](super::dialect::COMMANDER).
     pub command: Option<(String, Vec<u8>)>,
@@ -105,6 +107,11 @@ impl Pd {
     /// Creates a scheduler that keeps changing the cluster at random.
     pub fn restless(unrest: Unrest) -> Self {
         Pd { unrest: Some(unrest), ..Pd::new() }
+    }
+
+    /// Makes all later orders name this cluster. The stores belong to cluster 1.
+    pub fn answer_as(&mut self, cluster: u64) {
+        self.cluster = Some(cluster);
     }
 
     fn id(&mut self) -> u64 {
@@ -264,6 +271,7 @@ impl Pd {
         });
         let (_, goal, id) = self.goals.iter().find(|(key, ..)| has(region, key))?;
         let mut response = pdpb::RegionHeartbeatResponse {
+            header: self.cluster.map(|cluster_id| pdpb::ResponseHeader { cluster_id, error: None }),
             region_id: region.id,
             region_epoch: region.region_epoch,
             target_peer: Some(leader),

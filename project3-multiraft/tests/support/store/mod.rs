@@ -159,7 +159,10 @@ impl<S: Service, N: Shown> Running<S, N> {
             // An inspection must not change the store. Work that is due waits for the next event.
             Event::Open(_) | Event::Look => return Ok(()),
             Event::Unreachable { channel: Channel::Scheduler | Channel::Client, .. } => {}
-            Event::Tick => self.store.tick(now)?,
+            Event::Tick => {
+                self.jobs.tick();
+                self.store.tick(now)?;
+            }
             Event::Message { from, channel, bytes } => {
                 self.message(from, channel, &Bytes::from(bytes.into_vec()))?;
             }
@@ -185,6 +188,10 @@ impl<S: Service, N: Shown> Running<S, N> {
         // The sender in the envelope must match the connection.
         let sent_by = |message: &RaftMessage| message.from_peer.is_some_and(|p| p.store_id == from);
         match channel {
+            Channel::Snapshot if self.jobs.confirms(from, bytes) => {
+                self.store.snapshot_progress(from);
+                Ok(())
+            }
             Channel::Snapshot => {
                 let Ok(chunk) = SnapshotChunk::decode(bytes.clone()) else { return Ok(()) };
                 let Some(message) = chunk.message.filter(sent_by) else { return Ok(()) };

@@ -12,6 +12,7 @@ use proto::kvrpcpb::RawGetRequest;
 use proto::metapb::{Peer, PeerRole, Region, Store, StoreState};
 use proto::pdpb;
 use standalone::keys::TAIL_START;
+use standalone::server::with_causes;
 use tokio::time::timeout;
 
 use super::super::http;
@@ -39,24 +40,51 @@ impl Degraded {
     pub const EXIT_CODE: u8 = 3;
 }
 
-/// A store as PD lists it, and the result of a call to it.
+/// The result of a call to a store.
+#[derive(PartialEq)]
+enum Condition {
+    Works,
+    /// It answers, but has reported that a commit does not end.
+    Stuck,
+    /// It does not answer, for this reason.
+    Silent(String),
+}
+
+/// A store as PD lists it, and its condition.
 struct Observed {
     store: Store,
-    answers: bool,
+    condition: Condition,
+}
+
+impl Observed {
+    fn works(&self) -> bool {
+        self.condition == Condition::Works
+    }
+
+    /// Returns true if the store runs and is not being removed.
+    fn is_up(&self) -> bool {
+        self.store.state() == StoreState::Up && !matches!(self.condition, Condition::Silent(_))
+    }
 }
 
 impl Session {
     pub(super) async fn stores(&self) -> Result<(), AnyError> {
         let regions = self.client.pd().known_regions().await?;
-        for Observed { store, answers } in self.observe().await? {
+        for Observed { store, condition } in self.observe().await? {
             let here = |peer: &&Peer| peer.store_id == store.id;
             let peers = regions.iter().flat_map(peers).filter(here).count();
             let leaders = regions.iter().filter_map(|region| region.leader.as_ref());
-            let leads = if answers { leaders.filter(here).count() } else { 0 };
-            let (state, note) = match (store.state(), answers) {
-                (StoreState::Up, false) => ("Down", "  (does not answer)"),
-                (StoreState::Offline, false) => ("Offline", "  (being removed, does not answer)"),
-                (StoreState::Offline, true) => ("Offline", "  (being removed)"),
+            let leads =
+                if condition == Condition::Works { leaders.filter(here).count() } else { 0 };
+            let (state, note) = match (store.state(), condition) {
+                (StoreState::Up, Condition::Silent(_)) => ("Down", "  (does not answer)"),
+                (StoreState::Up, Condition::Stuck) => {
+                    ("Stuck", "  (its disk does not finish a commit)")
+                }
+                (StoreState::Offline, Condition::Silent(_)) => {
+                    ("Offline", "  (being removed, does not answer)")
+                }
+                (StoreState::Offline, _) => ("Offline", "  (being removed)"),
                 (state, _) => (state.as_str_name(), ""),
             };
             say(format_args!(
@@ -82,12 +110,18 @@ impl Session {
             say(line)?;
         }
         if !outages.is_empty() {
-            return Err("unavailable: start all stores, and check again in a few seconds".into());
+            let is_down = |seen: &Observed| seen.store.state() == StoreState::Up && !seen.is_up();
+            let next = if stores.is_empty() || stores.iter().any(is_down) {
+                "start all stores, and check again in a few seconds"
+            } else {
+                "all stores are running. Check again in a few seconds, then read their logs"
+            };
+            return Err(format!("unavailable: {next}").into());
         }
         if !warnings.is_empty() {
             return Err(Degraded.into());
         }
-        let up = stores.iter().filter(|store| store.answers).count();
+        let up = stores.iter().filter(|store| store.works()).count();
         Ok(say(format_args!("healthy: stores {up}, regions {}, copies {replicas}", regions.len()))?)
     }
 
@@ -128,16 +162,26 @@ impl Session {
     /// Calls all stores that are not removed.
     async fn observe(&self) -> Result<Vec<Observed>, AnyError> {
         let calls = self.client.pd().stores().await?.into_iter().map(async |store| {
-            let answers = store.state() != StoreState::Tombstone && self.answers(&store).await;
-            Observed { store, answers }
+            let condition = match self.call(&store).await {
+                Err(why) => Condition::Silent(why),
+                Ok(()) if self.client.pd().is_stuck(store.id).await? => Condition::Stuck,
+                Ok(()) => Condition::Works,
+            };
+            Ok(Observed { store, condition })
         });
-        Ok(join_all(calls).await)
+        join_all(calls).await.into_iter().collect()
     }
 
-    async fn answers(&self, store: &Store) -> bool {
-        let Ok(endpoint) = self.client.pd().line().endpoint(&store.address) else { return false };
-        let mut client = HealthClient::new(endpoint.connect_lazy());
-        matches!(timeout(TIMEOUT, client.check(HealthCheckRequest::default())).await, Ok(Ok(_)))
+    /// Calls a store. Returns the reason if it does not answer.
+    async fn call(&self, store: &Store) -> Result<(), String> {
+        if store.state() == StoreState::Tombstone {
+            return Err("it was removed".into());
+        }
+        let endpoint = self.client.pd().line().endpoint(&store.address);
+        let mut client = HealthClient::new(endpoint.map_err(|e| with_causes(&e))?.connect_lazy());
+        let answer = timeout(TIMEOUT, client.check(HealthCheckRequest::default())).await;
+        let answer = answer.map_err(|_| format!("waited for {} s", TIMEOUT.as_secs()))?;
+        answer.map(drop).map_err(|status| with_causes(&status))
     }
 
     /// Returns a line for each reason why requests of clients would fail now.
@@ -175,33 +219,35 @@ fn peers(found: &pdpb::Region) -> &[Peer] {
     found.region.as_ref().map_or(&[], |region| &region.peers)
 }
 
-/// Counts the voters of a region that follow their leader, on stores that answer.
+/// Counts the voters of a region that follow their leader, on stores that work.
 fn copies(region: &pdpb::Region, stores: &[Observed]) -> usize {
     let works = |peer: &&Peer| {
         peer.role() != PeerRole::Learner
-            && stores.iter().any(|seen| seen.answers && seen.store.id == peer.store_id)
+            && stores.iter().any(|seen| seen.works() && seen.store.id == peer.store_id)
             && !region.pending_peers.contains(peer)
             && !region.down_peers.iter().any(|down| down.peer == Some(**peer))
     };
     peers(region).iter().filter(works).count()
 }
 
-fn warning(Observed { store, answers }: &Observed) -> Option<String> {
+fn warning(Observed { store, condition }: &Observed) -> Option<String> {
     let (id, address) = (store.id, &store.address);
-    match store.state() {
-        StoreState::Up if !answers => Some(format!(
-            "store {id} at {address} does not answer: start it. If its data is lost, run \
-             `tinykv ctl remove-store {id}`"
+    match (store.state(), condition) {
+        (StoreState::Up, Condition::Silent(why)) => Some(format!(
+            "store {id} at {address} does not answer ({why}): start it, or see its log. Only if its \
+             data is lost, run `tinykv ctl remove-store {id}`"
         )),
-        StoreState::Offline => Some(format!("store {id} at {address} is being removed")),
-        StoreState::Up | StoreState::Tombstone => None,
+        (StoreState::Up, Condition::Stuck) => Some(format!(
+            "store {id} at {address} is stuck: its disk does not finish a commit. Check that disk"
+        )),
+        (StoreState::Offline, _) => Some(format!("store {id} at {address} is being removed")),
+        (StoreState::Up, Condition::Works) | (StoreState::Tombstone, _) => None,
     }
 }
 
 /// Returns a line if there are too few stores for all copies of a region.
 fn shortage(stores: &[Observed], replicas: usize) -> Option<String> {
-    let up = stores.iter().filter(|seen| seen.answers && seen.store.state() == StoreState::Up);
-    let up = up.count();
+    let up = stores.iter().filter(|seen| seen.is_up()).count();
     (up < replicas).then(|| {
         format!("only {up} of {replicas} necessary stores are up: start one with `tinykv store`")
     })

@@ -40,6 +40,7 @@ function pace(times) {
 export function condition(store) {
   if (store.runs === false) return store.why || 'stopped';
   if (store.state !== 'Up') return store.state.toLowerCase();
+  if (store.stuck && store.health === 'Alive') return 'disk stuck';
   return { Alive: 'alive', Disconnected: 'silent', Down: 'lost' }[store.health] || store.health;
 }
 

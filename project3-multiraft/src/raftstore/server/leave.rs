@@ -1,0 +1,35 @@
+//! The first step of a shutdown: the store hands its leaderships over while it still serves.
+
+use std::time::Duration;
+
+use standalone::server::Stop;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use super::driver::Counts;
+
+/// The time without progress after which the store stops anyway.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The time in which clients and the scheduler learn the new leaders, before the port closes.
+const LINGER: Duration = Duration::from_millis(200);
+
+/// Throws `stopping`, and waits until no region needs this store, or their number no longer falls.
+pub(super) async fn hand_over(stopping: &Stop, mut counts: watch::Receiver<Counts>) {
+    stopping.now();
+    let (mut fewest, mut had_duties) = (usize::MAX, false);
+    while fewest > 0 {
+        let progress = counts.wait_for(|counts| counts.duties.is_some_and(|left| left < fewest));
+        match timeout(PATIENCE, progress).await {
+            Ok(Ok(counts)) => fewest = counts.duties.unwrap_or(0),
+            // The loop has ended.
+            Ok(Err(_)) => return,
+            Err(_) => return tracing::info!("some leaderships could not be handed over"),
+        }
+        had_duties |= fewest > 0;
+    }
+    tracing::info!("handed over all leaderships");
+    if had_duties {
+        sleep(LINGER).await;
+    }
+}
