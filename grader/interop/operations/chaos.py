@@ -2,7 +2,8 @@
 """Makes random operator mistakes in a real cluster under load, and repairs each by the manual.
 
 After each repair, the cluster must become healthy and still have all acknowledged writes. The seed
-decides the mistakes, but not the timing of the processes. Needs Linux and libfaketime.
+decides the mistakes, but not the timing of the processes. Needs Linux, libfaketime, and the right to
+trace its own children.
 """
 
 import argparse
@@ -32,7 +33,7 @@ def schedule(names, rng, seconds):
             yield name
 
 
-def run(cluster, load, args, counts):
+def run(cluster, load, args, pauses):
     rng, began = random.Random(args.seed), time.monotonic()
     cluster.create()
     for prefix in PREFIXES[1:]:
@@ -41,11 +42,12 @@ def run(cluster, load, args, counts):
         load.progress()
         for name in schedule(args.only, rng, args.seconds):
             print(f"{time.monotonic() - began:6.0f} s  {name}", flush=True)
+            load.longest_pause = 0.0
             MISTAKES[name][0](cluster, load, rng)
             cluster.health(HEALTHY)
             load.progress()
+            pauses[name].append(load.longest_pause)
             load.audit()
-            counts[name] += 1
     load.audit()
 
 
@@ -60,19 +62,20 @@ def main():
     args = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     Clock.library()
-    root, counts = Path(tempfile.mkdtemp(prefix="tinykv-chaos-")), collections.Counter()
+    root, pauses = Path(tempfile.mkdtemp(prefix="tinykv-chaos-")), collections.defaultdict(list)
     print(f"seed {args.seed}, data and logs in {root}")
     # Use a copy, because a build may replace the binary during the run.
     with Cluster(shutil.copy(args.binary, root), root) as cluster:
         load, passed = Load(cluster), False
         try:
-            run(cluster, load, args, counts)
+            run(cluster, load, args, pauses)
             passed = True
         except (Exception, KeyboardInterrupt):
             traceback.print_exc()
-    print("\n| mistake | count | the cluster came back with |\n|---|---|---|")
+    print("\n| mistake | count | longest pause | the cluster came back with |\n|---|---|---|---|")
     for name in args.only:
-        print(f"| {name} | {counts[name]} | {MISTAKES[name][1]} |")
+        longest = max(pauses[name], default=0)
+        print(f"| {name} | {len(pauses[name])} | {longest:.2f} s | {MISTAKES[name][1]} |")
     checker = load.checker
     print(f"\n{checker.writes} acknowledged writes, {checker.reads} values checked, "
           f"{len(checker.violations)} violations")

@@ -10,6 +10,7 @@ import random
 import select
 import subprocess
 import threading
+import time
 import traceback
 
 from checker import Checker
@@ -70,6 +71,8 @@ class Load:
         self.stopping = threading.Event()
         clients = [self.write_raw, self.read_raw, self.write_pair, self.read_pair]
         self.done = {client: 0 for client in clients}
+        # The longest time that a client has needed for a success, with all its failed attempts.
+        self.longest_pause = 0.0
         self.threads = [threading.Thread(target=self.repeat, args=[client]) for client in clients]
 
     def __enter__(self):
@@ -84,9 +87,13 @@ class Load:
 
     def repeat(self, client):
         session, numbers = Session(self.cluster), itertools.count(1)
+        began = None
         while not self.stopping.wait(PAUSE):
             try:
+                began = began or time.monotonic()
                 client(session, next(numbers))
+                self.longest_pause = max(self.longest_pause, time.monotonic() - began)
+                began = None
                 self.done[client] += 1
             except NoAnswer:
                 pass

@@ -3,13 +3,18 @@
 A mistake gets a healthy cluster under load, and a random generator.
 """
 
+import ctypes
 import glob
 import json
+import os
+import re
 import resource
 import shutil
 import time
+from pathlib import Path
 
-from cluster import HEALTHY, Server, expect, wait
+from cluster import DEGRADED, HEALTHY, Server, expect, expect_in, wait
+from load import PREFIXES, NoAnswer, Session
 
 MISTAKES = {}
 
@@ -84,6 +89,94 @@ def kill_several(cluster, _, rng):
         server.kill()
     time.sleep(rng.uniform(0, 3))
     cluster.start()
+
+
+def restart_each(cluster, load, end):
+    for store in cluster.stores:
+        end(store)
+        load.progress()
+        cluster.start()
+        load.progress()
+
+
+@mistake(START)
+def rolling_sigterm(cluster, load, _):
+    restart_each(cluster, load, Server.stop)
+
+
+@mistake(START)
+def rolling_kill(cluster, load, _):
+    restart_each(cluster, load, Server.kill)
+
+
+@mistake("none: one of the two processes ends")
+def twin(cluster, _, rng):
+    """Starts a copy of a store's directory while the store runs, or at the same time as the store."""
+    store, copy = rng.choice(cluster.stores), Server(cluster, "store")
+    end, resume = rng.choice([(Server.freeze, Server.thaw), (Server.kill, Server.spawn)])
+    end(store)
+    shutil.copytree(store.data, copy.data)
+    resume(store)
+    copy.spawn()
+    wait("the end of one twin", lambda: not (store.runs() and copy.runs()))
+    winner, loser = (store, copy) if store.runs() else (copy, store)
+    loser.ends(1, "copy")
+    winner.ready()
+    cluster.stores[cluster.stores.index(store)] = winner
+    shutil.rmtree(loser.data)
+
+
+def trace(request, thread):
+    libc = ctypes.CDLL(None, use_errno=True)
+    expect(libc.ptrace(request, thread, None, None) == 0, f"ptrace: {os.strerror(ctypes.get_errno())}")
+
+
+@mistake("repair the disk")
+def hung_disk(cluster, load, rng):
+    """Suspends the thread that commits one of a store's files, as if its fsync did not return."""
+    seize, interrupt, detach, any_thread = 0x4206, 0x4207, 17, 0x40000000
+    store, name = rng.choice(cluster.stores), rng.choice(["log writer\n", "kv writer\n"])
+    tasks = Path(f"/proc/{store.process.pid}/task").iterdir()
+    thread = next(int(task.name) for task in tasks if (task / "comm").read_text() == name)
+    trace(seize, thread)
+    try:
+        trace(interrupt, thread)
+        os.waitpid(thread, any_thread)
+        wait("the report of a stuck store", lambda: cluster.state(store) == "Stuck")
+        expect_in(cluster.health(DEGRADED), f"store {store.id} at {store.addr} is stuck")
+        load.progress()
+    finally:
+        trace(detach, thread)
+
+
+@mistake(REPLACE)
+def damaged_page(cluster, load, rng):
+    """Changes digits in the file of a running store whose cache is smaller than its data."""
+    store, value = rng.choice(cluster.stores), "7" * 4000
+    keys = [f"{PREFIXES[number % len(PREFIXES)]}{number}-large" for number in range(600)]
+    store.stop()
+    store.start("--cache-mib", "1")
+
+    def write_all():
+        session = Session(cluster)
+        for key in keys:
+            load.checker.sending(key, int(value))
+            try:
+                session.ask(f"put {key} {value}", f"get {key}")
+                load.checker.acknowledged(key, int(value))
+            except NoAnswer:
+                pass
+        session.close()
+
+    write_all()
+    # Both of the file's commits must have the damaged pages.
+    time.sleep(3)
+    with open(store.data / "store/kv.redb", "r+b") as file:
+        for found in re.finditer(b"7{4000}", file.read()):
+            os.pwrite(file.fileno(), b"9", found.start() + rng.randrange(4000))
+    write_all()
+    store.ends(1, "has changed on the disk", "start the store again")
+    refused_and_replaced(cluster, store, "kv.redb")
 
 
 @mistake("kill -CONT PID")

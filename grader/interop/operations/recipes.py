@@ -89,7 +89,7 @@ def a_lost_scheduler_is_rebuilt(cluster):
     scheduler.stop()
     expect_in(cluster.recover_scheduler(scheduler).stdout, "Name the --data of a store")
     # Only one store has seen this safe point. The others can learn it only from the scheduler.
-    planted = record(store) | {"gc_safe_point": timestamp}
+    planted = record(store) | {"gc_safe_point": timestamp, "checksum": None}
     (store.data / "store/cluster.json").write_text(json.dumps(planted))
     expect_in(cluster.recover_scheduler(store).stdout, "rebuilt")
     Clock(scheduler, -3600)
@@ -201,7 +201,7 @@ def a_store_returns_the_safe_point_to_the_scheduler(cluster):
     cluster.create(1)
     first, second, point = cluster.stores[0], Server(cluster, "store"), cluster.timestamp()
     first.stop()
-    planted = record(first) | {"gc_safe_point": point}
+    planted = record(first) | {"gc_safe_point": point, "checksum": None}
     (first.data / "store/cluster.json").write_text(json.dumps(planted))
     first.start()
     second.start()
@@ -244,6 +244,21 @@ def servers_advertise_another_address(cluster):
         store.flags = ["--scheduler", scheduler.addr]
     cluster.health(HEALTHY)
     expect_in(cluster.ctl("store"), store.addr)
+
+
+@recipe
+def stores_swap_their_addresses(cluster):
+    cluster.create()
+    write(cluster, "kept")
+    first, second, third = cluster.stores
+    first.kill()
+    second.kill()
+    first.addr, second.addr = second.addr, first.addr
+    cluster.start()
+    # The address of a running store stays its own.
+    first.stop()
+    first.refuses(f"store {third.id} already has the address", flags=["--advertise-addr", third.addr])
+    expect_value(cluster, "kept")
 
 
 @recipe

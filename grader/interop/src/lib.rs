@@ -68,6 +68,7 @@ pub const NEWER_FIELDS: &[(&str, &str)] = &[
     ("KeyError", "txn_lock_not_found"),
     ("KvPair", "commit_ts"),
     ("RawCASRequest", "delete"),
+    ("StoreStats", "is_stopping"),
     ("TxnHeartBeatRequest", "min_commit_ts"),
 ];
 

@@ -29,6 +29,7 @@ mod real_cluster;
 mod released;
 mod safe_points;
 mod service;
+mod sickness;
 mod starter;
 mod taken_ids;
 mod tasks;

@@ -10,7 +10,7 @@ use multiraft::raftstore::server::{Pd, Settings, StoreServer};
 use multiraft::scheduler::server::{Flags, Scheduler, Settings as SchedulerSettings};
 use proto::metapb::PeerRole;
 use proto::pdpb::GetRegionRequest;
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+use rcgen::{BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
 use standalone::server::{Security, SecurityFlags};
 use tempfile::TempDir;
 use tikv_client::{Config, RawClient, TransactionClient};
@@ -40,8 +40,15 @@ impl Authority {
 
     /// Signs a certificate for 127.0.0.1, and returns the paths of the files.
     fn sign(&self, name: &str) -> SecurityFlags {
+        self.sign_with(name, |_| ())
+    }
+
+    /// Works like `sign`, with changes to the certificate.
+    fn sign_with(&self, name: &str, change: fn(&mut CertificateParams)) -> SecurityFlags {
         let key = KeyPair::generate().expect("there is randomness");
-        let params = CertificateParams::new(vec!["127.0.0.1".into()]).expect("it is an address");
+        let mut params =
+            CertificateParams::new(vec!["127.0.0.1".into()]).expect("it is an address");
+        change(&mut params);
         let certificate = params.signed_by(&key, &self.issuer).expect("the authority can sign");
         let (cert, private) =
             (self.path(&format!("{name}.pem")), self.path(&format!("{name}.key")));
@@ -154,4 +161,42 @@ fn unusable_certificates_are_named() {
     assert!(said.ends_with("it is not a PEM file"), "{said}");
     let said = wrong(SecurityFlags { key: other.sign("two").key, ..flags });
     assert!(said.starts_with("the certificates cannot be used"), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_does_not_start_with_a_certificate_that_others_would_refuse() {
+    use ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+    let (ours, other) = (Authority::new(), Authority::new());
+    let cases = [
+        (ours.sign_with("old", |p| p.not_after = rcgen::date_time_ymd(2001, 1, 1)), "has expired"),
+        (
+            ours.sign_with("new", |p| p.not_before = rcgen::date_time_ymd(3001, 1, 1)),
+            "not valid yet",
+        ),
+        (
+            ours.sign_with("server", |p| p.extended_key_usages = vec![ServerAuth]),
+            "allow clientAuth",
+        ),
+        (
+            ours.sign_with("client", |p| p.extended_key_usages = vec![ClientAuth]),
+            "allow serverAuth",
+        ),
+        (ours.sign_with("host", |p| p.subject_alt_names.clear()), "not valid for 127.0.0.1"),
+        (
+            SecurityFlags { cacert: Some(ours.path("ca.pem")), ..other.sign("foreign") },
+            "not signed by",
+        ),
+    ];
+    for (flags, flaw) in cases {
+        let settings = Settings {
+            // The store must refuse before it calls this address.
+            scheduler: "127.0.0.1:0".into(),
+            addr: "127.0.0.1:0".into(),
+            security: flags.read().expect("the files were just written"),
+            ..Settings::new(ours.path("store"))
+        };
+        let start = timeout(Duration::from_secs(30), start_store(&settings, |_| Router::new()));
+        let said = start.await.expect(flaw).err().expect(flaw).to_string();
+        assert!(said.starts_with("the certificate in `cert`") && said.contains(flaw), "{said}");
+    }
 }

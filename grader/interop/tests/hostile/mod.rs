@@ -9,9 +9,10 @@
 //! | `peer` | damaged Raft messages, to the stores of project 2 |
 //! | `store` | the same and random orders of the scheduler, to the stores of project 3 |
 //! | `deposed` | writes to a leader that is cut off |
+//! | `fuzz` | changed journals, snapshots and saved state with valid checksums, to their readers |
 //!
-//! The first four run real processes. Dropping a [`Server`] checks that it did not panic. The last
-//! three run stores in memory, in a [`world`]. All random input comes from [`Noise`], so each run
+//! The first four run real processes. Dropping a [`Server`] checks that it did not panic. The
+//! others run stores in memory, most of them in a [`world`]. All random input comes from [`Noise`], so each run
 //! sends the same cases. `HOSTILE_CASES` sets their number.
 
 // The documented commands select these tests by the names of their modules.
@@ -25,8 +26,10 @@ mod hostile_store;
 mod connections;
 mod damage;
 mod deposed;
+mod fuzz;
 mod generate;
 pub mod grpc;
+mod mutate;
 mod network;
 mod startup;
 mod world;

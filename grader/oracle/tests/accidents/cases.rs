@@ -14,19 +14,11 @@ use sim::world::{CallEnd, Damage};
 use standalone::raw::{MAX_KEY_LEN, MAX_VALUE_LEN};
 
 use crate::group::Group;
+use crate::list;
 
 /// Returns the tests for the store of this project.
 pub fn tests<const PROJECT: u8>() -> Vec<Test<Cluster>> {
-    macro_rules! list {
-        ($($name:ident,)+) => {
-            vec![$(Test {
-                name: format!("project{PROJECT}::{}", stringify!($name)),
-                source: include_str!("cases.rs"),
-                run: |run| $name(run, PROJECT),
-            }),+]
-        };
-    }
-    let mut tests = list!(
+    let mut tests = list!("cases.rs", PROJECT:
         a_missing_file_is_refused,
         older_copies_of_some_files_are_refused,
         a_journal_copied_after_any_crash_is_refused_later,
@@ -39,7 +31,7 @@ pub fn tests<const PROJECT: u8>() -> Vec<Test<Cluster>> {
         a_batch_of_the_largest_items_reaches_every_store,
     );
     if PROJECT == 3 {
-        tests.extend(list!(data_from_before_a_split_is_refused,));
+        tests.extend(list!("cases.rs", PROJECT: data_from_before_a_split_is_refused,));
     }
     tests
 }

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use multiraft_suite::stage3b::config::StoreConfig;
 use multiraft_suite::stage3b::dialect::ManyRegions;
 use multiraft_suite::stage3b::pd::{Goal, Pd};
 use sim::cluster::faults::{Cut, Fault, Who};
@@ -29,6 +30,15 @@ impl<'w, 'a> Group<'w, 'a> {
     /// logs are truncated often, so stores catch up from snapshots. With odd-numbered seeds, the
     /// logs are never truncated.
     pub fn start(run: &'w mut Run<'a, Cluster>, project: u8) -> Outcome<Self> {
+        Self::start_with(run, project, |_| ())
+    }
+
+    /// Works like [`Group::start`], with changed settings for project 3.
+    pub fn start_with(
+        run: &'w mut Run<'a, Cluster>,
+        project: u8,
+        change: impl FnOnce(&mut StoreConfig),
+    ) -> Outcome<Self> {
         let limits = if run.seed.is_multiple_of(2) { (12, 1 << 20) } else { (1 << 20, 1 << 30) };
         let pd = Rc::new(RefCell::new(Pd::new()));
         let mut world = if project == 2 {
@@ -37,9 +47,10 @@ impl<'w, 'a> Group<'w, 'a> {
             (config.gc_entries, config.gc_bytes) = limits;
             World::new(run, config.setup(), raftkv_suite::dialect::dialect())?
         } else {
-            let mut config = multiraft_suite::stage3b::config::StoreConfig::new(3, 3);
+            let mut config = StoreConfig::new(3, 3);
             (config.disciplined, config.lease_read) = (true, true);
             (config.gc_entries, config.gc_bytes) = limits;
+            change(&mut config);
             pd.borrow_mut().add_goal(b"k4", Goal::Split(b"k4".to_vec()));
             World::new(run, config.setup(), Box::new(ManyRegions { pd: pd.clone() }))?
         };
@@ -65,8 +76,13 @@ impl<'w, 'a> Group<'w, 'a> {
 
     /// Writes a value, and retries until a store acknowledges it.
     pub fn put(&mut self, value: &[u8]) -> Outcome {
+        self.put_at(b"probe", value)
+    }
+
+    /// Works like [`Group::put`], for any key.
+    pub fn put_at(&mut self, key: &[u8], value: &[u8]) -> Outcome {
         for node in (1..=3).cycle().take(90) {
-            let op = Op::Put(b"probe".to_vec(), value.to_vec());
+            let op = Op::Put(key.to_vec(), value.to_vec());
             if self.world.call(1, op, node)?.result().is_some() {
                 return Ok(());
             }

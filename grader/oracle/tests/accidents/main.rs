@@ -1,5 +1,5 @@
-//! Runs the stores of projects 2 and 3 with damaged files, clock jumps, and the largest keys and
-//! values.
+//! Runs the stores of projects 2 and 3 with damaged files, clock jumps, sick machines, and the
+//! largest keys and values.
 //!
 //! These tests check given code, so they are not graded. `cargo test` runs two seeds of each.
 //! `docs/src/extending.md` has the command that runs more seeds.
@@ -8,6 +8,7 @@
 
 mod cases;
 mod group;
+mod sickness;
 
 #[path = "../../../../project2-raftkv/tests/support"]
 mod project2 {
@@ -31,6 +32,18 @@ use sim::cluster::protocol::{Cluster, Effect, Event, Input};
 use sim::harness::{run_suites, suite};
 use sim::seam::Subject;
 
+/// Lists test functions that take the project's number. `$file` is their source.
+macro_rules! list {
+    ($file:literal, $project:ident: $($name:ident,)+) => {
+        vec![$(sim::harness::Test {
+            name: format!("project{}::{}", $project, stringify!($name)),
+            source: include_str!($file),
+            run: |run| $name(run, $project),
+        }),+]
+    };
+}
+use list;
+
 /// A store that checks its files as the server does.
 #[derive(Default)]
 struct Checked<S>(S);
@@ -46,9 +59,12 @@ impl<S: Subject<Cluster>> Subject<Cluster> for Checked<S> {
 
 fn main() -> ExitCode {
     run_suites(vec![
-        suite(cases::tests::<2>(), Checked::<project2::subject::Life>::default),
         suite(
-            cases::tests::<3>(),
+            [cases::tests::<2>(), sickness::tests::<2>()].into_iter().flatten().collect(),
+            Checked::<project2::subject::Life>::default,
+        ),
+        suite(
+            [cases::tests::<3>(), sickness::tests::<3>()].into_iter().flatten().collect(),
             Checked::<project3::store::Life<project3::calls::Calls>>::default,
         ),
     ])
