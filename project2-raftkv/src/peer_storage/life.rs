@@ -226,7 +226,7 @@ impl PeerStorage {
         if index == self.truncated.index {
             return Ok(self.truncated.term);
         }
-        let found = self.log.entries(self.region.id, index, index + 1, 0)?;
+        let found = self.log.entries(self.region.id, index, index.saturating_add(1), 0)?;
         let missing = || Error::Corrupt(format!("entry {index} is missing"));
         found.first().map(|entry| entry.term).ok_or_else(missing)
     }

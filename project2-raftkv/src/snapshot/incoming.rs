@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use proto::raft_serverpb::RaftMessage;
+use proto::raft_serverpb::{RaftMessage, RaftSnapshotData};
 use standalone::engine::{CF_DEFAULT, DATA_CFS, WriteBatch};
 
 use super::label;
 use super::part::{self, Part};
 use crate::keys;
+use crate::region::data_spans;
 
 /// The maximum number of parts of a snapshot. The state of each part is kept in memory.
 const MAX_PARTS: u32 = 1 << 20;
@@ -70,7 +71,7 @@ impl Incoming {
         self.message = message;
         let Some(part) = Part::decode(data) else { return Received::Damaged };
         let cf = part.body.first().map_or(usize::MAX, |&cf| usize::from(cf));
-        let sane = part.of <= MAX_PARTS && cf < DATA_CFS.len() && part::pairs(&part.body).is_some();
+        let sane = part.of <= MAX_PARTS && cf < DATA_CFS.len() && self.is_in_region(&part.body);
         if !sane {
             return Received::Damaged;
         }
@@ -93,11 +94,23 @@ impl Incoming {
         }
     }
 
+    fn label(&self) -> Option<RaftSnapshotData> {
+        Some(label(self.message.message.as_ref()?.snapshot.as_ref()?)?.1)
+    }
+
+    /// Returns true if a part has only keys of the label's region. Any other key would replace data
+    /// of another region, or the store's own state.
+    fn is_in_region(&self, body: &[u8]) -> bool {
+        let region = self.label().and_then(|data| data.region);
+        let spans = region.as_ref().map(data_spans).unwrap_or_default();
+        let is_inside = |key: &[u8]| spans.iter().any(|span| span.contains(key));
+        part::pairs(body).is_some_and(|pairs| pairs.iter().all(|(key, _)| is_inside(key)))
+    }
+
     /// Returns true if the sizes and checksums of all parts match the label. The checksum of a file
     /// can be computed from those of its parts, so no data is read again.
     fn as_labelled(&self) -> bool {
-        let snapshot = self.message.message.as_ref().and_then(|m| m.snapshot.as_ref());
-        let Some((_, data)) = snapshot.and_then(label) else { return false };
+        let Some(data) = self.label() else { return false };
         let mut files = DATA_CFS.map(|_| (crc32fast::Hasher::new(), 0u64));
         for known in self.parts.values() {
             let piece = crc32fast::Hasher::new_with_initial_len(known.crc, known.len);

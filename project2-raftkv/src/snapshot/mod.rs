@@ -33,7 +33,7 @@ pub mod part;
 mod source;
 
 use proto::eraftpb;
-use proto::metapb::Region;
+use proto::metapb::{Peer, Region};
 use proto::raft_serverpb::RaftSnapshotData;
 
 pub use incoming::{Incoming, Received};
@@ -79,4 +79,10 @@ pub fn label(
     let metadata = snapshot.metadata.clone()?;
     (data.version == VERSION && data.region.is_some() && metadata.index > 0)
         .then_some((metadata, data))
+}
+
+/// Returns true if a snapshot's region has this peer, in any role. Otherwise the peer could not
+/// open that region after a restart.
+pub fn has_member(region: &Region, peer: Peer) -> bool {
+    region.peers.iter().any(|member| (member.id, member.store_id) == (peer.id, peer.store_id))
 }

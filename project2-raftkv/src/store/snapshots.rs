@@ -12,7 +12,7 @@ use super::{Effect, JobDone, RegionJob, SnapStream, Store};
 use crate::log_store::LogBatch;
 use crate::node::RaftNode as _;
 use crate::peer::Restore;
-use crate::snapshot::{Incoming, Install, Received, label};
+use crate::snapshot::{Incoming, Install, Received, has_member, label};
 use crate::{Result, keys};
 
 /// The snapshots in transit.
@@ -55,7 +55,8 @@ impl Store {
             let first = part.get(..4) == Some(&[0; 4]);
             return if first { self.peer.step_snapshot(message) } else { Ok(()) };
         }
-        if region.id != message.region_id || region.id != self.peer.region().id {
+        let is_ours = region.id == self.peer.region().id && has_member(&region, self.peer.me());
+        if region.id != message.region_id || !is_ours {
             return Ok(());
         }
         let at = (metadata.index, metadata.term);

@@ -16,11 +16,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use multiraft::membership::Node;
 use multiraft::raftstore::{Config, Effect, Store};
 use multiraft::scheduler::{self, Cluster};
 use prost::Message as _;
+use prost::bytes::Bytes;
 use proto::eraftpb::{Message, MessageType, Snapshot};
 use proto::metapb::{self, Peer, Region, RegionEpoch};
 use proto::pdpb::{AllocIdRequest, BootstrapRequest, RequestHeader, TsoRequest};
@@ -49,7 +49,7 @@ fn fuzz(case: fn(&mut Noise) -> bool) {
     let seconds = std::env::var("FUZZ_SECONDS").map_or(0, |text| text.parse().expect("a number"));
     let end = Instant::now() + Duration::from_secs(seconds);
     let (mut seed, mut accepted, mut failed) = (0_u64, 0, Vec::new());
-    while (seed < 300 || Instant::now() < end) && failed.len() < 50 {
+    while (seed < 400 || Instant::now() < end) && failed.len() < 50 {
         seed += 1;
         match catch_unwind(|| case(&mut Noise(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15)))) {
             Ok(is_accepted) => accepted += u64::from(is_accepted),
@@ -324,9 +324,10 @@ fn any_snapshot_is_installed_in_its_region_or_dropped() {
         receiver.work().unwrap();
         // A start removes the parts of a snapshot that was dropped.
         Alone::open(2, &kv, RedbLog::new(table)).unwrap().work().unwrap();
-        let is_installed = !pairs(&kv, b'r', b's').is_empty();
+        let (local, copy) = (pairs(&kv, 0, b'p'), raftkv::keys::snapshot_raft_state_key(REGION));
+        let is_installed = local.iter().any(|(key, _)| *key == copy);
         // The identity, the region, its apply state, and after a snapshot the copy of the raft state.
-        assert_eq!(pairs(&kv, 0, b'p').len(), 3 + usize::from(is_installed));
+        assert_eq!(local.len(), 3 + usize::from(is_installed), "{local:?}");
         is_installed
     });
 }

@@ -168,7 +168,7 @@ fn regions_sleep_while_a_store_is_away(run: &mut Run<'_, Cluster>, project: u8) 
             (format!("n{victim} has been away for 15 s"), format!("{sent} messages"));
         return Err(Failure::broke("idle regions stay awake while a store is away", idle, sent));
     }
-    if group.pd.borrow().down(b"").iter().all(|(store, _)| *store != victim) {
+    if group.pd.borrow().down(b"missed").iter().all(|(store, _)| *store != victim) {
         let away = format!("n{victim} has been away for 20 s");
         return Err(Failure::broke(
             "sleep hides a member that is down",
