@@ -33,7 +33,7 @@ pub mod part;
 mod source;
 
 use proto::eraftpb;
-use proto::metapb::{Peer, Region};
+use proto::metapb::{Peer, PeerRole, Region};
 use proto::raft_serverpb::RaftSnapshotData;
 
 pub use incoming::{Incoming, Received};
@@ -81,8 +81,10 @@ pub fn label(
         .then_some((metadata, data))
 }
 
-/// Returns true if a snapshot's region has this peer, in any role. Otherwise the peer could not
-/// open that region after a restart.
-pub fn has_member(region: &Region, peer: Peer) -> bool {
-    region.peers.iter().any(|member| (member.id, member.store_id) == (peer.id, peer.store_id))
+/// Returns true if this peer could open a snapshot's region after a restart. The members must
+/// include it, and each must be a voter or a learner with an id.
+pub fn suits(region: &Region, me: Peer) -> bool {
+    let is_valid = |p: &Peer| p.id != 0 && matches!(p.role(), PeerRole::Voter | PeerRole::Learner);
+    let is_me = |p: &Peer| (p.id, p.store_id) == (me.id, me.store_id);
+    region.peers.iter().all(is_valid) && region.peers.iter().any(is_me)
 }

@@ -12,7 +12,7 @@ use super::{Effect, JobDone, RegionJob, SnapStream, Store};
 use crate::log_store::LogBatch;
 use crate::node::RaftNode as _;
 use crate::peer::Restore;
-use crate::snapshot::{Incoming, Install, Received, has_member, label};
+use crate::snapshot::{Incoming, Install, Received, label, suits};
 use crate::{Result, keys};
 
 /// The snapshots in transit.
@@ -55,7 +55,7 @@ impl Store {
             let first = part.get(..4) == Some(&[0; 4]);
             return if first { self.peer.step_snapshot(message) } else { Ok(()) };
         }
-        let is_ours = region.id == self.peer.region().id && has_member(&region, self.peer.me());
+        let is_ours = region.id == self.peer.region().id && suits(&region, self.peer.me());
         if region.id != message.region_id || !is_ours {
             return Ok(());
         }

@@ -14,7 +14,7 @@ use proto::eraftpb::{MessageType, SnapshotMetadata};
 use proto::metapb::Region;
 use proto::raft_serverpb::{RaftApplyState, RaftMessage, RaftTruncatedState};
 use raftkv::peer::Restore;
-use raftkv::snapshot::{Admission, Incoming, Install, Received, SnapSource, has_member, label};
+use raftkv::snapshot::{Admission, Incoming, Install, Received, SnapSource, label, suits};
 use raftkv::store::SnapStream;
 use raftkv::{Result, keys};
 use standalone::engine::CF_DEFAULT;
@@ -36,7 +36,7 @@ impl<N: MembershipNode> MultiStore<N> {
     ///   (`self.claims`).
     fn gate(&mut self, region: &Region, _: &SnapshotMetadata) -> Admission {
         let Some(replica) = self.replicas.get(&region.id) else { return Admission::Later };
-        if !has_member(region, replica.me) {
+        if !suits(region, replica.me) {
             return Admission::Later;
         }
         let there = self.map.overlapping(&region.start_key, &region.end_key, region.id);

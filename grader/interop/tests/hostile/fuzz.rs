@@ -44,14 +44,21 @@ use super::{Noise, mutate};
 const REGION: u64 = 1;
 const JOURNAL_BYTES: usize = 4 << 10;
 
+/// The seeds above 400 that have found a fault. They always run.
+const FINDINGS: [u64; 4] = [3504, 4527, 4689, 9114];
+
 /// Runs `case` with one seed after the other. It returns true if the reader has accepted the data.
 fn fuzz(case: fn(&mut Noise) -> bool) {
+    let run = |seed: u64| case(&mut Noise(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
+    for seed in FINDINGS {
+        run(seed);
+    }
     let seconds = std::env::var("FUZZ_SECONDS").map_or(0, |text| text.parse().expect("a number"));
     let end = Instant::now() + Duration::from_secs(seconds);
     let (mut seed, mut accepted, mut failed) = (0_u64, 0, Vec::new());
     while (seed < 400 || Instant::now() < end) && failed.len() < 50 {
         seed += 1;
-        match catch_unwind(|| case(&mut Noise(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15)))) {
+        match catch_unwind(|| run(seed)) {
             Ok(is_accepted) => accepted += u64::from(is_accepted),
             Err(_) => failed.push(seed),
         }
