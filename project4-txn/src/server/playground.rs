@@ -273,10 +273,8 @@ impl Playground {
 
     /// Shuts down the stores, and then the scheduler.
     pub async fn shutdown(self) {
-        join_all(
-            self.places.into_iter().filter_map(|place| place.server).map(StoreServer::shutdown),
-        )
-        .await;
+        let stores = self.places.into_iter().filter_map(|place| place.server);
+        join_all(stores.map(StoreServer::shutdown_with_all)).await;
         self.scheduler.shutdown().await;
     }
 }

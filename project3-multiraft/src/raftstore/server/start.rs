@@ -294,8 +294,13 @@ impl StoreServer {
     }
 
     /// Stops the server after it has handed over its leaderships and answered all accepted calls.
-    pub async fn shutdown(mut self) {
+    pub async fn shutdown(self) {
         leave::hand_over(&self.stopping, self.counts.clone()).await;
+        self.shutdown_with_all().await;
+    }
+
+    /// Stops the server together with all other stores, so it hands nothing over.
+    pub async fn shutdown_with_all(mut self) {
         self.stop.now();
         while self.serving.join_next().await.is_some() {}
         self.inputs.put(Input::Stop).await;
