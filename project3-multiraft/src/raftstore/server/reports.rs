@@ -31,6 +31,10 @@ const QUEUE: usize = 4096;
 /// The interval between two heartbeats of a store.
 const ALIVE: Duration = Duration::from_secs(2);
 
+/// The time that other stores need to connect to a new process. A leadership that moved here
+/// earlier would leave its region without service until then.
+const WARM_UP: Duration = Duration::from_millis(1500);
+
 /// The number of heartbeats without new counts after which the loop itself counts as stuck.
 const BLOCKED_BEATS: u32 = 3;
 
@@ -143,6 +147,7 @@ pub(super) async fn live(
     let start_time = u32::try_from(seconds).unwrap_or(u32::MAX);
     let (mut beats, mut is_stopping) = (Stop::new().beats(ALIVE), false);
     let (mut silent_beats, mut was_unreachable) = (0, false);
+    let warm_at = tokio::time::Instant::now() + WARM_UP;
     loop {
         tokio::select! {
             _ = beats.wait() => {}
@@ -163,7 +168,8 @@ pub(super) async fn live(
             region_count: u32::try_from(regions).unwrap_or(u32::MAX),
             sending_snap_count: u32::try_from(sending).unwrap_or(u32::MAX),
             is_busy: is_stuck || silent_beats >= BLOCKED_BEATS,
-            is_stopping,
+            // The protocol has no other field that means "give me no leaders".
+            is_stopping: is_stopping || tokio::time::Instant::now() < warm_at,
             start_time,
             ..Default::default()
         };
