@@ -58,9 +58,8 @@ async fn damage(client: &RawClient, file: &Path, mut has_noticed: impl FnMut() -
     until("the error about the damage", async || {
         let (bytes, writer) =
             (fs::read(file).unwrap(), File::options().write(true).open(file).unwrap());
-        for (at, _) in
-            String::from_iter(bytes.iter().map(|&b| char::from(b & 0x7f))).match_indices("E=1000")
-        {
+        let text: String = bytes.iter().map(|&b| char::from(b & 0x7f)).collect();
+        for (at, _) in text.match_indices("E=1000") {
             writer.write_at(b"E=9", at as u64).unwrap();
         }
         let _ = client.scan_keys("fill".to_owned().., 1_000).await;

@@ -128,7 +128,7 @@ impl Alone {
                         self.store.log_written(write.id)?;
                     }
                     Effect::WriteKv(write) => {
-                        write.run(&self.kv).and_then(|()| self.store.kv_written())?
+                        write.run(&self.kv).and_then(|()| self.store.kv_written())?;
                     }
                     Effect::Job(job) => self.store.job_done(job.run(&self.kv))?,
                     Effect::Answer(given) => answer(given, &self.kv)?,
@@ -299,7 +299,7 @@ fn any_snapshot_is_installed_in_its_region_or_dropped() {
                 parts[at] = Part::new(number, of, [&body[..], &pair].concat());
             }
             2 => {
-                (parts[at].number, parts[at].of) = (noise.bytes(1)[0].into(), of << noise.draw(32))
+                (parts[at].number, parts[at].of) = (noise.bytes(1)[0].into(), of << noise.draw(32));
             }
             _ => {
                 let changed = mutate::message(noise, &snapshot.encode_to_vec());
