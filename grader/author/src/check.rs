@@ -18,6 +18,7 @@ use grader::markers;
 use grader::report::progress::Progress;
 use grader::suggest::did_you_mean;
 use grader::suites::{self, Found};
+use grader::track;
 use grader::tree;
 use grader::upgrade::carried;
 use grader::workspace::{COURSE, Workspace};
@@ -35,6 +36,7 @@ pub use grader::holes::Complaint;
 pub fn check(workspace: &Workspace) -> Result<Vec<Complaint>> {
     let mut course = Course::parse(&workspace.read(COURSE)?)?;
     let strays = suites::add(workspace, &mut course)?;
+    let unlisted = track::apply(workspace, &mut course)?;
     let text = workspace.read(COURSE)?;
     let mut checker = Checker {
         workspace,
@@ -44,8 +46,12 @@ pub fn check(workspace: &Workspace) -> Result<Vec<Complaint>> {
         missed: BTreeSet::new(),
     };
     checker.unique_names();
-    for stage in &course.stages {
+    for stage in course.stages.iter().filter(|stage| !stage.is_on_request()) {
         checker.stage(stage);
+    }
+    for test in unlisted {
+        let what = format!("`{test}` is either in the suite or in this file, but not once in both");
+        checker.complain(Spot { file: track::FILE.into(), line: 1 }, what, "add or remove it here");
     }
     checker.packages();
     checker.markers();
@@ -100,7 +106,9 @@ pub fn check_programs(
                 mend: "correct the name, or write the test".into(),
             });
         }
-        for test in known.iter().filter(|t| !tests.contains(t.as_str())) {
+        // The track leaves tests out on purpose, and `check` has compared its list with the suite.
+        let is_left_out = track::is_on(workspace) && stage.suite == "raft-suite";
+        for test in known.iter().filter(|t| !is_left_out && !tests.contains(t.as_str())) {
             complaints.push(Complaint {
                 spot: spot(&text, "package", package),
                 what: format!(
@@ -365,6 +373,7 @@ impl Checker<'_> {
             for block in blocks {
                 let spot = Spot { file: file.clone(), line: block.begin };
                 match known.get(block.id.as_str()) {
+                    None if self.is_replaced(&block.id) => {}
                     None => {
                         let near = did_you_mean(&block.id, known.keys().copied());
                         let what = format!("{COURSE} has no hole `{}`{near}", block.id);
@@ -390,10 +399,15 @@ impl Checker<'_> {
         self.unmarked(&marked, &known);
     }
 
+    /// Returns true for a hole that is in the sources, but that the track has replaced.
+    fn is_replaced(&self, id: &str) -> bool {
+        track::replaces(id) && track::is_on(self.workspace)
+    }
+
     fn unmarked(&mut self, marked: &BTreeSet<String>, known: &BTreeMap<&str, &str>) {
         let Ok(holes) = Holes::find(self.workspace, self.course) else { return };
         for (id, spot) in holes.unwritten() {
-            if !known.contains_key(id) {
+            if !known.contains_key(id) && !self.is_replaced(id) {
                 let near = did_you_mean(id, known.keys().copied());
                 let what = format!("{COURSE} has no hole `{id}`{near}");
                 self.complain(spot.clone(), what, "correct the call");

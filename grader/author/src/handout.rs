@@ -31,6 +31,7 @@ use grader::cut::Cut;
 use grader::former_holes;
 use grader::manifest;
 use grader::markers;
+use grader::track;
 use grader::tree::{self, Files};
 use grader::workspace::{COURSE, Workspace};
 use toml_edit::{DocumentMut, Item, Table};
@@ -42,6 +43,13 @@ pub use grader::packages::{ALLOW, cut_package};
 pub use grader::tree::{leave_out_authors_parts, refuse_occupied};
 
 const README: &str = include_str!("templates/README.md");
+
+/// The paragraph of the README about the track.
+const TRACK: &str = "
+
+You are on the track \"Raft from a blank file\": you design Raft yourself, in
+`project2-raftkv/own-raft`. Leave the holes in `project2-raftkv/raft` alone. `docs/src/own-raft.md`
+replaces chapters 2AA to 2AC, and the first half of 2C.";
 
 /// The book's table of contents.
 const SUMMARY: &str = "docs/src/SUMMARY.md";
@@ -132,11 +140,22 @@ pub fn handout(
 /// # Errors
 /// See [`handout`].
 pub fn starter(workspace: &Workspace, course: &Course, scope: &Scope) -> Result<Files> {
-    let original = tree::read_course(&workspace.root)?;
+    let mut original = tree::read_course(&workspace.root)?;
+    leave_out_authors_parts(&mut original)?;
     let mut files = original.clone();
     let folders = workspace.student_folders(course)?;
     let solved = scope.solved(course)?;
-    let is_cut = |id: &str| !solved.iter().flat_map(|s| &s.holes).any(|hole| hole.id == id);
+    // On the track, a solved stage also brings its part of the course's Raft.
+    let is_cut = |id: &str| {
+        let replaced = |stage: &Stage| track::replaces(id) && id.starts_with(&stage.id);
+        !solved.iter().any(|s| replaced(s) || s.holes.iter().any(|hole| hole.id == id))
+    };
+    let is_on_track = track::is_on(workspace);
+    if is_on_track && is_cut("2AA.") != is_cut("2CA.") {
+        bail!(
+            "the track's Raft is one file, so a checkpoint cannot solve a part of it; choose a stage up to 2AA, or from 2CB on"
+        );
+    }
     let mut blocks = 0;
     for folder in folders.values() {
         blocks += cut_package(&mut files, folder, Cut::Starter, &is_cut)?;
@@ -149,11 +168,10 @@ pub fn starter(workspace: &Workspace, course: &Course, scope: &Scope) -> Result<
     for former in former_holes::read(workspace)? {
         former.add_copy(&mut files)?;
     }
-    leave_out_authors_parts(&mut files)?;
     leave_out_ungraded_projects(&mut files, folders.values().map(String::as_str))?;
     let course = keep_stages(&mut files, course, &scope.graded(course)?)?;
     trim_summary(&mut files)?;
-    files.insert("README.md".into(), readme(&course).into());
+    files.insert("README.md".into(), readme(&course, is_on_track).into());
     files.insert("AGENTS.md".into(), agents_file(scope.assistant).into());
     settle_lock(workspace, &mut files)?;
     let sources = folders.values().cloned().collect();
@@ -253,7 +271,7 @@ fn settle_lock(workspace: &Workspace, files: &mut Files) -> Result<()> {
 
 /// Removes all other stages from the course file. Their code stays as it is.
 fn keep_stages(files: &mut Files, course: &Course, keep: &[&Stage]) -> Result<Course> {
-    if keep.len() == course.stages.len() {
+    if keep.len() == course.select(&[])?.len() {
         return Ok(course.clone());
     }
     let mut text: DocumentMut = tree::text(files, COURSE)?.parse().context("course.toml")?;
@@ -274,13 +292,15 @@ fn agents_file(assistant: Assistant) -> &'static str {
     }
 }
 
-fn readme(course: &Course) -> String {
+fn readme(course: &Course, is_on_track: bool) -> String {
     let stages: Vec<String> = course
         .stages
         .iter()
         .map(|s| format!("- stage {}: {} ({}), `docs/src/{}`", s.id, s.title, s.worth(), s.chapter))
         .collect();
-    README.replace("{version}", &course.version).replace("{stages}", &stages.join("\n"))
+    let track = if is_on_track { TRACK } else { "" };
+    let text = README.replace("{version}", &course.version).replace("{track}", track);
+    text.replace("{stages}", &stages.join("\n"))
 }
 
 /// Returns the lines of the result that contain parts of solutions.

@@ -73,7 +73,9 @@ pub fn climb(
     options: &Options,
     progress: &Progress,
 ) -> Result<Climbed> {
-    let stages = course.select(&options.stages)?;
+    let mut stages = course.select(&options.stages)?;
+    // The rules of the track are no functions that a gate could close.
+    stages.retain(|stage| !(grader::track::is_on(workspace) && grader::track::replaces(&stage.id)));
     let mut files = tree::read_course(&workspace.root)?;
     let folders = workspace.student_folders(course)?;
     for folder in folders.values() {

@@ -74,6 +74,9 @@ struct How {
     /// Grade only these stages, separated by commas; `2` means all stages that begin with 2
     #[arg(long, value_name = "STAGES", value_delimiter = ',')]
     stages: Vec<String>,
+    /// The class is on the track "Raft from a blank file"
+    #[arg(long)]
+    own_raft: bool,
     /// The hidden seeds, separated by commas
     #[arg(long, value_name = "SEEDS", value_delimiter = ',', conflicts_with = "secret")]
     hidden_seeds: Vec<u64>,
@@ -147,6 +150,9 @@ enum Command {
         /// Report missing files only for these stages, separated by commas
         #[arg(long, value_name = "STAGES", value_delimiter = ',')]
         stages: Vec<String>,
+        /// The class is on the track "Raft from a blank file"
+        #[arg(long)]
+        own_raft: bool,
     },
     /// Show how a student's points were calculated
     Why {
@@ -198,8 +204,8 @@ fn dispatch(cli: Cli) -> Result<ExitCode> {
             Ok(Limits { memory_mib, cpu_seconds }.exec(parent, &command))
         }
         Some(Command::Merge { out, shards }) => merge(&out, &shards),
-        Some(Command::Unpack { folder, out, roster, stages }) => {
-            unpack(&folder, &out, roster, &stages)
+        Some(Command::Unpack { folder, out, roster, stages, own_raft }) => {
+            unpack(&folder, &out, roster, &stages, own_raft)
         }
         Some(Command::One { submission, why_points, how }) => one(submission, why_points, how),
         Some(Command::Why { report, id }) => {
@@ -299,11 +305,12 @@ fn unpack(
     out: &Path,
     roster: Option<PathBuf>,
     stages: &[String],
+    own_raft: bool,
 ) -> Result<ExitCode> {
     handout::refuse_occupied(out)?;
     let mut book = Gradebook::default();
     book.update(folder, &gradebook::Options { roster, ..Default::default() })?;
-    let workspace = Workspace::find(&here()?)?;
+    let workspace = course_at(&here()?, own_raft)?;
     let course = workspace.course()?;
     let starter = handout::starter(&workspace, &course, &handout::Scope::default())?;
     let intake = Intake::new(&workspace, &course, &course.select(stages)?, &starter)?;
@@ -351,13 +358,19 @@ fn one(submission: PathBuf, why: bool, how: How) -> Result<ExitCode> {
     Ok(if full { verdict(&scores) } else { ExitCode::FAILURE })
 }
 
+/// Finds the course, with Raft's holes or with the track.
+fn course_at(here: &Path, own_raft: bool) -> Result<Workspace> {
+    let workspace = Workspace::find(here)?;
+    if own_raft { grader::track::reference(&workspace) } else { Ok(workspace) }
+}
+
 fn here() -> Result<PathBuf> {
     std::env::current_dir().context("the current folder no longer exists")
 }
 
 impl How {
     fn plan(self, here: &Path, folder: PathBuf, out: PathBuf) -> Result<(Workspace, Plan)> {
-        let workspace = Workspace::find(here)?;
+        let workspace = course_at(here, self.own_raft)?;
         let hidden = match &self.secret {
             Some(file) => seeds::draw(&seeds::secret(file)?, self.hidden),
             None => self.hidden_seeds,

@@ -79,6 +79,16 @@ impl Intake {
         let mut found = Accepted { sources, notes, flags };
         let record = others.get(BASE).map(|text| given::plain(text));
         let record: Option<Base> = record.and_then(|text| serde_json::from_slice(&text).ok());
+        let is_on_track = |base: &Base| base.others.contains_key(grader::track::FILE);
+        match record.as_ref().map(is_on_track) {
+            Some(true) if !is_on_track(&self.base) => found.flags.push(
+                "it is on the track \"Raft from a blank file\", so its Raft was not graded; grade it with --own-raft".into(),
+            ),
+            Some(false) if is_on_track(&self.base) => found.flags.push(
+                "it was written with Raft's holes, so its Raft was not graded; grade it without --own-raft".into(),
+            ),
+            _ => {}
+        }
         self.upgrade(&mut found, record.as_ref(), &others);
         let base = record.as_ref().unwrap_or(&self.base);
         self.note_missing(&mut found, base);

@@ -14,7 +14,7 @@ use proc_macro::{TokenStream, TokenTree};
 #[path = "../../src/describe/hole_calls.rs"]
 mod hole_calls;
 
-/// Expands to the ids of the unwritten holes in these folders, as a sorted `&[&str]`.
+/// Expands to the ids of the unwritten holes in these folders and files, as a sorted `&[&str]`.
 ///
 /// The folders are string literals, relative to the calling crate's manifest. Name only sources of
 /// that crate and of its dependencies. After other changes, cargo does not compile the crate again,
@@ -35,20 +35,21 @@ pub fn unwritten(folders: TokenStream) -> TokenStream {
     format!("&{ids:?}").parse().expect("a list of strings is valid Rust")
 }
 
-fn search(folder: &Path, ids: &mut Vec<String>) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
+fn search(path: &Path, ids: &mut Vec<String>) -> io::Result<()> {
+    if path.extension().is_some_and(|extension| extension == "rs") {
+        // The compiler reports a source that is not text.
+        let text = fs::read_to_string(path).unwrap_or_default();
+        ids.extend(hole_calls::calls(&text).into_iter().map(|(id, _)| id));
+        return Ok(());
+    }
+    for entry in fs::read_dir(path)? {
         let entry = entry?;
         let path = entry.path();
         // Editors keep copies and locks in hidden files.
-        if entry.file_name().as_encoded_bytes().starts_with(b".") {
-            continue;
-        }
-        if entry.file_type()?.is_dir() {
+        let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
+        let is_source = path.extension().is_some_and(|extension| extension == "rs");
+        if !is_hidden && (is_source || entry.file_type()?.is_dir()) {
             search(&path, ids)?;
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            // The compiler reports a source that is not text.
-            let text = fs::read_to_string(&path).unwrap_or_default();
-            ids.extend(hole_calls::calls(&text).into_iter().map(|(id, _)| id));
         }
     }
     Ok(())

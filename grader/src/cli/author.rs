@@ -37,7 +37,7 @@ pub type RunTool = fn(Tool, &App) -> Result<ExitCode>;
 #[cfg(not(feature = "former-paths"))]
 pub(super) fn hand_over(_: Tool, app: &App) -> Result<ExitCode> {
     anyhow::ensure!(
-        app.workspace.root.join("grader/author/Cargo.toml").is_file(),
+        app.home.join("grader/author/Cargo.toml").is_file(),
         "this command needs the folder grader/author, which is missing; restore it from the course"
     );
     app.run_package("author", &Vec::from_iter(std::env::args_os().skip(1)))

@@ -36,10 +36,13 @@ impl Class {
 /// # Errors
 /// The workspace is a starter, or cargo cannot be started.
 pub fn hand_over(app: &App, arguments: &[OsString]) -> Result<ExitCode> {
-    if !app.workspace.root.join("grader/class/Cargo.toml").is_file() {
+    if !app.home.join("grader/class/Cargo.toml").is_file() {
         bail!(
             "this workspace cannot grade a class, because it is a starter; use a clone of the whole course"
         );
     }
-    app.run_package("class", arguments)
+    // The flag may have come before the command, or with another one.
+    let flag = OsString::from("--own-raft");
+    let lacks_flag = app.home != app.workspace.root && !arguments.contains(&flag);
+    app.run_package("class", &[arguments, lacks_flag.then_some(flag).as_slice()].concat())
 }

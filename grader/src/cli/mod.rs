@@ -29,6 +29,7 @@ use crate::limits::{self, Limits};
 use crate::report::Report;
 use crate::report::paint::Paint;
 use crate::report::progress::Progress;
+use crate::track;
 use crate::upgrade;
 use crate::view;
 use crate::workspace::Workspace;
@@ -50,6 +51,9 @@ struct Cli {
     /// Print without colours and without a progress line
     #[arg(long, global = true)]
     plain: bool,
+    /// In a clone of the course: use the track "Raft from a blank file" instead of Raft's holes
+    #[arg(long, global = true)]
+    own_raft: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -62,6 +66,7 @@ enum Command {
     Try(student::Try),
     Solution(student::Solution),
     Reset(student::Reset),
+    TakeRaft(student::TakeRaft),
     Tidy(student::Tidy),
     Pack(pack::Pack),
     Bughunt(student::Bughunt),
@@ -132,7 +137,12 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
     }
     let here = std::env::current_dir()
         .context("the current folder no longer exists; cd into the workspace again")?;
-    let app = App { workspace: Workspace::find(&here)?, here, plain: cli.plain };
+    let mut workspace = Workspace::find(&here)?;
+    let home = workspace.root.clone();
+    if cli.own_raft {
+        workspace = track::reference(&workspace)?;
+    }
+    let app = App { workspace, here, home, plain: cli.plain };
     if let Some(version) = upgrade::finish(&app.workspace)? {
         say(&format!("The interrupted upgrade to course {version} is now complete.\n"));
     }
@@ -153,6 +163,7 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
         Some(Command::Try(tryout)) => tryout.run(&app),
         Some(Command::Solution(solution)) => solution.run(&app),
         Some(Command::Reset(reset)) => reset.run(&app),
+        Some(Command::TakeRaft(take)) => take.run(&app),
         Some(Command::Tidy(tidy)) => tidy.run(&app),
         Some(Command::Pack(pack)) => pack.run(&app),
         Some(Command::Bughunt(bughunt)) => bughunt.run(&app),
@@ -176,6 +187,8 @@ pub struct App {
     pub workspace: Workspace,
     /// The current folder. Relative paths on the command line start here.
     pub here: PathBuf,
+    /// The root with the grader's own packages. With `--own-raft`, the workspace is a copy of it.
+    home: PathBuf,
     plain: bool,
 }
 
@@ -203,7 +216,7 @@ impl App {
     fn run_package(&self, package: &str, arguments: &[OsString]) -> Result<ExitCode> {
         let status = cargo_build::command(&self.here)
             .args(["run", "--package", package, "--manifest-path"])
-            .arg(self.workspace.root.join("Cargo.toml"))
+            .arg(self.home.join("Cargo.toml"))
             .arg("--")
             .args(arguments)
             .status()

@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 
 use super::{App, say, success};
 use crate::course::Course;
-use crate::help::tryout;
+use crate::help::{take_raft, tryout};
 use crate::holes::Holes;
 use crate::results::Results;
 use crate::{bughunt, former_holes, hint, list, reset, solution, tidy, upgrade};
@@ -125,6 +125,23 @@ impl Reset {
             return Ok(ExitCode::SUCCESS);
         }
         say(&app.during("resetting", || reset::reset(&app.workspace, &course, &self.hole))?);
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// On the track "Raft from a blank file": add the course's Raft, which project 3 builds on
+#[derive(Debug, Args)]
+pub struct TakeRaft {
+    /// The folder to take it from: a clone of the course, or a checkpoint for 3A or later
+    #[arg(long, value_name = "DIR")]
+    reference: Option<PathBuf>,
+}
+
+impl TakeRaft {
+    pub(super) fn run(self, app: &App) -> Result<ExitCode> {
+        let reference = self.reference.map(|folder| app.here.join(folder));
+        let source = solution::source(&app.workspace, reference.as_deref())?;
+        say(&take_raft::take(&app.workspace, &source)?);
         Ok(ExitCode::SUCCESS)
     }
 }

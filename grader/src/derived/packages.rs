@@ -3,8 +3,8 @@
 use anyhow::{Result, bail};
 
 use crate::cut::{self, Cut};
-use crate::markers;
 use crate::tree::{self, Files};
+use crate::{markers, track};
 
 /// Attributes for cut code, whose imports and helpers may be unused. `grade tidy` removes them.
 pub const ALLOW: &str = "#![allow(dead_code, unused_imports)] // until the holes are written";
@@ -27,6 +27,8 @@ pub fn cut_package(
     wanted: &dyn Fn(&str) -> bool,
 ) -> Result<usize> {
     let source = format!("{folder}/src/");
+    // The small Raft is one design, so no part of it compiles alone.
+    let wanted = &|id: &str| wanted(if folder == track::FOLDER { "2AA.terms" } else { id });
     let paths: Vec<String> =
         files.keys().filter(|p| tree::is_source(p, &source)).cloned().collect();
     let (mut blocks, mut wrong) = (0, Vec::new());

@@ -172,7 +172,8 @@ impl Course {
         if self.stages.is_empty() {
             bail!("the course has no stages yet; add them to grader/course.toml");
         }
-        let mut wanted = vec![asked.is_empty(); self.stages.len()];
+        let mut wanted: Vec<bool> =
+            self.stages.iter().map(|stage| asked.is_empty() && !stage.is_on_request()).collect();
         for name in asked {
             for at in self.matching(name, commands)? {
                 wanted[at] = true;
@@ -190,6 +191,7 @@ impl Course {
         let mut found = find(&|id| id == typed);
         if found.is_empty() && !typed.is_empty() {
             found = find(&|id| id.starts_with(&typed));
+            found.retain(|&at| !self.stages[at].is_on_request());
         }
         if found.is_empty() {
             let ids: Vec<&str> = self.stages.iter().map(|s| s.id.as_str()).collect();
@@ -279,6 +281,12 @@ impl Stage {
             (points, true) => format!("{points} points of extra credit"),
             (points, false) => format!("{points} points"),
         }
+    }
+
+    /// Returns true if the stage runs only when it is named. It has no hole whose call would show
+    /// that a student has not started it.
+    pub fn is_on_request(&self) -> bool {
+        self.extra && self.points == 0 && self.holes.is_empty() && !self.tests.is_empty()
     }
 
     /// The sum of the weights of all tests.

@@ -12,8 +12,8 @@ use anyhow::Result;
 
 use crate::course::{Course, Hole, Stage};
 use crate::markers;
-use crate::tree;
 use crate::workspace::Workspace;
+use crate::{track, tree};
 
 pub use super::hole_calls::calls;
 
@@ -74,7 +74,14 @@ impl Holes {
     /// # Errors
     /// A folder cannot be listed.
     pub fn find(workspace: &Workspace, course: &Course) -> Result<Self> {
-        Self::in_folders(workspace, workspace.student_folders(course)?.values())
+        let mut holes = Self::in_folders(workspace, workspace.student_folders(course)?.values())?;
+        // Some rules of the track have no function of their own. They wait for those before them.
+        let mut earlier = None;
+        for (_, rule) in course.holes().filter(|(_, hole)| track::is_rule(hole)) {
+            earlier = holes.unwritten.get(&rule.id).cloned().or(earlier);
+            holes.unwritten.extend(earlier.clone().map(|spots| (rule.id.clone(), spots)));
+        }
+        Ok(holes)
     }
 
     /// Searches the packages in these folders.

@@ -2,7 +2,8 @@
 //!
 //! [`course`] reads `grader/course.toml`, which defines the stages, holes and weights. [`suites`]
 //! reads the descriptions of the tests. [`holes`] finds the holes and whether they are written, and
-//! [`former_holes`] lets a hole become given code.
+//! [`former_holes`] lets a hole become given code. [`track`] replaces the holes of Raft with a blank
+//! file.
 //!
 //! [`workspace`] finds files and packages, and [`build_folders`] finds cargo's output. [`base`]
 //! stores a starter's original files, and [`given`] decides which of a student's files count.
@@ -20,5 +21,6 @@ pub mod included;
 pub mod manifest;
 pub mod suggest;
 pub mod suites;
+pub mod track;
 pub mod tree;
 pub mod workspace;

@@ -12,7 +12,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
-use crate::{given, manifest};
+use crate::{given, manifest, track};
 
 /// The files and folders at the top of a workspace, in addition to its packages and licences.
 /// Others, such as an editor's files, are ignored.
@@ -92,14 +92,15 @@ pub fn read_course(root: &Path) -> Result<Files> {
     Ok(files)
 }
 
-/// Removes the authors' packages from the workspace's manifest.
+/// Removes the authors' packages from the workspace's manifest, and the crate of the
+/// [track](crate::track) from a tree that is not on it.
 ///
 /// # Errors
 /// The manifest cannot be read.
 pub fn leave_out_authors_parts(files: &mut Files) -> Result<()> {
     let manifest = manifest::without_members(text(files, "Cargo.toml")?, authors_only)?;
     files.insert("Cargo.toml".into(), manifest.into());
-    Ok(())
+    track::leave_out(files)
 }
 
 /// Checks that a folder is empty or does not exist yet.

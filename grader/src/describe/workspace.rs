@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::build_folders::BuildFolders;
 use crate::course::Course;
-use crate::{given, manifest, suites, tree};
+use crate::{given, manifest, suites, track, tree};
 
 /// The path of the course file, relative to the root.
 pub const COURSE: &str = "grader/course.toml";
@@ -58,6 +58,7 @@ impl Workspace {
     pub fn course(&self) -> Result<Course> {
         let mut course = Course::parse(&self.read(COURSE)?)?;
         suites::add(self, &mut course)?;
+        track::apply(self, &mut course)?;
         Ok(course)
     }
 
@@ -214,6 +215,21 @@ impl Workspace {
         }
         drop(copy);
         self.copy(name, files)
+    }
+
+    /// Creates a scratch copy that can stand for this workspace: its manifests have no mark, and it
+    /// holds no lock. A package that differs must also differ in its dependencies, so that cargo
+    /// keeps the two builds apart. Equal files get their original's time, and are not built again.
+    pub(crate) fn variant(&self, name: &str, files: &tree::Files) -> Result<Workspace> {
+        let copy = self.write_copy(name, files)?;
+        for (path, content) in files {
+            let original = self.root.join(path);
+            if std::fs::read(&original).is_ok_and(|same| same == *content) {
+                let time = std::fs::metadata(&original)?.modified()?;
+                File::options().write(true).open(copy.root.join(path))?.set_modified(time)?;
+            }
+        }
+        Ok(Workspace { _lock: None, ..copy })
     }
 
     /// Locks the scratch copy with this name, and makes it contain exactly these files.

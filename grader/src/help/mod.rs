@@ -2,7 +2,7 @@
 //!
 //! [`list`] shows the progress. [`hint`], [`solution`] and [`reset`] work on one hole, and [`tidy`]
 //! on one crate. [`bughunt`] plants a bug in working code, and [`upgrade`] installs a newer release.
-//! [`pack`] makes the archive to hand in.
+//! [`pack`] makes the archive to hand in, and [`take_raft`] installs the course's Raft.
 //! [`tryout`] runs the written stages as real servers.
 
 pub mod bughunt;
@@ -11,6 +11,7 @@ pub mod list;
 pub mod pack;
 pub mod reset;
 pub mod solution;
+pub(crate) mod take_raft;
 pub mod tidy;
 pub(crate) mod tryout;
 pub mod upgrade;

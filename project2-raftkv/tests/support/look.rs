@@ -11,7 +11,7 @@ pub fn inspect(store: &Store, kv: &Engine, look: &Look) -> Inspected {
     let peer = store.peer();
     let (status, region) = (peer.status(), peer.region());
     let node = peer.node();
-    let log = &node.raft().log;
+    let (log, voters) = (&node.raft().log, node.raft().conf_state().voters.clone());
     if node.has_snapshot() || peer.is_installing() {
         // The log already matches the snapshot, but the data does not. Report nothing until both
         // match.
@@ -23,7 +23,6 @@ pub fn inspect(store: &Store, kv: &Engine, look: &Look) -> Inspected {
     let from = asked.max(truncated.0 + 1);
     let entries = log.entries(from, u64::MAX).ok().flatten().unwrap_or_default();
     let before = from.min(status.last_index + 1) - 1;
-    let voters = node.raft().conf_state().voters.clone();
     let member = |id: &u64| {
         let store = region.peers.iter().find(|peer| peer.id == *id).map_or(0, |p| p.store_id);
         Member { peer: *id, store }

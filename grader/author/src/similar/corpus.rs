@@ -6,6 +6,7 @@ use std::path::Path;
 use anyhow::{Context, Result, bail};
 use grader::course::Course;
 use grader::markers;
+use grader::track;
 use grader::tree::{self, Files};
 use grader::workspace::Workspace;
 
@@ -109,7 +110,13 @@ impl Starter {
         } else {
             reference.clone()
         };
-        let texts = || cut.values().filter_map(|content| std::str::from_utf8(content).ok());
+        // On the track, every student takes the course's Raft.
+        let is_taken =
+            |path: &str| track::is_on(workspace) && path.starts_with(track::CORE_SOURCES);
+        let taken: Vec<&Vec<u8>> =
+            reference.iter().filter(|(path, _)| is_taken(path)).map(|(_, text)| text).collect();
+        let all = || cut.values().chain(taken.iter().copied());
+        let texts = || all().filter_map(|content| std::str::from_utf8(content).ok());
         let names: BTreeSet<String> = texts().flat_map(names).collect();
         let known = |text| tokens(text, &names).unwrap_or_default();
         let runs = texts().flat_map(|text| runs(&known(text))).collect();

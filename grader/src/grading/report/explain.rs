@@ -12,6 +12,7 @@ use super::{Report, StageReport, Standing, TestReport};
 use crate::course::Course;
 use crate::holes::{Holes, State};
 use crate::list::count;
+use crate::track;
 use crate::verdict::{Status, World};
 
 /// The data that an explanation needs in addition to the report.
@@ -191,6 +192,13 @@ impl Context<'_> {
             format!("stage {}: {green} of {all} tests pass, and none fails.", stage.id)
         };
         let mut text = self.paint.open(head) + "\n\n";
+        let mut reached = stage.tests.iter().filter_map(|test| test.outcome.hole.as_deref());
+        if reached.any(|id| track::replaces(id) && self.course.hole(id).is_err())
+            && self.course.holes().any(|(_, hole)| track::is_rule(hole))
+        {
+            text += &self.row("first", "this stage builds on the course's Raft. Take it from a clone of the course, or from your instructor's checkpoint; your own Raft stays");
+            return text + &self.command("run", "cargo grade take-raft --reference DIR");
+        }
         let of_stage = self.course.stages.iter().find(|s| s.id == stage.id);
         let holes = of_stage.map(|s| s.holes.as_slice()).unwrap_or_default();
         let next = holes.iter().find(|h| self.holes.state(&h.id) == State::Unwritten);

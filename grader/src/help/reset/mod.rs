@@ -27,6 +27,12 @@ pub fn reset(workspace: &Workspace, course: &Course, id: &str) -> Result<String>
     let (_, hole) = course.hole(id)?;
     let base = Base::read(workspace)?;
     let bodies = base.bodies(&hole.id);
+    if bodies.is_empty() && crate::track::is_rule(hole) {
+        bail!(
+            "{} is a rule without a function of its own, so there is no body to restore",
+            hole.id
+        );
+    }
     if bodies.is_empty() {
         bail!(
             "hole {} was already solved in the starter, so there is no original body to restore",

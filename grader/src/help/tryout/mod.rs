@@ -26,6 +26,7 @@ use crate::cli::{App, say};
 use crate::course::Course;
 use crate::holes::{Holes, State};
 use crate::report::{Report, Standing};
+use crate::track;
 use crate::workspace::Workspace;
 use rig::Rig;
 use scenes::{Addresses, Scene};
@@ -84,9 +85,9 @@ static SYSTEMS: [System; 5] = [
 /// A program for the official Python client, relative to the root.
 const PYTHON_CLIENT: &str = "grader/src/help/tryout/client.py";
 
-/// The packages with the holes that the systems need. A starter with fewer stages has all of them,
-/// although its course names only some.
-const PACKAGES: [&str; 5] = ["standalone", "raftcore", "raftkv", "multiraft", "txn"];
+/// The packages with the holes that the systems need, besides a Raft. A starter with fewer stages has
+/// all of them, although its course names only some.
+const PACKAGES: [&str; 4] = ["standalone", "raftkv", "multiraft", "txn"];
 
 /// The progress of a workspace through the [`SYSTEMS`].
 struct Reach {
@@ -99,7 +100,9 @@ struct Reach {
 impl Reach {
     fn of(workspace: &Workspace) -> Result<Reach> {
         let packages = workspace.packages()?;
-        let folders: Option<Vec<_>> = PACKAGES.iter().map(|name| packages.get(*name)).collect();
+        let raft = if track::is_on(workspace) { track::PACKAGE } else { "raftcore" };
+        let folders: Option<Vec<_>> =
+            PACKAGES.iter().chain([&raft]).map(|name| packages.get(*name)).collect();
         let folders =
             folders.context("this course lacks a project, so it has no servers to run")?;
         let holes = Holes::in_folders(workspace, folders.into_iter())?;

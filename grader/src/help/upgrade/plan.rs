@@ -8,6 +8,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::base::{BASE, Base};
 use crate::list::count;
+use crate::track;
 use crate::tree::{self, Files};
 use crate::workspace::Workspace;
 
@@ -63,6 +64,12 @@ pub fn plan(workspace: &Workspace, folder: &Path) -> Result<Plan> {
     let old = Base::read(workspace)?;
     let new = Base::read(&newer)
         .context("the folder of the newer release is not a starter; `cargo grade handout` makes one from a clone")?;
+    if track::is_on(workspace) && !track::is_on(&newer) {
+        bail!(
+            "this workspace is on the track \"Raft from a blank file\", but {} is a starter with Raft's holes; get the one from `cargo grade handout --own-raft`",
+            newer.root.display()
+        );
+    }
     let theirs = tree::read_course(&newer.root)?;
     let mine = tree::read_course(&workspace.root)?;
     // A starter with a student's changes is not a release.

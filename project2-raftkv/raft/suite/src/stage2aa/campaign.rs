@@ -62,7 +62,7 @@ fn a_lone_node_elects_itself(run: &mut World) -> Outcome {
 // graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
 /// A candidate becomes leader when a majority of all voters has granted its vote (section 5.2).
 ///
-/// With fewer votes, it waits. When it can no longer win, it gives up.
+/// With fewer votes, it waits.
 ///
 /// Hint: more than half of *all* voters, not of those that answered.
 fn a_majority_of_votes_makes_a_leader(run: &mut World) -> Outcome {

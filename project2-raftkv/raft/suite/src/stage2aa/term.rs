@@ -55,7 +55,7 @@ fn a_restarted_node_starts_as_a_follower_of_its_old_term(run: &mut World) -> Out
     let mut node = lab.node(setup)?;
     let why = "its disk holds term 5, vote n2, commit 2 and the log [1..2@1 3@4]";
     expect::role(&mut node, Role::Follower, 5, why)?;
-    let same_term = format!("{why}; then `become_follower` and `reset` ran in the same term");
+    let same_term = format!("{why}; then it became a follower in the same term");
     expect::status(&mut node, "voting for n2, as before", &same_term, |s| s.vote == 2)?;
     expect::status(&mut node, "in the state that its disk holds", why, |s| {
         s.leader == 0 && (s.last_index, s.last_term) == (3, 4) && s.committed == 2

@@ -159,19 +159,13 @@ fn a_granted_vote_resets_the_election_timer(run: &mut World) -> Outcome {
         let why = "it grants a vote more than once per election timeout";
         expect::none(&sent, MessageType::MsgRequestVote, why)?;
     }
-    // Repeat the check in a term that the node has already entered. The request of n3 only raises
-    // the term, because the log of n3 is behind.
-    let mut node = lab.node(Setup::new(1, 3).log(&[1]).term(1))?;
-    for term in 2..12 {
-        node.tell(request_vote(3, 1, term, (0, 0)))?;
-        let why = format!("n3 asked for its vote in term {term}, which is higher than its own");
-        expect::role(&mut node, Role::Follower, term, &why)?;
+    // Repeat the check in a term that the node has already entered, with ten different timeouts.
+    for seed in 1..=10 {
+        let mut node = lab.node(Setup::new(1, 3).term(2).with(|c| c.seed = seed))?;
         node.ticks(et(&node) - 1)?;
-        node.tell(request_vote(2, 1, term, (1, 1)))?;
-        let why = format!(
-            "n2 asked less than a timeout after `reset` restarted its timer for term {term}"
-        );
-        expect::status(&mut node, "voting for n2", &why, |s| s.vote == 2)?;
+        node.tell(request_vote(2, 1, 2, (0, 0)))?;
+        let why = "it started in term 2, and n2 asked for its vote less than a timeout later";
+        expect::status(&mut node, "voting for n2", why, |s| s.vote == 2)?;
         let sent = node.ticks(et(&node) - 1)?;
         let why =
             "it granted a vote less than an election timeout ago, in a term that it already knew";

@@ -5,7 +5,7 @@ use sim::harness::Test;
 
 use crate::notation;
 use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Setup, World};
+use crate::world::{Lab, Net, Setup, World, expect};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("figures.rs":
@@ -14,6 +14,11 @@ pub(super) fn tests() -> Vec<Test<RaftNode>> {
         figure_8_an_entry_of_the_current_term_commits_older_ones,
         a_leader_may_overwrite_newer_entries_that_were_never_committed,
     )
+}
+
+/// Checks that a node has not won. It may have given up, or wait for its timeout as in the paper.
+fn expect_defeat(net: &mut Net, id: u64, why: &str) -> Outcome {
+    expect::status(net.node(id)?, "without a majority", why, |status| status.role != Role::Leader)
 }
 
 const FIGURE_7: [u64; 10] = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
@@ -134,7 +139,7 @@ fn figure_8_an_entry_of_the_current_term_commits_older_ones(run: &mut World) -> 
     for _ in 0..3 {
         net.campaign(5)?;
         let why = "n5's last entry is 2@3; a majority has committed 3@4";
-        net.expect_role(5, Role::Follower, why)?;
+        expect_defeat(&mut net, 5, why)?;
     }
     net.campaign(2)?;
     net.beats(2)?;
@@ -165,7 +170,7 @@ fn a_leader_may_overwrite_newer_entries_that_were_never_committed(run: &mut Worl
         Setup::new(5, 5).term(2).vote(3),
     ])?;
     net.campaign(1)?;
-    net.expect_role(1, Role::Follower, "n3, n4 and n5 had voted for n3 in term 2")?;
+    expect_defeat(&mut net, 1, "n3, n4 and n5 had voted for n3 in term 2")?;
     net.campaign(1)?;
     net.beats(1)?;
     let why = "n1 campaigned in term 3; n2, n4 and n5 have nothing newer than 1@1";

@@ -148,8 +148,7 @@ fn a_heartbeat_commits_no_more_than_the_leader(run: &mut World) -> Outcome {
     for m in [vote(2, 1, 1, true), vote(3, 1, 1, true), accepted(2, 1, 1, 1)] {
         node.tell(m)?;
     }
-    let why =
-        "only n2 of four voters has acknowledged 1@1, so `send_heartbeats` has nothing to commit";
+    let why = "only n2 of four voters has acknowledged 1@1, so nothing is committed";
     let sent = node.ticks(1)?;
     expect::that(
         sent.iter().all(|p| p.msg.commit == 0),
@@ -199,7 +198,7 @@ fn a_heartbeat_answer_of_an_older_term_confirms_no_read(run: &mut World) -> Outc
     let why = "n1 leads term 5, and all answers since the read request have term 3";
     expect::that(
         node.reads.is_empty(),
-        "`meet_term` let an answer of an older term through",
+        "an answer of an older term confirmed a read",
         why,
         "it released the read",
     )

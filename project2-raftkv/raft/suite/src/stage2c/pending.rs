@@ -139,7 +139,7 @@ fn the_newest_of_several_snapshots_is_installed(run: &mut World) -> Outcome {
         node.deliver(&snapshot_at(second).into())?;
         node.advance()?;
         node.settle()?;
-        let when = if taken { "between `ready` and `stored`" } else { "before the next Ready" };
+        let when = if taken { "while its Ready was being stored" } else { "before the next Ready" };
         expect_installed(
             &node,
             12,
