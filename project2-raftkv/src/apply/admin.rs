@@ -95,8 +95,10 @@ impl AdminExec for CompactLog {
     /// Moves the truncated state forward. The entries themselves are removed later, when this
     /// change is durable (R4).
     ///
-    /// You will need `Self::command` and `scope.state`. A command that goes beyond the applied
-    /// entries is refused with [`Refusal::Invalid`]. The entry that contains the command does not
+    /// The new truncated state has the command's index and term, and is also the outcome.
+    ///
+    /// A malformed command, or one that goes beyond the applied entries, is refused with
+    /// [`Refusal::Invalid`]. The entry that contains the command does not
     /// count as applied yet. Another command may already have truncated the log at the same place
     /// or later. Then this one changes nothing: it returns a normal response, and no outcome.
     fn execute(

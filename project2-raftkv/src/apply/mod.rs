@@ -109,12 +109,11 @@ impl<A: AdminExec> Apply<A> {
 
     /// Applies all entries of a task, and writes their effects into `batch`.
     ///
-    /// You will need `apply_entry` for each entry, and [`Apply::save`]. The apply state must be in
-    /// the same batch as the data. At the end of the task, it has the last entry's index as
-    /// `applied_index` and as `commit_index`, and that entry's term as `commit_term`. A new leader
-    /// starts its term with an entry without data. `apply_entry` accepts such an entry, and it
-    /// counts like every other. The same is true for a refused entry: the refusal is its result,
-    /// and the next entries are applied.
+    /// The apply state goes into the same batch as the data. At the end of the task, it has the
+    /// last entry's index as `applied_index` and as `commit_index`, and that entry's term as
+    /// `commit_term`. A new leader starts its term with an entry without data, which counts like
+    /// every other. The same is true for a refused entry: the refusal is its result, and the next
+    /// entries are applied.
     ///
     /// An admin command reads `applied_index`, and must find the index of the entry before it. The
     /// result has the outcomes and the written bytes of all entries.

@@ -61,8 +61,8 @@ impl RedbLog {
 
     /// Removes the rounds that have no entry after `index`.
     ///
-    /// You will need `round_of` to find the round with entry `index + 1`. It must stay as a whole,
-    /// although it may also have older entries. If there is no such round, nothing is removed. The
+    /// The round with entry `index + 1` stays as a whole, although it may also have older entries.
+    /// If there is no such round, nothing is removed. The
     /// logs of other regions must not change.
     fn compact(&self, batch: &mut WriteBatch, region: u64, index: u64) -> Result<()> {
         // BEGIN SOLUTION 2CB.log_compact

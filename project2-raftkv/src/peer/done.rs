@@ -12,11 +12,11 @@ impl<N: RaftNode> Peer<N> {
     /// now be sent. The same is true for the Readys directly after them that need no sync. A
     /// repeated report changes nothing.
     ///
-    /// You will need `self.unpersisted`, `round.messages`, `node.on_persist_ready` and
-    /// `storage_mut().persisted`. Update `self.persisted`, the last durable index of the log. A
-    /// later Ready that is not durable yet may replace entries of this one. The replaced entries do
-    /// not count as durable. Call `on_persist_ready` only here: consensus then hands out committed
-    /// entries to apply, and they must be durable (R1).
+    /// `self.persisted` becomes the last durable index of the log, and the storage learns it, too.
+    /// Entries do not count as durable if a later Ready replaces them and is not durable yet.
+    ///
+    /// The node learns the number of the last durable Ready here and nowhere else. Consensus then
+    /// hands out committed entries to apply, and they must be durable (R1).
     ///
     /// # Errors
     /// The storage failed.
@@ -47,9 +47,9 @@ impl<N: RaftNode> Peer<N> {
     /// committed here, because a majority has the entries in its logs. A later read waits for
     /// [`Peer::on_applied`]. The entries are consecutive and in the order of the log.
     ///
-    /// You will need `self.proposals`. Each entry decides all proposals that wait at its index or
-    /// before it. The proposal with the entry's index and term gets the entry's result. Every other
-    /// one has lost its place to another leader's entry (`lost_its_place`). Each proposer is told
+    /// Each entry decides all proposals that wait at its index or before it. The proposal with the
+    /// entry's index and term gets the entry's result. Every other one has lost its place to
+    /// another leader's entry, and gets `StaleCommand`. Each proposer is told
     /// exactly once.
     pub fn answer(&mut self, entries: Vec<(u64, u64, Applied)>, round: &mut Round) {
         // BEGIN SOLUTION 2B.applied
@@ -72,8 +72,8 @@ impl<N: RaftNode> Peer<N> {
     /// Handles the report that entries are applied and that readers can see their data. Returns the
     /// outcomes that the store must handle.
     ///
-    /// You will need [`Peer::answer`] for the entries whose proposers have no answer yet. Tell the
-    /// node which index is applied (`advance_apply_to`), and update `self.applied`. Then grant the
+    /// The proposers of `result.entries` have no answer yet, and get it here. Both the node and
+    /// `self.applied` advance to the applied index. The peer then grants the
     /// reads that waited for this index.
     pub fn on_applied<O>(&mut self, result: ApplyResult<O>, round: &mut Round) -> Vec<O> {
         // BEGIN SOLUTION 2B.applied

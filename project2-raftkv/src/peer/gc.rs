@@ -65,10 +65,11 @@ impl<N: RaftNode> Peer<N> {
     /// Returns the command that truncates a long log, or `None` if no entry can be removed.
     /// The command has the index and the term of the last entry to remove.
     ///
-    /// You will need `status().slowest_match`, `storage().truncated()`, `self.log_bytes` and
-    /// `storage().term_of`. Remove the entries up to the slowest member's match index. If the log
-    /// has reached twice one of the `limits`, ignore the followers. Entries after `durable` must
-    /// always stay: their effect is not durable in the data engine yet (R4). The header names this
+    /// It removes the entries up to the slowest member's match index. If the log has reached twice
+    /// one of the `limits`, measured as in `log_is_long`, the followers do not count. Entries after
+    /// `durable` always stay: their effect is not durable in the data engine yet (R4).
+    ///
+    /// The header names this
     /// region, this peer, and the current epoch and term.
     pub fn log_gc(
         &self,

@@ -16,13 +16,13 @@ impl<N: RaftNode> Peer<N> {
     /// Proposes a write. Its entry is then in this leader's log, and its callback is completed when
     /// the result is known. A refused write is returned to the caller, and nothing was appended.
     ///
-    /// You will need `check`, [`cmd::fit`] (are the keys in the region?), [`cmd::encode`],
-    /// `node.propose` and `self.proposals`. The callback waits under the index and term of the new
-    /// entry. If `MAX_PROPOSALS` writes wait, or if the node refuses the proposal, the refusal is
-    /// [`Refusal::Later`]. `fit` may shorten a range, and the entry must have the shortened one.
+    /// The callback waits under the index and term of the new entry. A range that extends beyond
+    /// the region is shortened, and the entry has the shortened one.
     ///
     /// # Errors
-    /// Every refusal here is definite, so check everything before you call `node.propose`.
+    /// The refusals of `check` come first, then those for keys outside the region and for an
+    /// oversized request. If `MAX_PROPOSALS` writes wait, or if the node refuses the proposal, the
+    /// refusal is [`Refusal::Later`]. Every refusal here is definite.
     pub fn propose(&mut self, write: Write) -> Result<(), Box<Turned<Write>>> {
         // BEGIN SOLUTION 2B.propose
         let mut write = write;
@@ -60,7 +60,7 @@ impl<N: RaftNode> Peer<N> {
     /// Checks whether this peer can serve a request with this header. Returns the region that the
     /// request is for.
     ///
-    /// Check in this order, and return the first error:
+    /// The checks have this order, and the first error is returned:
     ///
     /// 1. The region must be on this store. The empty tail region counts, too; see
     ///    [`region::tail_of`]. Only the first region has a tail.

@@ -101,11 +101,11 @@ impl<N: RaftNode> Peer<N> {
 
     /// Asks consensus for one index on behalf of all fresh reads. There is at least one.
     ///
-    /// Never use a request's number twice: its answer may arrive after its reads have expired.
+    /// No request number is used twice, because an answer may arrive after its reads have expired.
     ///
-    /// You will need `node.read_index` and `reads.asked`. The context of the request must identify
-    /// this group of reads, because `reads_answered` gets it back. Consensus refuses the request if
-    /// the leader has not committed an entry of its own term yet. The reads then stay fresh, and
+    /// The context of the request identifies this group of reads, and `reads_answered` gets it
+    /// back. Consensus refuses the request if the leader has not committed an entry of its own term
+    /// yet. The reads then stay fresh, and
     /// the next round asks again.
     fn ask_for_reads(&mut self) {
         // BEGIN SOLUTION 2B.read
@@ -141,7 +141,7 @@ impl<N: RaftNode> Peer<N> {
     /// the data can see all entries up to it. The store opens the view of the data when it sends
     /// the answer.
     ///
-    /// You will need `reads.at`, which is in the order of the indexes. A grant has the current term
+    /// A grant has the current term
     /// and the region that the read's header names: this region or its tail.
     fn grant(&mut self, round: &mut Round) {
         // BEGIN SOLUTION 2B.read

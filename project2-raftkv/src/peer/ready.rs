@@ -63,26 +63,22 @@ impl<N: RaftNode> Peer<N> {
 
     /// Passes each part of a Ready to the right place, and calls `advance_append_async`.
     ///
-    /// You will need these functions and fields for the parts of a [`Ready`]:
+    /// - `messages` are sent at once. `persisted_messages` wait in `self.unpersisted` until the
+    ///   [`Ready`] is durable.
+    /// - Entries and hard state go through the storage into `round.log`. With `must_sync`,
+    ///   `round.log.sync` is set and `round.ready` is this Ready's number. Otherwise both stay.
+    /// - If new entries replace durable ones, `self.persisted` falls to the index before the first
+    ///   new entry.
+    /// - Read states confirm their reads. At the end, reads whose index is applied are granted.
+    /// - All committed entries form one [`ApplyTask`].
     ///
-    /// - `envelopes` for both kinds of messages. `messages` are sent at once. `persisted_messages`
-    ///   wait in `self.unpersisted` until the Ready is durable.
-    /// - `storage_mut().append` for entries and hard state. They go into `round.log`. If the Ready
-    ///   has `must_sync`, set `round.log.sync`, and put its number into `round.ready`. Both may
-    ///   already be set by an earlier Ready of the round, and must stay set. The later number
-    ///   replaces the earlier one.
-    /// - `self.persisted`, the last durable index. If new entries replace durable ones, lower it to
-    ///   the index before the first new entry.
-    /// - `reads_answered` for read states.
-    /// - one [`ApplyTask`] for all committed entries.
+    /// The round keeps the work of earlier Readys. A Ready without `must_sync` is durable when all
+    /// Readys before it are. If no earlier Ready waits, `on_persisted` handles it in this call,
+    /// after `advance_append_async`.
     ///
-    /// A Ready without `must_sync` is durable when all Readys before it are. If no earlier Ready
-    /// waits, call `on_persisted` for it after `advance_append_async`. At the end, grant the reads
-    /// whose index is applied.
-    ///
-    /// If there is a snapshot, pass it to `restore` instead of calling `append`. `restore` also
-    /// writes the entries and the hard state, and this Ready is not part of the round's write of
-    /// the log. Its other parts are handled as usual. (Real snapshots come with stage 2C.)
+    /// A snapshot goes to `restore`, which also writes the entries and the hard state. Its Ready is
+    /// not part of the round's write of the log, so `round.log` and `round.ready` do not change.
+    /// Its other parts are handled as usual.
     ///
     /// # Errors
     /// The storage failed.

@@ -126,7 +126,6 @@ pub fn load_region(kv: &Snapshot, region: u64) -> Result<Option<RegionLocalState
 /// Opens the storage of an existing peer, and makes its two files consistent. The documentation of
 /// the parent module has the rules.
 ///
-/// You will need `load` for the state in the data engine, [`LogStore::state`], and `term_on_disk`.
 /// The two files were written at different times:
 ///
 /// - A snapshot leaves a copy of the raft state in the data engine

@@ -103,12 +103,11 @@ impl PeerStorage {
 
     /// Adds a Ready's entries and hard state to the round's batch, and makes them readable at once.
     ///
-    /// You will need [`LogOp::Append`], [`LogOp::State`] and the cache. The log now ends with the
-    /// new entries. So update the last index in the state, and `last_term` with it, even if the old
-    /// log was longer. Entries and state go into the *same* batch. Otherwise a crash could leave a
-    /// state that names missing entries.
+    /// The log then ends with the new entries, even if the old log was longer. The state's last
+    /// index and `last_term` are those of the last new entry. Entries and state go into the *same*
+    /// batch. Otherwise a crash could leave a state that names missing entries.
     ///
-    /// A new commit index without entries needs no write (R2; see `only_commit_differs`). Remember
+    /// A new commit index without entries needs no write (R2). The storage must still remember
     /// it, and write it with the next change.
     pub fn append(
         &mut self,

@@ -56,19 +56,17 @@ impl Install {
     /// Installs the snapshot. The data is durable on return. This can take long, so do not call it
     /// in the loop.
     ///
-    /// You will need [`Install::finish`], `is_small`, `pieces`, `load_part` and [`put_region`]. All
-    /// parts are staged. The region is the one on the [`label`], and its data is in its
+    /// All parts are already staged. The region is the one on the [`label`], and its data is in its
     /// [`data_spans`]. There are two cases:
     ///
     /// - At most `at_once` bytes are staged, and the old data is small. Then a single durable
     ///   [`Engine::write`] replaces all data of the region, in every column family.
-    /// - Otherwise use `pieces`. From the first change until the end, the peer must durably be
+    /// - Otherwise it takes several commits. From the first change to the end, the peer is durably
     ///   `PeerState::Applying`. The first commit also stores the state that [`resume`] reads after
     ///   a crash: the snapshot under [`keys::snapshot_install_key`], and the raft state under
     ///   [`keys::snapshot_raft_state_key`].
     ///
-    /// In both cases, `finish` adds the state that makes the new data valid. It must be durable at
-    /// the end.
+    /// In both cases, the last commit is durable and has the state that makes the new data valid.
     ///
     /// # Errors
     /// A disk error or corrupt data. The store must then stop, and the next start completes the

@@ -40,17 +40,17 @@ impl SnapSource {
     /// Builds a snapshot: opens a view and creates the label. This reads all of the region's data,
     /// so do not call it in the loop.
     ///
-    /// You will need one [`Engine::snapshot`]. Read everything from it: the apply state, the
-    /// region, and the data. The peer may have applied more entries in the meantime, and they are
-    /// not in this view. The label has:
+    /// The apply state, the region and the data all come from one view, which does not have entries
+    /// that the peer applies later. The label is an `eraftpb::Snapshot`:
     ///
-    /// - the index and term of the last applied entry; each apply stores its term as `commit_term`;
-    /// - the members ([`conf_state`]);
-    /// - the region, the [`VERSION`], and the total size of all bodies;
-    /// - for each of [`DATA_CFS`], in this order, the size and the CRC-32 of its bodies together.
+    /// - Its `SnapshotMetadata` has the members, and the index and term of the last applied entry.
+    ///   Each apply stores that term as `commit_term`.
+    /// - Its data is an encoded `RaftSnapshotData` with the region, the [`VERSION`], and the total
+    ///   size of all bodies as `file_size`.
+    /// - The `SnapshotMeta` in that data has one `SnapshotCfFile` for each of [`DATA_CFS`], in this
+    ///   order. Each has the name, and the size and CRC-32 (`crc32fast`) of the bodies together.
     ///
-    /// `Parts::next_body` returns the bodies. The first byte of a body is the index of its column
-    /// family.
+    /// Each part has one body. Its first byte is the index of its column family, and counts, too.
     ///
     /// # Errors
     /// Fails on a disk error or corrupt data. Also fails if this store has no peer of the region,

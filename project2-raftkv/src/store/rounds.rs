@@ -97,9 +97,8 @@ impl Store {
 
     /// Turns the round's work into effects.
     ///
-    /// You will need `self.round` (see [`Round`](crate::peer::Round)), `send`, `write_log` with
-    /// `round.ready`, `commit_data`, and [`Effect::Answer`]. The top of `store/mod.rs` explains the
-    /// order of the effects. Each effect may depend only on those before it. `round.apply` is
+    /// The order is: the messages, the write of the log for `round.ready`, the commit of the data,
+    /// and the answers. Each effect may depend only on those before it. `round.apply` is
     /// already applied to `self.data`. Leave the round empty.
     fn seal(&mut self) {
         // BEGIN SOLUTION 2B.round
@@ -131,12 +130,11 @@ impl Store {
 
     /// Requests a commit of the collected data, unless another commit is running.
     ///
-    /// `self.committing` shows whether one is running. The commit must be synced if
-    /// `self.flush_is_due` says so (R5), or if `self.resting.synced` is already set. The pipeline
-    /// syncs it if that flag is set. An empty commit syncs nothing, so save the apply state if a
-    /// sync is needed and there is no other data.
+    /// The commit is synced if a sync is due (R5), or if `self.resting.synced` is already set. The
+    /// pipeline syncs it if that flag is set. An empty commit syncs nothing, so the apply state is
+    /// saved if a sync is needed and there is no other data.
     ///
-    /// You will need `self.data`, [`Apply::save`](crate::apply::Apply::save) and
+    /// The commit starts with
     /// `self.pipeline().commit()`. [`kv_written`](Self::kv_written) completes the commit.
     fn commit_data(&mut self) {
         // BEGIN SOLUTION 2B.round

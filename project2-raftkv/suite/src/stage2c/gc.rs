@@ -70,8 +70,8 @@ fn the_log_is_truncated_despite_a_dead_follower(run: &mut Run<'_, Cluster>) -> O
 /// again. The leader never changes, so each write succeeds, and its client must learn that. A
 /// client that gets `StaleCommand` would write again, and could overwrite a later value.
 ///
-/// Hint: `Peer::answer` treats each write before an answered entry as replaced. Which writes may be
-/// answered while the proposer of a truncation still waits?
+/// Hint: `Peer::answer` treats each write before an answered entry as replaced. A truncation and
+/// the writes next to it are answered by `on_applied`. Does it answer all of them, in order?
 fn truncation_does_not_change_the_answers_to_writes(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = config(3, true).setup();
     setup.times.apply = (20 * MS, 40 * MS);
