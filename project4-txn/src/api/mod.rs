@@ -125,15 +125,13 @@ impl<S: Storage> TxnApi<S> {
     /// Runs a command that may write: calls `decide` with the latches of all `keys` held, then
     /// writes its changes and returns its response.
     ///
-    /// You will need [`key::lock_key`] for the names of the latches, [`Latches::acquire`],
-    /// [`Storage::reader`], [`MvccReader::new`], [`StorageReader::term`], [`Storage::write`],
-    /// `locks_of` and `wake`. Acquire all latches before you open the reader, and hold them until
-    /// the write has completed. (Rust drops a value that is bound to `_` at once.) Write all
-    /// changes in one batch, with a context whose `term` is the reader's. If there are no changes,
-    /// do not write. After the write, wake the requests that wait for the changed locks.
+    /// A latch is named by the [`key::lock_key`] of its key. All latches are held from before the
+    /// reader is opened until the write has completed. The changes are written in one batch, with a
+    /// context whose `term` is the reader's. Without changes, there is no write. The reader and the
+    /// write both use the region, epoch and peer of `context`.
     ///
-    /// `wake` also removes the keys' memory locks, so call it only if the write has succeeded. The
-    /// storage needs the region, epoch and peer of `context`, for the reader and for the write.
+    /// A successful write wakes the requests that wait for the changed locks, and removes the
+    /// memory locks of these keys. A failed write does neither.
     ///
     /// # Errors
     /// If the command fails, nothing is written. If the storage fails, the write may have happened,

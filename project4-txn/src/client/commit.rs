@@ -12,8 +12,8 @@ impl Client {
     ///
     /// The previous phase may be [`Phase::Prewriting`], after a one-phase commit without an answer.
     ///
-    /// You will need [`Phase::Committing`], [`Job::CommitPrimary`], `self.start` and
-    /// `self.txn.primary`. Keep `unsure` from the previous phase if it is true: an earlier commit
+    /// The new phase is [`Phase::Committing`]. It keeps the `unsure` of the previous phase, whether
+    /// that was a prewrite or another attempt to commit. The reason is that an earlier commit
     /// without an answer may still take effect.
     pub(super) fn commit_at(&mut self, commit_ts: TimeStamp) {
         // BEGIN SOLUTION 4D.commit
@@ -39,15 +39,12 @@ impl Client {
 
     /// Handles the response to the primary's commit.
     ///
-    /// You will need [`Job::CommitRest`], [`Job::TimeToCommit`], `self.end` and `self.abort` with a
-    /// `reason`. There are three cases:
-    ///
-    /// - No error: the transaction is committed. Commit the other keys in the background and end
-    ///   with `Committed`. Use the timestamp of the *response*, because an earlier attempt may have
+    /// - No error: the transaction ends as `Committed`, and the other keys are committed in the
+    ///   background. Both use the timestamp of the *response*, because an earlier attempt may have
     ///   committed at another one.
-    /// - `commit_ts_expired`: a reader was promised that the commit comes after its read, so get a
-    ///   new commit timestamp.
-    /// - Any other error: there is neither a lock nor a commit, so others have rolled back the
+    /// - `commit_ts_expired`: a reader was promised that the commit comes after its read, so the
+    ///   client gets a new commit timestamp.
+    /// - Any other error aborts: with neither a lock nor a commit, others have rolled back the
     ///   transaction. This is final, even if an earlier commit request is still on its way, because
     ///   it will not find a lock either.
     pub(super) fn primary_committed(&mut self, response: &CommitResponse) {

@@ -22,9 +22,9 @@ impl Client {
 
     /// Creates the request for a part of the keys.
     ///
-    /// You will need [`Mutation`] with `Op::Put` or `Op::Del`, `self.txn`, `self.config` and
-    /// `self.in_one_phase` (for `try_one_pc`). Every lock names the primary. A store measures
-    /// `lock_ttl` from the start of the transaction. So set it to the configured time to live plus
+    /// Each key has an `Op::Put` with its value, or an `Op::Del`. Every lock names the primary.
+    /// `try_one_pc` is set if these keys can use one-phase commit. A store measures `lock_ttl`
+    /// from the start of the transaction. So `lock_ttl` is the configured time to live plus
     /// the transaction's current age (`self.now` and `self.txn.began`).
     pub(super) fn prewrite_request(&self, keys: &[Key]) -> Request {
         // BEGIN SOLUTION 4D.prewrite
@@ -51,10 +51,10 @@ impl Client {
 
     /// Handles the response for a part of the keys.
     ///
-    /// You will need `split_errors`, `self.clear` with `Work::met`, and `self.abort` with a
-    /// `reason`. Clear the locks that block the prewrite. Any other error aborts the transaction.
-    /// If the response has a `one_pc_commit_ts`, everything is committed at that timestamp:
-    /// `self.end`. Otherwise, remove the keys from `left` of [`Phase::Prewriting`]. When no key is
+    /// Any error other than a lock aborts the transaction, even if the response also has locks.
+    /// Otherwise, the locks that block the prewrite are cleared. A response with a
+    /// `one_pc_commit_ts` ends the transaction as committed at that timestamp. Other successful
+    /// responses remove their keys from `left` of [`Phase::Prewriting`] and, when no key is
     /// left, start [`Job::TimeToCommit`].
     pub(super) fn prewritten(&mut self, work: Work, response: &PrewriteResponse) {
         // BEGIN SOLUTION 4D.prewrite

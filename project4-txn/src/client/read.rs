@@ -42,9 +42,8 @@ impl Client {
 
     /// Handles the response for a part of the keys.
     ///
-    /// You will need `locks_of`, `self.clear`, `Work::met`, [`Phase::Reading`] and
-    /// `finish_reading`. If the part is blocked by locks, ignore its values and clear the locks
-    /// first. Otherwise, move its keys from `left` to `found`. A key that is missing from the
+    /// If locks block the part, its values are ignored and the locks are cleared first. Otherwise,
+    /// its keys move from `left` to `found` of [`Phase::Reading`]. A key that is missing from the
     /// response is absent. Finish when no key is left.
     pub(super) fn have_read(&mut self, work: Work, response: &BatchGetResponse) {
         // BEGIN SOLUTION 4D.read

@@ -95,11 +95,11 @@ impl Regions {
 
     /// Handles a region error: updates the cache and returns when to retry.
     ///
-    /// You will need `forget` and the `leader` of the known region. A store may name the leader in
-    /// its `not_leader` error. If that is not the known leader, send the next request
-    /// there, at once. An earlier error may already have removed the region from the cache.
+    /// A store may name the leader in its `not_leader` error. If that is not the known leader, it
+    /// becomes the known leader, and the retry is at once. This requires that the region is still
+    /// in the cache: an earlier error may already have removed it.
     ///
-    /// In every other case, the cached region is out of date: forget it, and retry after a pause.
+    /// In every other case, the region is removed from the cache, and the retry follows a pause.
     /// An immediate retry would not help. An election takes a moment, and so does the scheduler's
     /// update after a split.
     pub fn refused(&mut self, region: u64, error: &errorpb::Error) -> Again {

@@ -19,10 +19,9 @@ impl Client {
     /// the work again if no lock is left. Only the primary decides about a lock, even if the lock
     /// has expired.
     ///
-    /// You will need `self.fates`, [`Step::Resolve`], [`Step::Timestamp`] and `self.send`. An
-    /// outcome in `self.fates` is final, so do not ask for it again. If the outcome is unknown, get
-    /// a timestamp first: the status check needs the current time of the oracle. If no lock is
-    /// left, set the step to [`Step::Job`]. Then retry at once with `self.again` and a pause of 0,
+    /// An outcome in `self.fates` is final, so the lock is resolved without another status check.
+    /// If the outcome is unknown, the next request is for a timestamp: the check needs the current
+    /// time of the oracle. With no lock left, the work is retried at once from [`Step::Job`],
     /// which counts as an attempt.
     pub(super) fn clear(&mut self, work: Work) {
         // BEGIN SOLUTION 4D.resolve
@@ -56,9 +55,9 @@ impl Client {
 
     /// Handles the status of the first lock's owner.
     ///
-    /// You will need `self.pause`, `self.fates` and `self.clear`. If the owner is alive (`lock_ttl`
-    /// is above 0), pause. An error says nothing about the owner, so pause, too. Otherwise, record
-    /// the outcome and continue. The outcome is the `commit_version`, which is zero after a
+    /// If the owner is alive (`lock_ttl` is above 0), the work pauses. An error says nothing about
+    /// the owner, so it causes a pause, too. Otherwise, the outcome is recorded in `self.fates`,
+    /// and the work continues with its locks. The outcome is the `commit_version`, or zero after a
     /// rollback.
     pub(super) fn checked(&mut self, work: Work, response: &CheckTxnStatusResponse) {
         // BEGIN SOLUTION 4D.resolve

@@ -10,8 +10,8 @@ impl Client {
     /// Aborts a transaction that has definitely failed: reports the reason to the user, and rolls
     /// back in the background.
     ///
-    /// You will need [`Job::Rollback`], `self.start` and `self.end`. Roll back all keys that the
-    /// transaction writes, even those whose prewrite was not answered. Such a prewrite may still
+    /// The transaction ends as `Aborted`. The rollback covers all keys that the transaction writes,
+    /// even those whose prewrite was not answered. Such a prewrite may still
     /// arrive and would leave a lock. The record of the rollback stops it.
     pub(super) fn abort(&mut self, why: String) {
         // BEGIN SOLUTION 4D.rollback

@@ -28,11 +28,10 @@ pub fn commit(reader: &MvccReader, request: &CommitRequest) -> Result<Decided<Co
 
 /// Commits one key at `commit_ts`, and returns the timestamp of its commit.
 ///
-/// You will need [`MvccReader::load_lock`], [`MvccReader::find_record`], `commit_lock` and the
-/// functions of `errors`. If this transaction has no lock on the key, its record decides whether
-/// the call succeeds. A repeated commit returns the timestamp of the first one. Another
-/// transaction's lock on the key does not matter. [`WriteKind::of_lock`] returns `None` for a
-/// pessimistic lock. Such a lock has no value to commit, so the call fails and the lock stays.
+/// If this transaction has no lock on the key, its record decides whether the call succeeds. A
+/// repeated commit changes nothing and returns the timestamp of the first one. Another
+/// transaction's lock on the key does not matter. A pessimistic lock has no value to commit, so the
+/// call fails and the lock stays.
 ///
 /// # Errors
 /// - `commit_ts_expired`: `commit_ts` is below the lock's `min_commit_ts`. Readers rely on that
@@ -70,10 +69,10 @@ pub(super) fn commit_key(
 
 /// Replaces a lock with its commit record.
 ///
-/// You will need [`Write::new`], `put_write` and `unlock`. A long value is already in `default`.
+/// A short value moves into the record. A long value is already in `default`.
 /// Another transaction may have been rolled back at exactly `commit_ts`. Then this timestamp is in
-/// the lock's `rollback_ts`, or the key has a rollback record there ([`MvccReader::seek_write`]).
-/// In this case, set `has_overlapped_rollback` in the new record. Otherwise, a late prewrite of the
+/// the lock's `rollback_ts`, or the key has a rollback record there. In this case, the new record
+/// has the flag `has_overlapped_rollback`. Without the flag, a late prewrite of the
 /// other transaction would succeed.
 fn commit_lock(
     reader: &MvccReader,

@@ -52,9 +52,8 @@ pub type Fate = TxnOutcome;
 /// `answers` has the responses of `check_secondary_locks` for the other keys, one per region. They
 /// may be incomplete, because the search ends at the first answer that decides the outcome.
 ///
-/// You will need `commit_ts` and `locks` of the answers, `secondaries` and `min_commit_ts` of the
-/// primary's lock, and the table at the top of this file. The order of its rows matters: if one key
-/// is committed, a missing lock on another key has already been resolved. A transaction without
+/// The first matching row of the table at the top of this file decides. So a committed key counts
+/// before a missing lock, because that lock has already been resolved. A transaction without
 /// secondaries is committed as soon as the primary's lock is written.
 #[allow(deprecated, reason = "a new signature would conflict with solutions in an upgrade")]
 pub fn async_fate(primary: &LockInfo, answers: &[CheckSecondaryLocksResponse]) -> Fate {

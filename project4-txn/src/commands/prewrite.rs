@@ -215,18 +215,16 @@ impl Prewriting<'_> {
 /// committed it after this transaction started. Otherwise, the values that this transaction has
 /// read would be out of date.
 ///
-/// You will need [`MvccReader::load_lock`], [`MvccReader::find_record`],
-/// [`MvccReader::newest_commit`] and the functions of `errors`. The same prewrite may arrive twice.
-/// It may also arrive late: after the commit of its own transaction, or after its rollback. Decide
-/// between the variants of `Checked` and an error for each of these cases. Any lock of this
-/// transaction is `Checked::Locked`, even a pessimistic one, which the caller handles.
+/// The same prewrite may arrive twice, or after the commit or rollback of its own transaction. Any
+/// lock of this transaction is `Checked::Locked`, even a pessimistic one, which the caller handles.
+/// A commit of this transaction is `Checked::Committed`.
 ///
 /// For a conflict, only the commit timestamp of the other transaction counts, not its start.
 /// Records of the kind `Lock` count, too, although they change no value. A commit at exactly
 /// `start_version` is in the snapshot, so it is not a conflict.
 ///
-/// Check the lock first: if there is one, it alone decides, whatever its kind and age are. Then
-/// look for this transaction's own record, and only then for other commits.
+/// If the key has a lock, the lock alone decides, whatever its kind and age are. Otherwise this
+/// transaction's own record decides. Other commits count only if there is no such record.
 ///
 /// # Errors
 /// - `locked`: another transaction holds a lock on the key.

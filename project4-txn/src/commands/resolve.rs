@@ -82,11 +82,10 @@ pub fn locks_from(
 
 /// Commits or rolls back the locks that the request's transactions hold on `keys`.
 ///
-/// You will need [`MvccReader::load_lock`], `fates`, `commit_key` and `rollback_key`. `keys` were
-/// collected before they were latched. Since then, a lock may have disappeared, or another
-/// transaction may have locked the key: skip such keys. A `commit_ts` of 0 means a rollback. The
-/// pessimistic lock of a committed transaction has nothing to commit; remove it. Only the `kind`
-/// of a lock shows that it is pessimistic.
+/// `keys` were collected before they were latched. Since then, a lock may have disappeared, or
+/// another transaction may have locked the key. Such keys are skipped. A `commit_ts` of 0 means a
+/// rollback. The pessimistic lock of a committed transaction has nothing to commit, and is removed
+/// without a record. Only the `kind` of a lock shows that it is pessimistic.
 ///
 /// # Errors
 /// The errors of `commit_key` and `rollback_key`.

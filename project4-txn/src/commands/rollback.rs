@@ -30,9 +30,8 @@ pub fn batch_rollback(
 
 /// Rolls back the transaction on one key, unless it has committed the key.
 ///
-/// You will need [`MvccReader::load_lock`], `remove_lock`, [`MvccReader::find_record`],
-/// `put_rollback` and `errors::already_committed`. The key may have this transaction's lock,
-/// another transaction's lock, or none. Write the rollback record in all three cases. Another
+/// The key may have this transaction's lock, another transaction's lock, or none. The rollback is
+/// recorded in all three cases. This transaction's lock and value are removed, and another
 /// transaction's lock stays. A repeated rollback succeeds and changes nothing.
 ///
 /// # Errors
@@ -58,8 +57,6 @@ pub(super) fn rollback_key(reader: &MvccReader, txn: &mut MvccTxn, key: &[u8]) -
 }
 
 /// Removes a lock of the transaction, and its long value, if it has one.
-///
-/// You will need [`Lock::has_long_value`], `unlock` and `delete_value`.
 pub(super) fn remove_lock(txn: &mut MvccTxn, key: &[u8], lock: &Lock) {
     // BEGIN SOLUTION 4C.rollback
     txn.unlock(key);
@@ -72,12 +69,11 @@ pub(super) fn remove_lock(txn: &mut MvccTxn, key: &[u8], lock: &Lock) {
 /// Records the rollback of the transaction on `key`. Set `protected` if it may be the primary.
 /// `other` is another transaction's lock on the key, if there is one.
 ///
-/// You will need [`Write::rollback`], [`MvccReader::seek_write`], and `put_write` at the
-/// transaction's own `start_ts`. Two cases need care:
+/// The record is at the transaction's own `start_ts`. There are two special cases:
 ///
-/// - Another transaction's commit may be at exactly this timestamp. Do not overwrite it. Set
-///   [`Write::has_overlapped_rollback`] in its record instead.
-/// - `other` may later commit at exactly this timestamp, if it uses async commit. Add the timestamp
+/// - Another transaction's commit may be at exactly this timestamp. That record stays, and gets the
+///   flag [`Write::has_overlapped_rollback`] instead.
+/// - An async-commit `other` may later commit at exactly this timestamp. So the timestamp is added
 ///   to the `rollback_ts` of that lock, once, so that the commit does not overwrite the rollback.
 pub(super) fn put_rollback(
     reader: &MvccReader,

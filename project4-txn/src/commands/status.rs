@@ -23,21 +23,19 @@ pub const GRACE_MS: u64 = 3_000;
 /// Returns the status of the transaction `lock_ts` at its primary, `primary_key`. If the
 /// transaction is dead, this rolls it back first, so the answer stays true.
 ///
-/// You will need [`MvccReader::load_lock`], `live_lock` if the lock is this transaction's,
-/// [`MvccReader::find_record`], `put_rollback`, `is_young` and `not_there_yet`. There are three
-/// possible answers:
+/// There are three possible answers:
 ///
 /// - committed: `commit_version` is the commit timestamp;
 /// - rolled back: `commit_version` and `lock_ttl` are 0, and there is no `lock_info`;
 /// - alive: `lock_ttl` and `lock_info` are set.
 ///
-/// `action` shows what this call changed. It is `NoAction` if a record decides the transaction. If
-/// there is neither a lock nor a record, there are three cases:
+/// `action` shows what this call changed. If the transaction holds the lock, `live_lock` decides.
+/// Otherwise its record decides, with `NoAction`. If it has neither, the first of these applies:
 ///
 /// - `rollback_if_not_exist` is false and the transaction is young: the primary may still arrive,
-///   so the transaction counts as alive.
-/// - `resolving_pessimistic_lock` is true: write nothing. The action is `LockNotExistDoNothing`.
-/// - Otherwise, write a rollback record. The action is `LockNotExistRollback`.
+///   so the transaction counts as alive. The answer is that of `not_there_yet`.
+/// - `resolving_pessimistic_lock` is true: nothing is written, with `LockNotExistDoNothing`.
+/// - Otherwise, the rollback is recorded, with `LockNotExistRollback`.
 ///
 /// # Errors
 /// `primary_mismatch`, from `live_lock`.
@@ -81,18 +79,17 @@ pub fn check_txn_status(
 
 /// Returns the status of a transaction that still has its lock on the primary.
 ///
-/// You will need [`Lock::is_expired`], `remove_lock` and `put_rollback` for a transaction whose
-/// time to live has expired. The action is then `TtlExpireRollback`. For the others, use `alive`
-/// with `NoAction`. The current time is `current_ts`. There are four special cases:
+/// If the lock has expired at `current_ts`, the transaction is rolled back, with the action
+/// `TtlExpireRollback`. Otherwise it is alive, with `NoAction`. There are four special cases:
 ///
 /// - With `verify_is_primary`, the lock must name `primary_key` as its primary. Otherwise, nothing
 ///   is decided here.
-/// - An async-commit transaction may be committed although it still has its locks. Never roll it
-///   back or push it here, unless the request has `force_sync_commit`.
+/// - An async-commit transaction may be committed although it still has its locks. It counts as
+///   alive and is never rolled back or pushed here, unless the request has `force_sync_commit`.
 /// - With `resolving_pessimistic_lock`, an expired pessimistic lock is removed without a rollback
 ///   record. The action is `TtlExpirePessimisticRollback`.
-/// - A reader may `push` the `min_commit_ts` of a live lock above its own `caller_start_ts`. Write
-///   the changed lock. The action is `MinCommitTsPushed`.
+/// - The `min_commit_ts` of a live lock is raised above `caller_start_ts`, if `push` allows it. The
+///   changed lock is written, and the action is `MinCommitTsPushed`.
 ///
 /// # Errors
 /// `primary_mismatch`, if `verify_is_primary` is set and the lock names another primary.

@@ -93,7 +93,7 @@ pub fn lock_key(key: &[u8]) -> Vec<u8> {
 /// Returns the engine key of one version of a key. Use it with the `commit_ts` for a
 /// [`Write`](super::Write) record and with the `start_ts` for a value.
 ///
-/// You will need [`lock_key`] and `to_be_bytes`. The newest version must sort first.
+/// The newest version of a key sorts first.
 pub fn version_key(key: &[u8], ts: TimeStamp) -> Vec<u8> {
     // BEGIN SOLUTION 4A.key
     let mut engine_key = lock_key(key);

@@ -72,9 +72,6 @@ impl<'r> MvccReader<'r> {
 
     /// Returns the newest record of `key` with a commit timestamp at or below `ts`, and that
     /// timestamp. The record can be of any kind.
-    ///
-    /// You will need [`key::versions`], `iter_cf` and one `advance`. Without an upper bound, you
-    /// could get the record of another key.
     pub fn seek_write(&self, key: &[u8], ts: TimeStamp) -> Result<Option<(TimeStamp, Write)>> {
         // BEGIN SOLUTION 4A.seek_write
         let versions = key::versions(key, ts);
@@ -90,8 +87,6 @@ impl<'r> MvccReader<'r> {
     /// Returns the newest `Put` or `Delete` record of `key` at or below `ts`, and its commit
     /// timestamp. Records of the kinds `Lock` and `Rollback` do not change the key, so the search
     /// continues below them.
-    ///
-    /// You will need [`MvccReader::seek_write`] in a loop.
     pub fn seek_change(&self, key: &[u8], ts: TimeStamp) -> Result<Option<(TimeStamp, Write)>> {
         // BEGIN SOLUTION 4A.get_value
         let mut below = Some(ts);
@@ -108,8 +103,6 @@ impl<'r> MvccReader<'r> {
 
     /// Returns the value of `key` for a reader at `ts`, or `None` if the key is absent or deleted.
     /// This method ignores locks; the caller must check them.
-    ///
-    /// You will need [`MvccReader::seek_change`] and [`MvccReader::load_value`].
     pub fn get_value(&self, key: &[u8], ts: TimeStamp) -> Result<Option<Vec<u8>>> {
         // BEGIN SOLUTION 4A.get_value
         match self.seek_change(key, ts)? {
@@ -138,9 +131,8 @@ impl<'r> MvccReader<'r> {
 
     /// Returns the outcome of the transaction `start_ts` on `key`.
     ///
-    /// You will need [`MvccReader::seek_write`], from [`TimeStamp::MAX`] downwards. A transaction
-    /// commits after its start and is rolled back *at* its start, so it has no records below
-    /// `start_ts`. Exactly at `start_ts`, there may be another transaction's commit that carries
+    /// A transaction commits after its start and is rolled back *at* its start, so it has no
+    /// records below `start_ts`. Exactly at `start_ts`, another transaction's commit may carry
     /// this transaction's rollback ([`Write::has_overlapped_rollback`]).
     pub fn find_record(&self, key: &[u8], start_ts: TimeStamp) -> Result<Record> {
         // BEGIN SOLUTION 4A.find_record
@@ -167,8 +159,6 @@ impl<'r> MvccReader<'r> {
 
     /// Returns the newest commit of `key`, of any kind except a rollback, and its commit timestamp.
     /// This is the commit that a writer may conflict with, so no timestamp limits the search.
-    ///
-    /// You will need [`MvccReader::seek_write`], from [`TimeStamp::MAX`] downwards.
     pub fn newest_commit(&self, key: &[u8]) -> Result<Option<(TimeStamp, Write)>> {
         // BEGIN SOLUTION 4A.find_record
         let mut below = Some(TimeStamp::MAX);

@@ -59,10 +59,9 @@ impl<'r> Scanner<'r> {
     /// Returns the next key with a visible value or a blocking lock, or `None` at the end of the
     /// range.
     ///
-    /// You will need `nearest`, `take_lock`, `pass_writes`, [`Lock::blocks`] and
-    /// `visible_change`. A key may have a lock, records, or both. Skip a key that has
-    /// neither a blocking lock nor a visible value, because it is deleted or not yet written. Both
-    /// cursors must leave a key before you return it.
+    /// A key may have a lock, records, or both. A lock that blocks the read ([`Lock::blocks`]) is
+    /// returned in place of the value. A key with neither such a lock nor a visible value is
+    /// skipped. Afterwards, both cursors are past the returned key.
     ///
     /// # Errors
     /// The errors of [`Scanner::new`].
@@ -103,7 +102,7 @@ impl<'r> Scanner<'r> {
 
     /// Returns whichever of the two cursors' keys comes first in the direction of the scan.
     ///
-    /// You will need `direction`. Either cursor may be at its end.
+    /// Either cursor may be at its end. The result is `None` if both are.
     fn nearest(&self) -> Option<Vec<u8>> {
         // BEGIN SOLUTION 4C.scan
         match (&self.write_key, &self.lock_key) {
@@ -145,8 +144,7 @@ impl<'r> Scanner<'r> {
 
     /// Moves the record cursor past all versions of `key`, without reading them.
     ///
-    /// You will need `seek` and [`key::after_versions`]. In reverse, you will need
-    /// [`key::lock_key`], which sorts just before all versions of the key.
+    /// The cursor moves in the direction of the scan, and `write_key` follows it.
     fn pass_writes(&mut self, key: &[u8]) -> Result<()> {
         // BEGIN SOLUTION 4C.scan
         let there = match self.direction {
