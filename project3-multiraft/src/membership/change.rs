@@ -12,16 +12,14 @@ use super::node::MemberNode;
 impl<S: Storage> MemberNode<S> {
     /// Proposes to change one member; see [`MembershipNode`](super::MembershipNode).
     ///
-    /// The core may drop the proposal. A dropped change is not pending.
+    /// During a transfer, every change is refused like any other proposal. The core may drop the
+    /// proposal. A dropped change is not pending.
     ///
     /// The data of the entry is the encoded change (`encode_to_vec`), and its context is empty. A
     /// leader first checks that it may append the change, and whether it must hand over leadership
     /// instead. In that case it starts the transfer and returns [`Error::HandsOver`]. After an
     /// append it remembers the index of the change. A follower forwards the proposal without
     /// checking it: the leader will check it.
-    ///
-    /// You will need `refuse_while_handing_over`, `may_change`, `must_go_to`, `transfer_leader`,
-    /// `raw.propose_entry` and `pending_conf_index`.
     ///
     /// # Errors
     /// Nothing was appended.
@@ -46,10 +44,8 @@ impl<S: Storage> MemberNode<S> {
 
     /// Checks that this leader may append this change now.
     ///
-    /// There are two reasons to refuse: an earlier change that may not be applied yet, and a change
-    /// that the group cannot make.
-    ///
-    /// You will need `pending_conf_index`, `log.applied()` and [`conf::changed`].
+    /// While `pending_conf_index` is not applied, every change is refused with `ChangePending`.
+    /// After that, only a change that the group cannot make is refused (`BadChange`).
     fn may_change(&self, change: &ConfChange) -> Result<()> {
         // BEGIN SOLUTION 3A.propose
         let raft = self.raw.raft();
@@ -74,8 +70,6 @@ impl<S: Storage> MemberNode<S> {
     /// applies the removal and is destroyed before the other voter learns of the commit. The other
     /// voter still counts two voters, and waits forever for the vote of a destroyed node. With
     /// three voters this cannot happen: the two that stay are a majority of the old group.
-    ///
-    /// You will need [`conf::changed`] and the core's `conf_state`.
     fn last_other_voter(&self, change: &ConfChange) -> Option<u64> {
         // BEGIN SOLUTION 3A.go
         let (me, now) = (self.raw.raft().id(), self.raw.raft().conf_state());
@@ -91,10 +85,9 @@ impl<S: Storage> MemberNode<S> {
     /// empty entry (`Entry::default()`); all other entries stay as they are. Returns the position
     /// in `entries` of the change that stays, if there is one.
     ///
-    /// You will need `may_change`, `must_go_to`, and [`ConfChange::decode`] for an entry of type
-    /// `EntryConfChange`. Also replace a change that does not decode or needs a transfer first, and
-    /// an `EntryConfChangeV2`: this node does not support joint consensus. How many changes may one
-    /// message add to the log?
+    /// At most one change stays: the first that this leader may append without a transfer. A change
+    /// that does not decode never stays. Neither does an `EntryConfChangeV2`: this node does not
+    /// support joint consensus.
     pub(super) fn sift(&self, entries: &mut [Entry]) -> Option<u64> {
         // BEGIN SOLUTION 3A.sift
         let mut kept = None;

@@ -20,8 +20,6 @@ use super::node::MemberNode;
 /// A change of node 0 does nothing. (A store that refuses a change while applying it sets the
 /// change's node to 0.) The lists of the result are in ascending order.
 ///
-/// You will need a set of `conf.voters` and one of `conf.learners`.
-///
 /// # Errors
 /// [`Error::BadChange`] for an unknown type of change, and if no voter would be left. A group
 /// without voters could never decide anything again, not even to add a member.
@@ -64,9 +62,8 @@ impl<S: Storage> MemberNode<S> {
     /// Applies a committed change, which takes effect now; see
     /// [`MembershipNode`](super::MembershipNode).
     ///
-    /// Do this on every node, not only on a leader: any other node may lead next. You will need
-    /// [`changed`] and `raw.set_conf`. What must happen to a transfer whose transferee loses its
-    /// vote?
+    /// The members change on every node, not only on a leader: any other node may lead next. A
+    /// transfer ends if its transferee loses its vote. Returns the new members.
     ///
     /// # Errors
     /// [`Error::BadChange`], or the storage failed.

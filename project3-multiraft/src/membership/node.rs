@@ -56,9 +56,7 @@ impl<S: Storage> MemberNode<S> {
     ///
     /// A new leader does not know whether the tail of its log contains an unapplied change. It also
     /// must not propose a change before it has applied an entry of its own term. The first such
-    /// entry is already in its log. Which `pending_conf_index` covers both?
-    ///
-    /// You will need `self.raw.raft()` (`role`, `term`, `log.last_index`) and `led`.
+    /// entry is already in its log. So a new leader's `pending_conf_index` covers its whole log.
     pub(super) fn look(&mut self) {
         // BEGIN SOLUTION 3A.look
         let raft = self.raw.raft();

@@ -35,10 +35,9 @@ impl<S: Storage> MemberNode<S> {
     /// - Repeating a request changes nothing: the timeout continues.
     /// - A request for another node replaces the first one, and gets a new timeout.
     /// - A request for this node, which leads already, only cancels a transfer.
-    /// - A request that fails changes nothing: a transfer that is under way continues.
-    /// - If the transferee has the whole log already, tell it to campaign at once.
-    ///
-    /// You will need `can_lead`, `abort_transfer`, `transferee` and `maybe_let_go`.
+    /// - A request for a node that cannot take over fails and changes nothing: a transfer that is
+    ///   under way continues.
+    /// - A transferee that has the whole log already is told to campaign at once.
     fn begin_transfer(&mut self, to: u64) -> Result<()> {
         // BEGIN SOLUTION 3A.transfer
         if to == self.transferee {
@@ -64,7 +63,7 @@ impl<S: Storage> MemberNode<S> {
     /// - have the last change of members in its log, up to `pending_conf_index`. Otherwise it might
     ///   be the node that this change removes, and would learn that only as a leader.
     ///
-    /// You will need the core's `conf_state` and `progress`.
+    /// Any other node is refused with `CannotLead`.
     pub(super) fn can_lead(&self, id: u64) -> Result<()> {
         // BEGIN SOLUTION 3A.transfer
         let no = |why| Err(Error::CannotLead { id, why });
@@ -88,9 +87,8 @@ impl<S: Storage> MemberNode<S> {
     /// The transfer continues afterwards, until this leader is deposed or gives up. Its timeout
     /// does not restart.
     ///
-    /// You will need `transferee`, the core's `progress` and `log.last_index`, and `raw.send`,
-    /// which fills in the sender and the term. First give up the lease: call `raw.suspend_lease`,
-    /// and set `let_go`, which keeps the lease from being resumed. Voters accept a campaign that
+    /// With the `MsgTimeoutNow`, this leader suspends its lease and sets `let_go`, which keeps the
+    /// lease from being resumed. A lease is no longer safe, because voters accept a campaign that
     /// the leader asked for, even during a lease.
     pub(super) fn maybe_let_go(&mut self) {
         // BEGIN SOLUTION 3A.let_go
@@ -117,13 +115,10 @@ impl<S: Storage> MemberNode<S> {
         self.transfer_elapsed = 0;
     }
 
-    /// Counts one tick of a transfer, and gives up after an election timeout. Otherwise a
+    /// Counts one tick of a transfer, and gives up after `election_tick` ticks. Otherwise a
     /// transferee that has crashed would make this leader refuse proposals forever.
     ///
     /// The lease stays suspended, because a `MsgTimeoutNow` may still be on its way.
-    ///
-    /// You will need `transfer_elapsed`, `abort_transfer` and
-    /// `self.raw.raft().config().election_tick`.
     pub(super) fn tick_transfer(&mut self) {
         // BEGIN SOLUTION 3A.give_up
         self.transfer_elapsed += 1;
@@ -147,10 +142,8 @@ impl<S: Storage> MemberNode<S> {
 
     /// Handles a `MsgTransferLeader`, which asks that `m.from` become the leader.
     ///
-    /// Ignore a message from another term, and one that is addressed to another node (`m.to` may be
-    /// 0). A request that is refused is not an error here; a failed storage is.
-    ///
-    /// You will need `transfer_leader`.
+    /// A message from another term is ignored, and so is one that is addressed to another node
+    /// (`m.to` may be 0). A request that is refused is not an error here; a failed storage is.
     pub(super) fn hear_transfer(&mut self, m: &Message) -> raftcore::Result<()> {
         // BEGIN SOLUTION 3A.pass_on
         let raft = self.raw.raft();
@@ -166,7 +159,7 @@ impl<S: Storage> MemberNode<S> {
 
     /// Forwards a request for a transfer to the leader.
     ///
-    /// You will need `raw.send`, which keeps `from` if it is set. Without a known leader, return
+    /// The `MsgTransferLeader` names the transferee in `from`. Without a known leader, the error is
     /// `NoLeader`.
     fn pass_on(&mut self, to: u64) -> Result<()> {
         // BEGIN SOLUTION 3A.pass_on

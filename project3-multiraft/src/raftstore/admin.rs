@@ -107,8 +107,6 @@ pub fn check_conf_ver(region: &Region, named: Option<&RegionEpoch>) -> Result<()
 ///   voter must be left.
 /// - Everything else is refused. So a change that would change nothing does not raise `conf_ver`.
 ///
-/// You will need `ConfChangeType` and [`PeerRole`].
-///
 /// # Errors
 /// [`Refusal::Invalid`], the same on every replica.
 pub fn with_change(region: &Region, change: &ChangePeerRequest) -> Result<Region, Refusal> {
@@ -155,10 +153,8 @@ pub fn with_change(region: &Region, change: &ChangePeerRequest) -> Result<Region
 ///   empty region.
 /// - Each key must be a boundary ([`is_boundary`]).
 /// - Each new region needs an id of its own (not 0, not the old region's), and one peer id for each
-///   peer of the old region. The scheduler issues unique ids, so you need not compare them with
-///   each other.
-///
-/// You will need `region::position_not_in_region`.
+///   peer of the old region. The scheduler issues unique ids, so they are not compared with each
+///   other.
 ///
 /// # Errors
 /// `KeyNotInRegion` for a key that is not inside the region or not ascending; otherwise
@@ -228,12 +224,10 @@ pub fn parts(region: &Region, splits: &BatchSplitRequest) -> Vec<Region> {
 
 /// Executes a split and returns its regions, from left to right.
 ///
-/// Entries before this one may have changed the region, so check the split again. Write all parts
-/// to the batch: `put_region` stores the part that keeps the old id, and `put_first` stores a new
-/// region with its first apply state, so that a restart finds it. From this entry on, the scope's
-/// region is the part that keeps the id.
-///
-/// You will need [`check_split`], [`parts`], `put_region` and `put_first`.
+/// An invalid split is refused here too, because earlier entries may have changed the region. A
+/// command that is not a split is `Invalid`. The batch gets all parts, and the first apply state of
+/// each new region, so that a restart finds it. From this entry on, the scope's region is the part
+/// that keeps the id.
 fn execute_split(
     scope: &mut AdminScope<'_>,
     request: &AdminRequest,
@@ -318,16 +312,13 @@ impl AdminExec for RegionAdmin {
     /// Executes a change of members.
     ///
     /// The entry's data is a [`ConfChange`]. Its context is the command, as [`conf_change`] encoded
-    /// it. An entry for node 0 changes nothing: refuse it with [`Refusal::Later`]. Check `conf_ver`
-    /// and the change again, because earlier entries may have changed the region.
+    /// it. An entry for node 0 changes nothing, and is refused with [`Refusal::Later`]. Earlier
+    /// entries may have changed the region. So `conf_ver` and the change must still be valid, and
+    /// are checked in that order. If this store's peer was removed before, nothing is executed.
     ///
-    /// Write the changed region to the batch, and make it the scope's region. If this entry removes
-    /// the store's own peer, write a tombstone instead, made by `remembered`. It names the removed
-    /// peer: the power may fail before `destroy` writes its own tombstone. If the peer was removed
-    /// before, execute nothing. The response contains the changed region (`change_peer`).
-    ///
-    /// You will need [`check_conf_ver`], [`with_change`], `put_region`, `self.own` and
-    /// `remembered`.
+    /// The changed region is in the batch, the scope, the response (`change_peer`) and the outcome.
+    /// If this entry removes the store's own peer, the batch gets a tombstone instead. It names the
+    /// removed peer: the power may fail before `destroy` writes its own tombstone.
     fn conf_change(
         &mut self,
         scope: &mut AdminScope<'_>,

@@ -59,21 +59,19 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Checks a message before any peer sees it. Returns the message if the region's peer here must
     /// handle it.
     ///
-    /// The table of this module lists the cases. Also note:
+    /// The table of this module lists the cases. In addition:
     ///
-    /// - Drop a message without a sender or a receiver, and one for another store.
+    /// - A message without a sender or a receiver is dropped, and so is one for another store.
+    /// - The store itself handles tombstone messages and those with `extra_msg`. The other rules do
+    ///   not apply to them, and they never reach the peer.
     /// - The sender was removed if our peer has a newer `conf_ver` than the message and does not
-    ///   list the sender as a member. The peer must be initialized. If there is no peer, check the
-    ///   tombstone in the same way, if it knows its members (`knows_members`).
+    ///   list the sender as a member. The peer must be initialized. If there is no peer, the
+    ///   tombstone decides in the same way, if it knows its members (`knows_members`).
     /// - The message of a removed sender does not reach our peer.
-    /// - If a newer peer has replaced ours, destroy ours with the epoch of the message, and drop
-    ///   the message.
+    /// - If a newer peer has replaced ours, ours is destroyed with the epoch of the message, and
+    ///   the message is dropped.
     /// - A message for our peer passes only if `has_room` allows it.
-    ///
-    /// You will need `self.destroy_if_told` for tombstone messages, `self.extra` for messages with
-    /// `extra_msg` (they do not reach the peer), `self.destroy` for an obsolete peer,
-    /// `self.tell_removed` for a removed sender, `self.has_room`, and `self.maybe_born` for a
-    /// region without a peer here.
+    /// - A message that creates a peer passes to that peer.
     pub(super) fn admit(&mut self, message: RaftMessage) -> Result<Option<RaftMessage>> {
         // BEGIN SOLUTION 3B.admit
         let (Some(from), Some(to)) = (message.from_peer, message.to_peer) else { return Ok(None) };

@@ -175,11 +175,7 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Proposes a change of members, as an entry of type `EntryConfChange`. Returns the write with
     /// the reason if it is refused.
     ///
-    /// The client waits for its entry to be applied. `Peer::expect` needs the entry's index and
-    /// term for that: after the proposal, the entry is the last one of the log.
-    ///
-    /// You will need `admin::conf_change`, `node_mut().propose_conf_change`, `refusal_of` for its
-    /// errors, and `Peer::expect`.
+    /// The entry carries the whole command. The client gets its answer when the entry is applied.
     pub(super) fn change_members(
         &mut self,
         header: RaftRequestHeader,
@@ -202,10 +198,9 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Reacts to a durable change of a region's members. The region's peer and consensus node know
     /// of it already.
     ///
-    /// Update the map. Send a heartbeat at once (`heartbeat_in`), because the scheduler and the
-    /// clients learn of the change from it. If this store's peer is no longer a member, destroy it.
-    ///
-    /// You will need the map, `heartbeat_in` and `self.destroy`.
+    /// Afterward, the map has the new region. Its heartbeat is due at once (`heartbeat_in`),
+    /// because the scheduler and the clients learn of the change from it. If this store's peer is
+    /// no longer a member, it is destroyed.
     fn on_members(&mut self, region: Region) {
         // BEGIN SOLUTION 3B.conf_change
         let id = region.id;
@@ -223,15 +218,12 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Reacts to a durable split. The region with the old id is smaller now, and its peer knows
     /// that already. Each of the other regions gets a peer.
     ///
-    /// - No two regions in the map may overlap at any time. In which order do you insert them?
-    /// - All parts get an equal share of the old region's `size`. Reset the old region's `grown`
-    ///   and `splitting`, and send its heartbeat at once (`heartbeat_in`).
-    /// - If this store leads the old region, it should lead the new ones at once, because clients
-    ///   already use this store. The new regions have no other candidates yet, so it is enough to
-    ///   campaign.
+    /// - No two regions in the map overlap at any time.
+    /// - All parts get an equal share of the old region's `size`. The old region's `grown` and
+    ///   `splitting` are reset, and its heartbeat is due at once (`heartbeat_in`).
+    /// - If this store leads the old region, the new regions' peers here campaign at once, because
+    ///   clients already use this store. The new regions have no other candidates yet.
     /// - A leader also reports the split to the scheduler (`ToScheduler::ReportSplit`).
-    ///
-    /// You will need the map, `self.born`, `self.campaign` and `self.to_scheduler`.
     fn on_split(&mut self, old: u64, regions: Vec<Region>) -> Result<()> {
         // BEGIN SOLUTION 3B.split_ready
         let Some(replica) = self.replicas.get_mut(&old) else { return Ok(()) };
@@ -261,20 +253,19 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     /// Creates the peer of a region that a split has made. Returns false if this store gets no
-    /// peer: it is not among the members, or its peer was destroyed before
-    /// (`was_removed_before_split`). In the second case, `discard_split_data` removes the data.
+    /// peer: it is not among the members, or its peer was removed before the split. In the second
+    /// case, the region's data is discarded.
     ///
     /// The split is already durable in the data, but not in the log: the region's first raft state
-    /// goes into `self.after_data`, which must be synced. Add the region, the peer's life (its
-    /// unique number) and the number 0 to `self.born`.
+    /// goes into `self.after_data`, which must be synced. `self.born` records the region, the
+    /// peer's life (its unique number) and the number 0.
     ///
     /// The new peer replaces an uninitialized one, and must keep its term and vote. The term and
-    /// vote are in the old peer's storage if that peer exists, otherwise in the log. Move the old
-    /// peer's last vote request (`asked`) to the new peer. Create the new node before you close the
-    /// old peer: `self.node` looks at the old peer's promises.
+    /// vote are in the old peer's storage if that peer exists, otherwise in the log. The new peer
+    /// also inherits the last vote request (`asked`). The old peer is closed only after the new
+    /// node exists: `self.node` looks at the old peer's promises.
     ///
-    /// You will need `peer_storage::create_from_split`, `self.node`, `self.close_peer` and
-    /// `Replica::new`. Afterward, the region is in `replicas`, the map and `busy`, and no longer in
+    /// Afterward, the region is in `replicas` (with `size`), the map and `busy`, and no longer in
     /// `tombstones`.
     fn born(&mut self, region: &Region, size: u64) -> Result<bool> {
         // BEGIN SOLUTION 3B.split_ready

@@ -23,18 +23,16 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Destroys this peer. `told` is the epoch of the message that caused the removal, or `None` if
     /// a log entry caused it.
     ///
-    /// Two kinds of peer cannot be destroyed yet; set `doomed` for them:
+    /// Two kinds of peer cannot be destroyed yet, and are only marked as `doomed`:
     ///
     /// - A peer that is installing a snapshot: the installation would overwrite its tombstone.
     /// - A peer whose region is changing: the range to remove is known only after the commit.
     ///
-    /// For any other peer, copy its region and `me`, and then close it (`self.close_peer`). Closing
-    /// answers all waiting requests. Record a tombstone on the disk and in `self.tombstones`, and
-    /// the region in `self.burying`. Then follow the three steps of this module. Work that waits
-    /// for the data's next commit goes into `self.resting`: log operations, jobs, and the flag
-    /// `synced`. That flag syncs only the data; the batch of log operations has its own.
-    ///
-    /// You will need `remembered`, `put_region` and [`Job::Destroy`].
+    /// Any other peer is closed, which answers all waiting requests. Its tombstone, which names the
+    /// peer and the newest known `conf_ver`, is in the data's next commit and in `self.tombstones`.
+    /// The region is in `self.burying`. Steps 2 and 3 of this module wait for that commit in
+    /// `self.resting`, as a log operation and a job. Both the data (`synced`) and the log
+    /// operations (their own flag) are synced.
     pub(super) fn destroy(&mut self, region: u64, told: Option<RegionEpoch>) {
         // BEGIN SOLUTION 3B.destroy
         let Some(replica) = self.replicas.get_mut(&region) else { return };

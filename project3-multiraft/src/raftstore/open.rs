@@ -139,10 +139,8 @@ impl<N: MembershipNode> MultiStore<N> {
     /// tombstone (`dead`), and for an existing region without a log.
     ///
     /// The module's table explains each combination. `applied` is the region's apply state, and
-    /// `known` its raft state. Do not repair a combination that no crash can leave: `open_peer`
+    /// `known` its raft state. A combination that no crash can leave stays as it is: `open_peer`
     /// reports it.
-    ///
-    /// You will need `finish_destroying` and `first_raft_state`.
     fn mend(
         &self,
         kv: &Engine,

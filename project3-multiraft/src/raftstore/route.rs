@@ -110,14 +110,12 @@ impl<N: MembershipNode> MultiStore<N> {
     ///
     /// - An unknown region is refused with `region_not_found`.
     /// - A request without an epoch comes from a client without a region map. It is served, but it
-    ///   must not be applied after a split that precedes it in the log. What must its header
-    ///   contain for that? Complete the header before any check, also for an admin command.
-    /// - An admin command is checked first: by `Peer::check`, and against the current region by
-    ///   `replica.apply.admin().check_at`.
-    /// - `ChangePeer` and `TransferLeader` do not become normal entries: `self.change_members` and
-    ///   `self.hand_over` handle them.
-    ///
-    /// You will need `Peer::propose`, which makes the other checks.
+    ///   must not be applied after a split that precedes it in the log. So it is checked and
+    ///   proposed with the region's current epoch in its header, also if it is an admin command.
+    /// - Every request must pass the peer's checks; see the table of this module. After those, an
+    ///   admin command must also be valid for the current region (`RegionAdmin::check_at`).
+    /// - `ChangePeer` and `TransferLeader` do not become normal entries: they start a change of
+    ///   members or a transfer.
     fn propose(&mut self, write: Write) -> Option<(Refusal, Write)> {
         // BEGIN SOLUTION 3B.propose
         let mut write = write;

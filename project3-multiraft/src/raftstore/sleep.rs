@@ -133,22 +133,19 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Handles a tick of a peer that is awake, and puts the region to sleep if it is idle.
     ///
-    /// If the peer is not quiet (`is_quiet`), or its log has grown since the last tick (`seen`),
-    /// call `replica.wake()`. That resets the whole sleep state, so set `seen` afterward. Otherwise
-    /// count the idle tick. A leader asks the other members (`MsgHibernateRequest`) if all of this
-    /// is true:
+    /// A tick counts as idle if the peer is quiet (`is_quiet`) and its log has not grown since the
+    /// last tick (`seen`). Any other tick resets the sleep state, except that `seen` is the last
+    /// index. A leader asks the other members (`MsgHibernateRequest`) if all of this is true:
     ///
     /// - The region has been idle for `sleep_ticks`.
-    /// - Every member's log matches the leader's (`node().members()`).
+    /// - Every member's log matches the leader's.
     /// - No split, truncation of the log or transfer of leadership is under way (`splitting`,
-    ///   `gc_proposed`, `node().transferee()`).
+    ///   `gc_proposed`).
     ///
     /// The leader sleeps only when every member has agreed, because a member that has not agreed
     /// may still have work to do. The leader must ask again after each tick, because the tick's
     /// heartbeat wakes the members that had agreed. So each tick forgets `agreed`, and a request
-    /// starts it as an empty set.
-    ///
-    /// You will need `is_quiet`, `tell_members` and `sleep_if_agreed`.
+    /// starts it as an empty set. A leader without other members sleeps at once.
     pub(super) fn tick_sleep(&mut self, region: u64) {
         // BEGIN SOLUTION 3B.sleep
         let after = self.config.sleep_ticks;
@@ -177,12 +174,10 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Handles a request to sleep, or a member's agreement.
     ///
-    /// Ignore a message that is meant for another peer. A follower agrees to a
+    /// A message that is meant for another peer is ignored. A follower agrees to a
     /// `MsgHibernateRequest` if the sender is its leader, both have the same epoch, and the
     /// follower is quiet. It then sleeps and answers with `MsgHibernateResponse`. A leader that has
     /// asked counts the agreement, and sleeps when all members have agreed.
-    ///
-    /// You will need `is_quiet`, `self.answer` and `sleep_if_agreed`.
     pub(super) fn hear_sleep(&mut self, message: &RaftMessage) {
         // BEGIN SOLUTION 3B.sleep
         let kind = message.extra_msg.as_ref().map(ExtraMessage::r#type);

@@ -10,10 +10,9 @@ use super::proposal::{Change, Kind, Proposal};
 
 /// Returns one transfer, or `None` if leaders are spread evenly enough.
 ///
-/// - Sources: the stores [`Board::in_service`], by [`Board::leaders`], the largest first. If no
-///   leader can leave one source, try the next.
-/// - Regions: any that the source leads and that [`Board::is_movable`] accepts. You will need
-///   [`Board::shuffled`].
+/// - Source: among the stores [`Board::in_service`] that a leader can leave, the one with the most
+///   [`Board::leaders`].
+/// - Region: any that the source leads and that [`Board::is_movable`] accepts.
 /// - Target: a store in service among the region's [`heirs`](super::region::RegionInfo::heirs), the
 ///   one with the fewest leaders. The heirs include the source itself.
 /// - The source must lead at least two regions more than the target.

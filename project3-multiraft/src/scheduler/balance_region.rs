@@ -20,17 +20,13 @@ use super::region::RegionInfo;
 
 /// Returns one move, or `None` if the stores are even enough.
 ///
-/// - Sources: [`Board::sources`], the fullest first. If no region can leave one source, try the
-///   next.
-/// - Regions: first try those whose peer on the source is pending (it needs a snapshot anyway).
-///   Then try those where that peer is a follower, and finally those where it is the leader. Only
-///   in the first group may the region have pending peers.
+/// - Source: the fullest of [`Board::sources`] that a region can leave.
+/// - Regions: those whose peer on the source is pending come first (it needs a snapshot anyway).
+///   Then come those where that peer is a follower, and finally those where it is the leader. Only
+///   in the first group may the region have pending peers. Within a group, any region will do.
 /// - A region must have exactly `max_replicas` peers, and [`Board::is_movable`] must accept it.
 /// - Target: the first of [`Board::targets`] that has no peer of the region.
 /// - The move must be worthwhile: `score(source) - score(target) > 2 * weight(region)`.
-///
-/// You will need [`Board::shuffled`] to go through the sets of
-/// [`StoreRegions`](super::region_map::StoreRegions).
 pub fn balance_region(board: &Board<'_>) -> Option<Proposal> {
     // BEGIN SOLUTION 3C.balance_region
     let targets = board.targets();

@@ -36,10 +36,7 @@ impl Ids {
     }
 
     /// Returns the next id. If that id would reach the bound, first raises the bound to [`ID_STEP`]
-    /// above the id and saves it under `saved::ID_BOUND`.
-    ///
-    /// You will need [`Outbox::save`], which delays the answer until the bound is on disk, and
-    /// `saved::number`.
+    /// above the id and saves it under `saved::ID_BOUND`. The answer waits until it is on disk.
     pub fn next(&mut self, outbox: &mut Outbox) -> u64 {
         // BEGIN SOLUTION 3C.ids
         self.last += 1;

@@ -64,18 +64,15 @@ pub struct Influence {
 
 impl Operator {
     /// Compares the region with the plan, skips all steps that are done, and returns the next order
-    /// or the operator's final status. Checks in this order:
+    /// or the operator's final status. Returning an order sets `ordered` to `now`.
     ///
-    /// 1. All steps are done: ends with `Success`, even after the timeout.
-    /// 2. More than `timeout` has passed since `started`: ends with `Timeout`.
-    /// 3. Someone else changed the peers: ends with `Cancel`, since the plan was made for other
-    ///    members. To detect this, count the steps that have changed the peers, up to and including
-    ///    the current one. Cancel if `conf_ver` has grown by more than that count.
-    /// 4. The current step has an obstacle: ends with `Cancel`.
-    /// 5. Otherwise returns the current step's order, and sets `ordered` to `now`.
+    /// A finished plan is a `Success`, even after the timeout. An unfinished plan ends with
+    /// `Timeout` once more than `timeout` has passed since `started`, whatever else has happened.
     ///
-    /// You will need [`Step::is_done`], [`Step::has_changed_peers`], [`Step::obstacle`] and
-    /// [`Step::order`].
+    /// Until then, the plan runs only while its current step has no obstacle and nobody else has
+    /// changed the peers. Otherwise it ends with `Cancel`. Each step up to and including the
+    /// current one explains one rise of `conf_ver`, if the region's peers show its change. Any
+    /// further rise since `epoch` is someone else's change.
     pub fn advance(&mut self, region: &RegionInfo, now: Millis, timeout: Millis) -> Next {
         // BEGIN SOLUTION 3C.operator
         while self.steps.get(self.at).is_some_and(|step| step.is_done(region)) {

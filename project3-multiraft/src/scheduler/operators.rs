@@ -68,9 +68,7 @@ impl Operators {
     ///   instead, and ends with `Replace`;
     /// - a store has used up its limit, either for peers added there or for peers removed there.
     ///
-    /// A refused operator must change nothing: check all stores before you take from any budget.
-    ///
-    /// You will need `Operator::moves`, `Budget::has_one` and `Budget::take`, and `end` below.
+    /// A refused operator changes nothing: it takes from no store's budget, and replaces nothing.
     ///
     /// # Errors
     /// A human-readable reason.

@@ -129,8 +129,6 @@ impl RegionMap {
     /// new one. Returns the ids of the removed overlapping regions, without the region's own id.
     ///
     /// The caller has checked that the new region is not older than the regions that it replaces.
-    ///
-    /// You will need `overlaps` above, and `remove` and `add_to_stores` below.
     pub fn put(&mut self, info: RegionInfo) -> Vec<u64> {
         // BEGIN SOLUTION 3C.region_map
         let replaced: Vec<u64> = self.overlaps(&info).iter().map(|old| old.id()).collect();

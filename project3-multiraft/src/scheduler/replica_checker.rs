@@ -19,17 +19,15 @@ use super::region::{RegionInfo, is_voter};
 ///    (`replace-down-replica`). If the region has more than `max_replicas` voters, the peer is only
 ///    removed (`remove-extra-replica`).
 /// 3. Voters are *missing*: one is added (`make-up-replica`).
-/// 4. There are *too many* voters: one is removed (`remove-extra-replica`). Choose one on a leaving
-///    store first, then one that is down or pending, then one that does not lead, then the one on
-///    the fullest store.
+/// 4. There are *too many* voters: one is removed (`remove-extra-replica`). The first choice is one
+///    on a leaving store, then one that is down or pending, then one that does not lead, then the
+///    one on the fullest store.
 /// 5. A peer is on a *leaving* store ([`Board::is_leaving`]). It moves to another store
 ///    (`replace-offline-replica`).
 ///
 /// A new peer goes to the first of [`Board::targets`] that has no peer of the region. If there is
-/// no such store, do nothing: removing a peer without adding one makes the problem worse. The tail
+/// no such store, the result is `None`: removing a peer without adding one is worse. The tail
 /// is treated like any other region.
-///
-/// You will need `propose` below.
 pub fn check_replicas(board: &Board<'_>, region: &RegionInfo) -> Option<Proposal> {
     // BEGIN SOLUTION 3C.replica_checker
     let propose = |why, change| Some(propose(region, why, change));

@@ -71,8 +71,6 @@ pub fn changed(conf: &ConfState, change: &ConfChangeV2) -> Result<ConfState> {
 /// - A change of node 0 does nothing.
 /// - All lists of the result are in ascending order.
 ///
-/// You will need one set each for the voters, the learners and the waiting learners.
-///
 /// # Errors
 /// [`Error::BadChange`] for an unknown type of change, and if the new half would have no voter.
 fn enter(conf: &ConfState, changes: &[ConfChangeSingle], auto_leave: bool) -> Result<ConfState> {
@@ -113,8 +111,6 @@ fn enter(conf: &ConfState, changes: &[ConfChangeSingle], auto_leave: bool) -> Re
 
 /// Returns the group after the joint configuration: the new half alone. Nodes in `learners_next`
 /// become learners. The lists of the result are in ascending order.
-///
-/// You will need `is_joint`.
 ///
 /// # Errors
 /// [`Error::BadChange`] if the group is not in a joint configuration.

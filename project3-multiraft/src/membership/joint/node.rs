@@ -80,8 +80,8 @@ impl<S: Storage> JointNode<S> {
     /// the entry of type `EntryConfChangeV2` is then the last one of its log. On a follower, the
     /// proposal was only sent to the leader.
     ///
-    /// The rules are those of `MemberNode::propose_conf_change`. You will need the same functions,
-    /// but use this node's versions of `may_change` and `must_go_to`.
+    /// The rules are those of `MemberNode::propose_conf_change`, except that a leader hands over
+    /// before every change that takes away its vote. If no node can take over, it refuses.
     ///
     /// # Errors
     /// Nothing was appended.
@@ -106,8 +106,8 @@ impl<S: Storage> JointNode<S> {
 
     /// Checks that this leader may append this change now.
     ///
-    /// You will need `pending_conf_index`, `log.applied()` and [`conf::changed`], which knows the
-    /// allowed order of changes.
+    /// While `pending_conf_index` is not applied, every change is refused with `ChangePending`.
+    /// After that, the errors are those of [`conf::changed`].
     fn may_change(&self, change: &ConfChangeV2) -> Result<()> {
         // BEGIN SOLUTION 3X.propose
         let raft = self.member.raft();
@@ -131,10 +131,9 @@ impl<S: Storage> JointNode<S> {
 
     /// Returns a voter that can lead now and keeps its vote in the group `then`.
     ///
-    /// You will need the core's `conf_state`, and `can_lead`.
-    ///
     /// # Errors
-    /// No voter can take over now, or no voter keeps its vote. In the second case no node could
+    /// `CannotLead` if no voter that keeps its vote can take over now. `BadChange` if no voter
+    /// keeps its vote. Such a change is never possible, because there is no node that could
     /// lead through the whole change.
     fn successor(&self, then: &ConfState) -> Result<u64> {
         // BEGIN SOLUTION 3X.go
@@ -154,7 +153,7 @@ impl<S: Storage> JointNode<S> {
     /// is replaced by an empty entry. Returns the position of the change that stays, if there is
     /// one. A change that takes away this leader's vote is replaced, too.
     ///
-    /// You will need `read`, `may_change` and `must_go_to`.
+    /// Changes of both entry types are accepted, but only the first valid one in a message stays.
     fn sift(&self, entries: &mut [Entry]) -> Option<u64> {
         // BEGIN SOLUTION 3X.sift
         let mut kept = None;
@@ -179,8 +178,8 @@ impl<S: Storage> JointNode<S> {
     /// `MembershipNode::apply_conf_change`. Convert an entry of type `EntryConfChange` with
     /// [`conf::as_v2`] first.
     ///
-    /// You will need [`conf::changed`] and `raw.set_conf`. What must happen to a transfer whose
-    /// transferee loses its vote?
+    /// A transfer ends if its transferee is not among the new `voters`, even if it is still in the
+    /// old half.
     ///
     /// # Errors
     /// The change cannot be made, and nothing has changed on any replica. Or the storage failed.
@@ -207,8 +206,6 @@ impl<S: Storage> JointNode<S> {
     ///
     /// The proposal may be refused for a while, or start a transfer of leadership. Neither is an
     /// error: the next tick tries again. Only a failed storage is an error.
-    ///
-    /// You will need `propose_conf_change`.
     fn leave(&mut self) -> raftcore::Result<()> {
         // BEGIN SOLUTION 3X.auto_leave
         match self.propose_conf_change(&ConfChangeV2::default()) {

@@ -29,9 +29,6 @@ impl Joint {
 }
 
 /// Combines the answers of the two halves. A vote is lost as soon as one half has lost it.
-///
-/// You will need `incoming` and `outgoing`: each can already answer every question for its own
-/// half.
 impl Quorum for Joint {
     fn voters(&self) -> BTreeSet<u64> {
         // BEGIN SOLUTION 3X.quorum

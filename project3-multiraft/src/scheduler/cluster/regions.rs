@@ -58,12 +58,9 @@ impl Cluster {
     /// peers can change while the epoch stays the same. The report replaces all regions that
     /// overlap it.
     ///
-    /// If the region's id, range, epoch or peers have changed, save the region under
-    /// `saved::region_key`. Delete the saved entries of the replaced regions. These writes need not
-    /// delay the answer.
-    ///
-    /// You will need `RegionMap::overlaps`, `RegionMap::put`, `Outbox::remember` and
-    /// `Outbox::forget`.
+    /// The region is saved under `saved::region_key` only if it is new, or if its range, epoch or
+    /// peers have changed. The saved entries of the replaced regions are deleted. These writes do
+    /// not delay the answer.
     ///
     /// # Errors
     /// The report is stale (INVALID_VALUE). Then nothing has changed.

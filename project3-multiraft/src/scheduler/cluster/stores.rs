@@ -99,10 +99,10 @@ impl Cluster {
     }
 
     /// Returns the next `count` timestamps. They come from [`Tso`](standalone::pd::Tso), which may
-    /// ask you to save a bound first.
+    /// need a new bound first.
     ///
-    /// Save the bound under `saved::TSO_BOUND` with `Outbox::save`. That delays this answer until
-    /// the bound is on disk. So you can report the bound to `Tso::saved` at once, and ask again.
+    /// A new bound is saved under `saved::TSO_BOUND`, and this answer waits until it is on disk. So
+    /// `Tso` may treat the bound as saved at once.
     ///
     /// # Errors
     /// `Tso` refuses the count (INVALID_VALUE).
@@ -202,8 +202,7 @@ impl Cluster {
     ///   announces itself as `Up` at each restart. A known store also keeps its budgets.
     /// - A new store is `Up`, whatever it announces.
     ///
-    /// Save the store before the answer, and set its `heard` to `now`. You will need
-    /// `saved::store_key`, `encode_to_vec` and `Outbox::save`.
+    /// An accepted store is on disk before the answer leaves, and its `heard` is `now`.
     fn announce(&mut self, store: metapb::Store, now: Millis) -> Result<(), Error> {
         // BEGIN SOLUTION 3C.announce
         let mut store = store;
