@@ -12,8 +12,7 @@ use crate::{Modify, Result, Storage, keys};
 impl<S: Storage> RawApi<S> {
     /// Returns the value of a key, or `not_found`.
     ///
-    /// You will need `parse_cf`, `check_key`, a reader of the storage, and `read_live`, which also
-    /// checks the expiry. `not_found` distinguishes an absent key from an empty value.
+    /// `not_found` distinguishes an absent key from an empty value. An expired value is absent.
     ///
     /// # Errors
     /// An unknown column family or an over-long key: `error`. A wrong region: `region_error`.
@@ -33,10 +32,8 @@ impl<S: Storage> RawApi<S> {
 
     /// Sets a key. The value expires after `ttl` seconds, or never if `ttl` is 0.
     ///
-    /// You will need the same checks as [`RawApi::raw_get`], and `keys::raw_key`. `stored_value`
-    /// checks the value's length and adds the expiry time. Hold the guard of `latch_for_cas` until
-    /// the write is done. With `for_cas`, this put must not take effect between the read and the
-    /// write of a compare-and-swap.
+    /// With `for_cas`, this put holds the key's latch until the write is done. So it cannot take
+    /// effect between the read and the write of a compare-and-swap.
     ///
     /// # Errors
     /// An unknown column family, or an over-long key or value: `error`, and nothing is written. A
@@ -55,7 +52,7 @@ impl<S: Storage> RawApi<S> {
 
     /// Removes a key. Removing an absent key succeeds.
     ///
-    /// You will need the steps of [`RawApi::raw_put`], without those for the value.
+    /// `for_cas` has the same effect as in [`RawApi::raw_put`].
     ///
     /// # Errors
     /// See [`RawApi::raw_put`].

@@ -74,12 +74,10 @@ impl<S: Storage> RawApi<S> {
     }
 
     /// Returns the live pairs of one scan, at most `scan.limit` of them. A limit of 0 returns none.
-    /// Build each pair with `..Default::default()`, because the protocol's types may gain fields.
     ///
-    /// You will need `iter_cf`, and `value::decode` and `value::is_live` for each pair: an expired
-    /// value is absent and does not count towards the limit. `keys::user_key` turns an engine key
-    /// back into the user's key. With `key_only`, leave the values empty. After each pair, pass the
-    /// total size so far (`pair_len`) to `check_answer`.
+    /// An expired value is absent and does not count towards the limit. The pairs hold the user's
+    /// keys. With `key_only`, their values are empty. The scan fails with `AnswerTooLarge` as soon
+    /// as the total `pair_len` of its pairs exceeds `MAX_ANSWER_LEN`.
     fn scan(&self, reader: &S::Reader, scan: Scan) -> Result<Vec<KvPair>> {
         // BEGIN SOLUTION 1.raw_scan
         let now = self.clock.now();

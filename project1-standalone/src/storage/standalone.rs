@@ -27,8 +27,7 @@ impl Storage for StandaloneStorage {
 
     /// Commits the whole batch atomically and durably.
     ///
-    /// You will need [`WriteBatch`] and [`Engine::write`]. An acknowledged write must survive a
-    /// crash: which [`Durability`] guarantees that? There are no regions yet, so `context` is not
+    /// An acknowledged write must survive a crash. There are no regions yet, so `context` is not
     /// needed.
     async fn write(&self, context: &Context, batch: Vec<Modify>) -> Result<()> {
         // BEGIN SOLUTION 1.write
@@ -48,7 +47,7 @@ impl Storage for StandaloneStorage {
 
     /// Opens a reader on the current data.
     ///
-    /// You will need [`Engine::snapshot`]. All reads through one reader must see the same state,
+    /// All reads through one reader must see the same state, the one from when it was opened,
     /// even if other writes commit in between.
     async fn reader(&self, context: &Context) -> Result<EngineReader> {
         // BEGIN SOLUTION 1.read

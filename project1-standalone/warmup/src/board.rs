@@ -85,9 +85,6 @@ impl Board {
     }
 
     /// Returns all letters in the order in which they were sent, and leaves the outbox empty.
-    ///
-    /// You will need a function that moves a value out of `self` and leaves an empty one in its
-    /// place: `self` is only borrowed here.
     pub fn take_outbox(&mut self) -> Vec<Letter> {
         // BEGIN SOLUTION 0.outbox
         std::mem::take(&mut self.outbox)
@@ -101,7 +98,7 @@ impl Board {
     /// - `Read` answers [`Reply::Text`] and changes nothing.
     /// - `Remove` deletes the notice and answers [`Reply::Removed`].
     ///
-    /// You will need `match`, and the map's `insert`, `get` and `remove`. Ignore expiry here:
+    /// This function does not check expiry. An expired notice can still be read until
     /// [`Board::tick`] takes care of it.
     pub fn step(&mut self, from: ClientId, request: Request) {
         // BEGIN SOLUTION 0.match
@@ -124,9 +121,6 @@ impl Board {
     /// Removes every expired notice, that is, every notice whose `until` is at or before `now` (in
     /// seconds). Sends [`Reply::Expired`] to the author of each, in the order of the notices'
     /// names.
-    ///
-    /// You will need two steps: first collect the expired notices, then change the map. A loop over
-    /// the map keeps it borrowed.
     pub fn tick(&mut self, now: u64) {
         // BEGIN SOLUTION 0.borrow
         let over: Vec<(String, ClientId)> = self

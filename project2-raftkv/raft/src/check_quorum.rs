@@ -21,8 +21,7 @@ impl<S: Storage> Raft<S> {
     /// Returns whether a quorum has answered this leader since the last call, and starts a new
     /// period.
     ///
-    /// You will need `recent_active` of each [`Progress`](crate::Progress), and
-    /// [`Quorum::active`](crate::Quorum::active). A leader always counts itself.
+    /// Clears `recent_active` of every member. A leader always counts itself.
     pub(crate) fn hears_a_quorum(&mut self) -> bool {
         // BEGIN SOLUTION 2X.check_quorum
         let mut active: BTreeSet<u64> = BTreeSet::new();
@@ -39,10 +38,10 @@ impl<S: Storage> Raft<S> {
     /// Returns whether to ignore a vote request because a leader may still rely on this node's
     /// promise.
     ///
-    /// You will need `leader_id`, `election_elapsed` and `Config::election_tick`: what is the
-    /// *minimum* timeout? Only a request for a higher term can be ignored. A request that the
-    /// leader itself asked for is marked with [`CAMPAIGN_TRANSFER`] and is never ignored. In a
-    /// group with leases, a node that has just restarted does not know its earlier promises
+    /// The promise lasts while this node knows a leader and has heard from it within the minimum
+    /// election timeout. Only a request for a higher term can be ignored. A request that the leader
+    /// itself asked for has the context [`CAMPAIGN_TRANSFER`] and is never ignored. In a group with
+    /// leases, a node that has just restarted assumes that an earlier promise still holds
     /// (`reads.may_have_promised`).
     pub(crate) fn refuses_to_hear(&self, m: &Message) -> bool {
         // BEGIN SOLUTION 2X.check_quorum

@@ -56,10 +56,8 @@ impl<S: Storage> Raft<S> {
     /// Handles a tick on a node that is not the leader: counts it, and campaigns when the election
     /// timeout is reached.
     ///
-    /// Restart the timer at each timeout, even if `hup` then declines. Only `hup` checks whether a
-    /// campaign is allowed, so do not call `campaign` directly.
-    ///
-    /// You will need `election_elapsed`, `randomized_election_timeout`, `usual_campaign` and `hup`.
+    /// The timer restarts at each timeout, even if no campaign follows. The campaign is of the
+    /// configured kind, and only `hup` decides whether it is allowed. For example,
     /// `hup` declines on a node that is not `promotable`.
     pub(crate) fn tick_election(&mut self) -> Result<()> {
         // BEGIN SOLUTION 2AA.tick
@@ -76,8 +74,8 @@ impl<S: Storage> Raft<S> {
     ///
     /// Each timer restarts when it expires. A node that has stepped down sends no heartbeats.
     ///
-    /// You will need `heartbeat_elapsed` and `bcast_heartbeat`. If `Config::check_quorum` is set,
-    /// the leader also calls `hears_a_quorum` every `election_tick` ticks (not randomized), and
+    /// If `Config::check_quorum` is set, the leader also checks that a quorum still answers it. For
+    /// that, it calls `hears_a_quorum` once every `election_tick` ticks (not randomized), and
     /// becomes a follower if that returns false. Count those ticks in `election_elapsed`.
     pub(crate) fn tick_leader(&mut self) {
         // BEGIN SOLUTION 2AA.tick
@@ -161,8 +159,7 @@ impl<S: Storage> Raft<S> {
 
     /// Becomes a candidate in the next term.
     ///
-    /// You will need `reset`. Which node does a candidate vote for? `record_vote` counts that vote
-    /// later.
+    /// Clears the state of the earlier role and votes for itself. That vote is not yet in `votes`.
     fn become_candidate(&mut self) {
         // BEGIN SOLUTION 2AA.campaign
         debug_assert!(self.role != Role::Leader, "a leader does not campaign");
@@ -177,7 +174,7 @@ impl<S: Storage> Raft<S> {
     ///
     /// The requests carry `context`. Learners have no vote, so a single voter wins without them.
     ///
-    /// You will need `become_candidate`, `record_vote`, `become_leader` and `request_votes`. In a
+    /// The node becomes the leader at once, and sends no requests, if it needs no other vote. In a
     /// group of one, the node's own vote is enough.
     pub(crate) fn ask_for_votes(&mut self, context: Bytes) {
         // BEGIN SOLUTION 2AA.campaign
@@ -208,7 +205,7 @@ impl<S: Storage> Raft<S> {
 
     /// Records one answer to this campaign and returns the state of the election.
     ///
-    /// You will need `votes` and [`Quorum::won`](crate::Quorum::won). Answers may arrive twice:
+    /// The quorum decides the result from the answers in `votes`. Answers may arrive twice:
     /// only a voter's first answer counts. Do not store answers from nodes that are not members.
     pub(crate) fn record_vote(&mut self, from: u64, granted: bool) -> VoteResult {
         // BEGIN SOLUTION 2AA.campaign
@@ -223,7 +220,7 @@ impl<S: Storage> Raft<S> {
     /// Returns whether a log that ends with this entry is at least as up to date as this node's log
     /// (paper, 5.4.1).
     ///
-    /// You will need `log.last_term` and `log.last_index`. Which do you compare first?
+    /// The later last term wins. With equal terms, that log must be at least as long as this one.
     pub(crate) fn is_up_to_date(&self, last_index: u64, last_term: u64) -> bool {
         // BEGIN SOLUTION 2AA.request_vote
         // 5.4.1: the later term wins. A log with an old last term may lack committed entries,
@@ -236,14 +233,11 @@ impl<S: Storage> Raft<S> {
     }
 
     /// Answers a candidate that asks for this node's vote. `step` has applied the term rules, so
-    /// both nodes are in the same term. Send exactly one answer.
+    /// both nodes are in the same term. Sends exactly one answer.
     ///
-    /// A candidate may ask twice, because an answer can be lost. A refusal leaves the election
-    /// timer running.
-    ///
-    /// You will need `vote`, `leader_id`, `is_up_to_date` and `send`. A node that knows the leader
-    /// of this term grants no new vote in it. Which fields of the message describe the end of the
-    /// candidate's log? A node that grants its vote restarts its election timer.
+    /// One candidate per term gets the vote, and only if its log is up to date. It may ask twice,
+    /// because an answer can be lost. A node that knows the leader of this term grants no new vote
+    /// in it. A granted vote restarts the election timer. A refusal leaves the timer running.
     pub(crate) fn handle_request_vote(&mut self, m: &Message) {
         // BEGIN SOLUTION 2AA.request_vote
         // Figure 2, RequestVote 2. The same candidate may ask twice, since the answer may be lost.
@@ -263,10 +257,11 @@ impl<S: Storage> Raft<S> {
 
     /// Handles a voter's answer, in this node's term.
     ///
-    /// A `PreCandidate` uses `votes` for pre-votes, which must not be mixed with real votes.
+    /// Only a `Candidate` counts the answer. A `PreCandidate` uses `votes` for pre-votes, which
+    /// must not be mixed with real votes.
     ///
-    /// You will need `record_vote`. Answers may arrive after the campaign is over. What does the
-    /// node do when it has won, and when it can no longer win?
+    /// A candidate that has won becomes the leader. A candidate that can no longer win becomes a
+    /// follower without a leader, in the same term.
     pub(crate) fn handle_vote_response(&mut self, m: &Message) {
         // BEGIN SOLUTION 2AA.vote_response
         if self.role != Role::Candidate {

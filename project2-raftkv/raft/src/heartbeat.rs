@@ -30,9 +30,8 @@ impl<S: Storage> Raft<S> {
     ///
     /// Learners are members, too. A heartbeat never commits more than this leader has committed.
     ///
-    /// You will need `peers`, `progress`, `log.committed` and `send`. The commit index in the
-    /// heartbeat must not exceed the last index that the member certainly has. Which field holds
-    /// that index?
+    /// Its commit index is the smaller of `log.committed` and the member's `match_index`, the last
+    /// index that the member certainly has.
     fn send_heartbeats(&mut self, context: Bytes) {
         // BEGIN SOLUTION 2AA.heartbeat
         for &to in self.peers.clone().iter() {
@@ -50,10 +49,9 @@ impl<S: Storage> Raft<S> {
     /// Records a message from the leader of this term. Returns whether this node follows that
     /// leader.
     ///
-    /// Treat a `PreCandidate` like a candidate.
-    ///
-    /// You will need `role`, `become_follower`, `leader_id` and `election_elapsed`. What does a
-    /// candidate learn from the message? Can a leader receive one in its own term?
+    /// A follower stores the leader and restarts its election timer. A `Candidate` or
+    /// `PreCandidate` becomes a follower of that leader. A leader changes nothing and returns
+    /// false, because a term has only one leader.
     pub(crate) fn follow(&mut self, leader: u64) -> bool {
         // BEGIN SOLUTION 2AA.follow
         match self.role {
@@ -72,7 +70,8 @@ impl<S: Storage> Raft<S> {
 
     /// Answers a heartbeat of this term's leader, which `follow` has already recorded.
     ///
-    /// You will need `log.commit_to` and `send`. The answer carries the heartbeat's context. Ignore
+    /// The answer carries the heartbeat's context. The commit index rises to the heartbeat's, and
+    /// never falls. A disk may have lost acknowledged entries, so the node must ignore
     /// a commit index beyond the end of this log, but still answer.
     pub(crate) fn handle_heartbeat(&mut self, m: Message) {
         // BEGIN SOLUTION 2AA.follow

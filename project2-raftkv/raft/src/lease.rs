@@ -92,9 +92,8 @@ impl Lease {
 impl<S: Storage> Raft<S> {
     /// Extends the lease after a quorum has answered every round up to `confirmed`.
     ///
-    /// You will need `reads.lease`; its `sent` holds the send time of each round. The minimum
-    /// election timeout is `Config::election_tick`. A follower's next tick may come right after the
-    /// heartbeat, and its clock may run 25% faster than ours. How long is the lease?
+    /// The lease lasts `(election_tick - 1) * 4 / 5` ticks from the send time of the newest
+    /// confirmed round, and is never shortened. Confirmed rounds leave `sent`.
     pub(crate) fn renew_lease(&mut self, confirmed: u64) {
         // BEGIN SOLUTION 2X.lease
         // A follower counts whole ticks, and its next tick may come at once: subtract one.
@@ -112,9 +111,8 @@ impl<S: Storage> Raft<S> {
 
     /// Returns whether the lease allows a read without a round of heartbeats.
     ///
-    /// Measure with the lease's `now`. Its `ticks` fall behind when the process is paused.
-    ///
-    /// You will need `reads.lease`, `log.matches` and `log.applied`. The leader must also have
+    /// The lease must be neither suspended nor expired. Its `now` decides that, because its `ticks`
+    /// fall behind when the process is paused. In addition, the leader must have
     /// applied an entry of its own term.
     pub(crate) fn lease_holds(&self) -> Result<bool> {
         // BEGIN SOLUTION 2X.lease

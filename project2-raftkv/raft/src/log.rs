@@ -116,10 +116,9 @@ impl<S: Storage> RaftLog<S> {
     /// Returns the term of an entry. Returns `None` if this log does not know it, because the index
     /// is beyond the end or compacted.
     ///
-    /// You will need [`Unstable::term`], [`Storage::term`] and [`StorageError::Compacted`]. Which
-    /// storage error does not indicate corruption? If the storage and the unstable part both have
-    /// an index, which one is right? What does the storage still hold while a snapshot waits to be
-    /// installed?
+    /// The unstable part takes precedence over the storage. While a snapshot waits to be installed,
+    /// the storage's entries no longer count. Any storage error other than
+    /// [`StorageError::Compacted`] is returned.
     pub fn term(&self, index: u64) -> Result<Option<u64>> {
         // BEGIN SOLUTION 2AB.maybe_append
         if index > self.last_index() {
@@ -175,10 +174,10 @@ impl<S: Storage> RaftLog<S> {
     /// of the last entry of the message. Returns `None` if this log lacks the entry before them
     /// (`prev_index`, `prev_term`). The entries are consecutive and start at `prev_index + 1`.
     ///
-    /// You will need `matches`, [`Unstable::replace_after`] and `commit_to`. Messages may arrive
-    /// late and twice. If this log already has all entries of an append, the append must not remove
-    /// the entries after them. If entries are replaced, `persisted` may be too large. Up to which
-    /// index does this append prove that the logs agree, and which entries may it commit?
+    /// Messages may arrive late and twice. So the log is cut only at the first entry that differs,
+    /// and `persisted` falls to the entry before the cut if it was higher. If this log already has
+    /// all entries of an append, the entries after them stay. The commit index rises to `commit`,
+    /// but not beyond the last entry of the message.
     ///
     /// # Errors
     /// [`Error::Conflict`] if a committed entry would be replaced. Nothing has changed then.
@@ -234,7 +233,7 @@ impl<S: Storage> RaftLog<S> {
     /// Terms never fall along a log. So if an entry has a larger term than the other log at that
     /// index, the other log cannot contain it.
     ///
-    /// You will need `term`. What do you know about a compacted entry? Return term 0 if the term is
+    /// `index` may be beyond the log. The search also stops at a compacted entry. Term 0 means
     /// unknown.
     pub(crate) fn find_conflict_by_term(
         &self,
@@ -290,7 +289,8 @@ impl<S: Storage> RaftLog<S> {
     /// Records that all entries up to this one, *as they were when they were handed out*, are
     /// durable. Returns whether `persisted` has moved.
     ///
-    /// You will need `matches` and `unstable.offset`. Since the write began, a new leader may have
+    /// `persisted` only rises here, and stays below `unstable.offset`. It moves only if this log
+    /// still has the entry with this term. Since the write began, a new leader may have
     /// replaced the entry at this index. Then the disk holds a different entry than this log.
     pub(crate) fn maybe_persist(&mut self, index: u64, term: u64) -> Result<bool> {
         // BEGIN SOLUTION 2AB.maybe_persist
@@ -341,8 +341,8 @@ impl<S: Storage> RaftLog<S> {
     ///
     /// The snapshot is not applied until the driver reports that.
     ///
-    /// You will need [`place_of`] and [`Unstable::restore`]. What is committed now? Until the
-    /// snapshot is durable, which entries on this disk certainly agree with the leader's log?
+    /// The commit index becomes the snapshot's index. `persisted` falls to the old commit index if
+    /// it was higher, because later entries on this disk may differ from the leader's.
     pub(crate) fn restore(&mut self, snapshot: Snapshot) {
         // BEGIN SOLUTION 2CA.log_restore
         let (index, term) = place_of(&snapshot);

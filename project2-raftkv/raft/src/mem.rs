@@ -90,8 +90,8 @@ impl MemStorage {
     /// Removes the entries up to `index`, which is applied. Does nothing if they were already
     /// removed.
     ///
-    /// You will need the term of entry `index`, because an append that starts at the next entry
-    /// must name it. What does `first_index` return afterwards?
+    /// The log then starts at `index + 1`. The term of entry `index` stays known, because an append
+    /// that starts at the next entry must name it.
     ///
     /// # Errors
     /// `Unavailable` if the log ends before `index`.

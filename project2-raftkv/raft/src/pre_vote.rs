@@ -24,9 +24,9 @@ use crate::wire::{NOBODY, message};
 impl<S: Storage> Raft<S> {
     /// Asks all voters whether they would vote for this node.
     ///
-    /// You will need `record_vote`, `ask_for_votes` and `request_votes`. The role becomes
-    /// `PreCandidate`, and the node no longer follows a leader. Its term and its vote do not
-    /// change. Start with an empty set of votes and a new election timeout. In a group of one, the
+    /// The role becomes `PreCandidate`, and the node no longer follows a leader. Its term and its
+    /// vote do not change. It starts with only its own yes in `votes`, and draws a new election
+    /// timeout. The requests name the next term. The real campaign starts at once if the
     /// node's own vote is enough.
     pub(crate) fn pre_campaign(&mut self) {
         // BEGIN SOLUTION 2X.pre_vote
@@ -43,10 +43,10 @@ impl<S: Storage> Raft<S> {
     }
 
     /// Answers a node that asks whether this one would vote for it in `m.term`, which is at least
-    /// this node's term. Send exactly one answer.
+    /// this node's term. Sends exactly one answer.
     ///
-    /// You will need the same fields and functions as in `handle_request_vote`. Does a yes promise
-    /// anything, and does it change this node? Set the answer's term yourself, as the top of this
+    /// The rules of a real vote apply, and in a later term the vote is still free. A yes changes
+    /// nothing on this node, not even its timer. The answer's term is as the top of this
     /// module says.
     pub(crate) fn handle_request_pre_vote(&mut self, m: &Message) {
         // BEGIN SOLUTION 2X.pre_vote
@@ -64,8 +64,8 @@ impl<S: Storage> Raft<S> {
 
     /// Handles a voter's answer to the question of `pre_campaign`.
     ///
-    /// You will need `record_vote`, `ask_for_votes` and `become_follower`. Which term does a yes to
-    /// *this* question carry? Ignore any other yes.
+    /// Only a `PreCandidate` counts it, and a yes counts only if it carries the next term. A win
+    /// starts the real campaign. A node that can no longer win becomes a follower in its term.
     pub(crate) fn handle_pre_vote_response(&mut self, m: &Message) {
         // BEGIN SOLUTION 2X.pre_vote
         let stale = !m.reject && m.term != self.term + 1;

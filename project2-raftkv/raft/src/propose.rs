@@ -55,9 +55,9 @@ impl<S: Storage> Raft<S> {
     ///
     /// Each entry keeps its type and its context.
     ///
-    /// You will need `append_own`, `size_of` and `uncommitted_size`, which counts the proposed
-    /// bytes. A leader that is not a member of its group accepts no proposal. If no bytes are
-    /// waiting, accept a proposal of any size; otherwise, a large one would never be accepted.
+    /// A leader that is not a member of its group returns `NotAMember`. Accepted bytes (`size_of`)
+    /// are added to `uncommitted_size`. If that would exceed `Config::max_uncommitted_size`, the
+    /// result is `ProposalDropped`. But if no bytes are waiting, any size is accepted.
     /// Proposals without data are never dropped for their size.
     pub(crate) fn append_proposals(&mut self, entries: &mut [Entry]) -> Result<()> {
         // BEGIN SOLUTION 2AB.propose
@@ -93,7 +93,7 @@ impl<S: Storage> Raft<S> {
 
     /// Writes the first entry of this leader's term, which is empty.
     ///
-    /// You will need `append_own`, and `opening`, which is true until the entry is written.
+    /// Clears `opening`, which is true until the entry is written.
     fn open_term(&mut self) {
         // BEGIN SOLUTION 2AB.open_term
         self.opening = false;

@@ -174,11 +174,10 @@ impl<S: Storage> Raft<S> {
 
     /// Enters `term` and clears all state of an earlier campaign or leadership.
     ///
-    /// Set the term and the vote (when does an old vote stay valid?). Clear the leader, both
-    /// timers, the votes, `opening` and `uncommitted_size`. Call `reads.reset`; a new `Reads` would
-    /// also restart the clock that measures leases. Draw a new election timeout with
-    /// `draw_election_timeout`. Call [`Progress::reset`] for each member; its next index is one
-    /// after the end of the log. This node's own match index is its last durable index,
+    /// The vote is cleared only if the term changes. The leader, both timers, the votes, `opening`,
+    /// `uncommitted_size` and the waiting reads are always cleared. The clock that measures leases
+    /// keeps running. The election timeout is drawn again. Each progress is reset, with a next
+    /// index right after the log's end. This node's own match index is its last durable index,
     /// `log.persisted`.
     pub(crate) fn reset(&mut self, term: u64) {
         // BEGIN SOLUTION 2AA.become_follower
@@ -214,8 +213,6 @@ impl<S: Storage> Raft<S> {
 
     /// Becomes a follower of `leader_id` in `term`. If `leader_id` is 0, waits for a leader.
     /// After a restart or a lost election, `term` is the current term.
-    ///
-    /// You will need `reset`.
     pub(crate) fn become_follower(&mut self, term: u64, leader_id: u64) {
         // BEGIN SOLUTION 2AA.become_follower
         self.reset(term);
@@ -226,8 +223,8 @@ impl<S: Storage> Raft<S> {
 
     /// Becomes the leader of the current term.
     ///
-    /// You will need `reset` and `bcast_heartbeat`. Do not write the first entry of the term here:
-    /// `open_term` (stage 2AB) does that for every node whose `opening` is set. Set `opening`, and
+    /// Clears the campaign's state and sends heartbeats at once. `open_term` (stage 2AB) writes the
+    /// first entry of the term later. For that, a new leader must set `opening`, and
     /// store the last index of the log in `inherited`.
     pub(crate) fn become_leader(&mut self) {
         // BEGIN SOLUTION 2AA.become_leader

@@ -173,8 +173,8 @@ impl<S: Storage> RawNode<S> {
     /// Returns whether the next Ready has any content. The contents of an advanced Ready no longer
     /// count.
     ///
-    /// You will need everything that `ready` collects: messages of both kinds, owed appends
-    /// (`owes_appends`), a soft or hard state that the driver does not know, read states, a
+    /// Content is everything that `ready` collects: messages of both kinds, appends that the leader
+    /// owes, a soft or hard state that the driver does not know, read states, a pending
     /// snapshot, entries to write, and entries to apply.
     pub fn has_ready(&self) -> bool {
         // BEGIN SOLUTION 2AC.has_ready
@@ -196,14 +196,14 @@ impl<S: Storage> RawNode<S> {
         self.raft.log.unstable.snapshot.is_some()
     }
 
-    /// Takes a Ready. Advance it before you take the next one. If you drop it instead, the next one
-    /// has the same contents, except for the messages and read states.
+    /// Takes a Ready. The driver advances it before taking the next one. If the driver drops it
+    /// instead, the next one has the same contents, except for the messages and read states.
     ///
-    /// You will need `raft.send_appends`, `raft.take_messages`, the log's `unstable` part and
-    /// `next_entries`. Do not change `handed_out`, `soft_state` or `hard_state` yet: store a
-    /// `Record` of this Ready's contents in `taken`. A pending snapshot replaces the log, so
-    /// entries to apply start after it. Set `must_sync` if the Ready holds entries, a snapshot, a
-    /// new term or a new vote. Ready numbers rise by one.
+    /// The messages include the appends that are owed. Entries to apply start after `handed_out`,
+    /// or after a pending snapshot, and are limited by `Config::max_committed_size_per_ready`.
+    /// `must_sync` is set if the Ready holds entries, a snapshot, a new term or a new vote. Ready
+    /// numbers rise by one. `taken` records the Ready; `handed_out`, `soft_state` and `hard_state`
+    /// do not change yet.
     ///
     /// # Errors
     /// The storage failed.
@@ -257,8 +257,7 @@ impl<S: Storage> RawNode<S> {
     /// Takes the messages from the outbox. Returns two lists: the messages that may leave at once,
     /// and those that wait for the disk.
     ///
-    /// You will need `raft.take_messages` and `durable`. What does a message promise if the term or
-    /// the vote has just changed?
+    /// All messages wait while the current term and vote are not `durable`.
     fn messages(&mut self) -> (Vec<Message>, Vec<Message>) {
         // BEGIN SOLUTION 2AC.ready
         let (at_once, mut after) = self.raft.take_messages();
@@ -280,8 +279,9 @@ impl<S: Storage> RawNode<S> {
 
     /// Records that the Ready with this number, which was taken last, is stored.
     ///
-    /// You will need its record, the log's `stable_snapshot` and `stable_to`, and `raft.release`,
-    /// which makes room for proposals. The node may have changed since the Ready was taken. So use
+    /// Its record moves from `taken` to `in_flight`. Its states and entries to apply count as
+    /// handed out, and its `released` bytes make room for proposals. Its snapshot and then its
+    /// entries leave the unstable part. The node may have changed meanwhile, so this function uses
     /// the record for every update here, not the node's current state.
     fn stored(&mut self, number: u64) {
         // BEGIN SOLUTION 2AC.ready
@@ -305,8 +305,8 @@ impl<S: Storage> RawNode<S> {
     ///
     /// One call may cover several Readys. The node may have voted since they were taken.
     ///
-    /// You will need the records in flight, `durable`, the log's `persist_snapshot`, and
-    /// `raft.on_persist_entries`, once for each record with entries.
+    /// Their records leave `in_flight` in order. Each one makes its own term and vote `durable`,
+    /// then its snapshot, then its entries. Raft learns of each write of entries separately.
     ///
     /// # Errors
     /// The storage failed.

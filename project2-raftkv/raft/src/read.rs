@@ -143,10 +143,10 @@ impl<S: Storage> Raft<S> {
 
     /// Handles a request for a read index, from this leader itself or from a follower.
     ///
-    /// You will need `log.matches`, `lease_holds` (if `Config::lease_read` is set), `answer_read`,
-    /// `bcast_heartbeat`, `reads.waiting` and `confirm_reads`. When does a leader learn the group's
-    /// commit index? Until then, return [`Error::ReadDropped`]. Also return it if `MAX_WAITING`
-    /// reads are waiting. If the heartbeats of the newest round are still in the outbox
+    /// Returns [`Error::ReadDropped`] until an entry of this leader's term is committed. After
+    /// that, a valid lease (only with `Config::lease_read`) answers at once. Otherwise the read
+    /// waits for a new round, or is dropped if `MAX_WAITING` reads are waiting. A single voter
+    /// confirms a round at once. If the heartbeats of the newest round are still in the outbox
     /// (`reads.round_unsent`), the read can wait for that round: they leave after the read arrived.
     fn serve_read(&mut self, from: u64, context: Bytes) -> Result<()> {
         // BEGIN SOLUTION 2AB.read_index

@@ -58,7 +58,8 @@ impl<S: Storage> Raft<S> {
     /// `next_index` on, as many as `Config::max_size_per_msg` allows. It is empty if the member
     /// only needs the commit index. Returns whether a message was sent.
     ///
-    /// You will need `wants_append`, `log.term`, `log.entries`, `Progress::sent` and `send`. If the
+    /// The append names its base in `index` and `log_term`, and carries the commit index. The
+    /// member's progress records it, with its size. A paused member gets nothing. If the
     /// log no longer has the entry before `next_index`, call `send_snapshot` instead.
     pub(crate) fn maybe_send_append(&mut self, to: u64) -> Result<bool> {
         // BEGIN SOLUTION 2AB.send_append
@@ -83,13 +84,13 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Handles an append from this term's leader. Send exactly one answer.
+    /// Handles an append from this term's leader. Sends exactly one answer.
     ///
-    /// You will need `log.maybe_append`, `log.find_conflict_by_term` and `send`. Answer an accepted
-    /// append with the index of its last entry. Answer a refused one with `reject` and the refused
-    /// `index`. Set `reject_hint` and `log_term` to the index and term of the last entry that may
-    /// be in both logs. All entries up to `committed` are certainly in the leader's log. So what is
-    /// the answer to a late append that starts before that index?
+    /// An accepted append is answered with the index of its last entry. A refusal has `reject` and
+    /// the refused `index`. Its `reject_hint` and `log_term` are the index and term of the last
+    /// entry that may be in both logs. All entries up to `committed` are certainly in the leader's
+    /// log. So a late append whose base is before that index changes nothing, and is accepted with
+    /// `committed` as the index.
     pub(crate) fn handle_append_entries(&mut self, m: Message) -> Result<()> {
         // BEGIN SOLUTION 2AB.handle_append
         let committed = self.log.committed;
@@ -135,9 +136,9 @@ impl<S: Storage> Raft<S> {
     /// Handles an acknowledgement: the member has all entries up to `m.index`, which is in this
     /// leader's log.
     ///
-    /// You will need `maybe_update`, below, and `maybe_commit`. The next step depends on the
-    /// member's state. In `Probe`, it changes to `Replicate` ([`Progress::become_replicate`]). In
-    /// `Replicate`, the acknowledged appends leave the window (`inflights.free_to`). In `Snapshot`,
+    /// Updates the member's indexes, and commits entries that a quorum now has. A member in `Probe`
+    /// changes to `Replicate`, unless `m.index` is below its `match_index`. In `Replicate`, the
+    /// acknowledged appends leave the window. A member in `Snapshot` also changes to `Replicate`:
     /// the wait ends once the member has the snapshot's index.
     fn handle_accepted(&mut self, m: &Message) -> Result<()> {
         // BEGIN SOLUTION 2AB.accepted
@@ -161,9 +162,9 @@ impl<S: Storage> Raft<S> {
     /// Handles a refusal of an append whose base was entry `m.index`. At best, the logs agree up to
     /// `m.reject_hint`, where the member has an entry of term `m.log_term` (0: unknown).
     ///
-    /// You will need `log.find_conflict_by_term`, and `maybe_decrease`, below. Do not trust the
-    /// hint: it may be beyond this log. Which of our entries cannot be in a log that has *that*
-    /// term at that index?
+    /// The hint may be beyond this log. If its term is known, the leader also skips its own entries
+    /// of larger terms, down to `match_index` at most. The member's progress then goes back as
+    /// `maybe_decrease` describes.
     fn handle_refused(&mut self, m: &Message) -> Result<()> {
         // BEGIN SOLUTION 2AB.refused
         let Some(progress) = self.progress.get_mut(&m.from) else { return Ok(()) };
@@ -180,8 +181,8 @@ impl<S: Storage> Raft<S> {
 
     /// Moves the commit index to the last entry that a quorum has, and tells the members.
     ///
-    /// You will need [`Quorum::committed`](crate::Quorum::committed), the members' `match_index`,
-    /// `log.matches`, `log.commit_to` and `tell_commit`, below. Which entries may be counted?
+    /// The index moves only forward, and only to an entry of this leader's term (paper, 5.4.2). The
+    /// members are told only if it has moved, as `tell_commit` describes.
     pub(crate) fn maybe_commit(&mut self) -> Result<()> {
         // BEGIN SOLUTION 2AB.maybe_commit
         let matched = |id| self.progress.get(&id).map_or(0, |progress| progress.match_index);
@@ -252,8 +253,8 @@ impl Progress {
     /// Records that the member has accepted an append that ended at `index`. Returns whether
     /// `match_index` has grown.
     ///
-    /// Answers may arrive late, twice and in any order. An accepted append says nothing about the
-    /// appends sent after it. So does the member have all entries before `next_index`?
+    /// Answers may arrive late, twice and in any order, so neither index falls. `next_index` is
+    /// then above `index`. If `match_index` has grown, the member is no longer `paused`.
     fn maybe_update(&mut self, index: u64) -> bool {
         // BEGIN SOLUTION 2AB.accepted
         let news = index > self.match_index;
@@ -273,8 +274,9 @@ impl Progress {
     /// In `Replicate`, a refusal at or below `match_index` is late. Any other refusal means that an
     /// append was lost, and the leader probes again.
     ///
-    /// `next_index` always stays above `match_index`, because the member certainly has the entry at
-    /// `match_index`. Ignore a refusal that does not answer the latest probe: it is late. Also
+    /// In `Probe`, `next_index` falls to `rejected` or to the entry after `hint`, whichever is
+    /// lower, and the pause ends. It always stays above `match_index`, because the member certainly
+    /// has that entry. Leaders ignore a refusal that does not answer the latest probe. They also
     /// ignore every refusal while a snapshot is on its way to the member.
     fn maybe_decrease(&mut self, rejected: u64, hint: u64) -> bool {
         // BEGIN SOLUTION 2AB.refused

@@ -33,10 +33,9 @@ impl<S: Storage> Raft<S> {
     /// Sends a snapshot to a member that needs compacted entries. Returns whether a message was
     /// sent.
     ///
-    /// You will need `log.snapshot`, `log.first_index`, [`place_of`], and these parts of the
-    /// member's [`Progress`](crate::Progress): `recent_active`, `become_snapshot`, and `pause` if
-    /// nothing can be sent now. Send nothing to a member that has not answered lately. What is the
-    /// lowest index at which a snapshot is useful?
+    /// The snapshot must reach at least the last compacted entry. The member then enters `Snapshot`
+    /// at the snapshot's index. If the member is not `recent_active`, or there is no such snapshot
+    /// yet, nothing is sent. The member is then paused until it answers a heartbeat.
     pub(crate) fn send_snapshot(&mut self, to: u64) -> Result<bool> {
         // BEGIN SOLUTION 2CA.send_snapshot
         let Some(progress) = self.progress.get_mut(&to) else { return Ok(false) };
@@ -58,10 +57,10 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Handles a snapshot from this term's leader. Send exactly one answer: a MsgAppendResponse
+    /// Handles a snapshot from this term's leader. Sends exactly one answer: a MsgAppendResponse
     /// with the index up to which this node's log now certainly agrees with the leader's.
     ///
-    /// You will need `restore` and `send`. Which index is that if the snapshot was not used?
+    /// That is the snapshot's index if it has replaced the log, and otherwise the commit index.
     pub(crate) fn handle_snapshot(&mut self, m: Message) -> Result<()> {
         // BEGIN SOLUTION 2CA.restore
         let restored = match m.snapshot {
@@ -78,10 +77,10 @@ impl<S: Storage> Raft<S> {
     /// Replaces the log with a snapshot, if the snapshot is useful. Returns whether the log was
     /// replaced. The snapshot's members are its `voters`, `learners` and `voters_outgoing`.
     ///
-    /// You will need [`place_of`], `log.matches`, `log.restore` and `set_conf`. Three kinds of
-    /// snapshots are not useful. The first is one whose entries are all committed here. The second
-    /// is one whose last entry is in this log: then all entries before it are, too, and it is
-    /// enough to commit them. The third is a snapshot of a group that this node does not belong to;
+    /// A useful snapshot also replaces this node's configuration. Three kinds of snapshots are not
+    /// useful. The first is one whose entries are all committed here. The second is one whose last
+    /// entry is in this log: then all entries before it are, too, and they are only committed. The
+    /// third commits nothing: it is a snapshot of a group that this node does not belong to;
     /// learners do belong to it.
     pub(crate) fn restore(&mut self, snapshot: Snapshot) -> Result<bool> {
         // BEGIN SOLUTION 2CA.restore

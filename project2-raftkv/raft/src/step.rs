@@ -82,18 +82,16 @@ impl<S: Storage> Raft<S> {
     /// Applies the term rules. Returns whether to handle the message: only messages of this node's
     /// term are handled, after this node has caught up if it was behind.
     ///
-    /// - `m.term` is 0: a forwarded proposal or read. It comes from a client and has no term.
-    ///   Handle it.
-    /// - `m.term` is larger: adopt that term. If only the leader of a term can send this kind of
-    ///   message, follow the sender as well. Two kinds are about a term that has not begun: a
-    ///   request to pre-vote, and the answer that grants one. Handle them without a change of term
-    ///   or role.
-    /// - `m.term` is smaller: the sender is behind. Answer requests, so that it learns this node's
-    ///   term. Answer a heartbeat with a MsgHeartbeatResponse, and an append or a snapshot with a
-    ///   MsgAppendResponse; only the term of these answers matters. Refuse both kinds of vote
-    ///   requests. Ignore the other kinds.
-    ///
-    /// You will need `become_follower`, `send` and [`message`].
+    /// - `m.term` is 0: a forwarded proposal or read. It comes from a client, has no term, and is
+    ///   handled.
+    /// - `m.term` is larger: the node adopts that term. If only the leader of a term can send this
+    ///   kind of message, the node follows the sender as well. Two kinds are about a term that has
+    ///   not begun: a request to pre-vote, and the answer that grants one. They are handled without
+    ///   a change of term or role.
+    /// - `m.term` is smaller: the sender is behind. Requests are answered, so that it learns this
+    ///   node's term. A heartbeat gets a MsgHeartbeatResponse, and an append or a snapshot gets a
+    ///   MsgAppendResponse; only the term of these answers matters. Both kinds of vote requests are
+    ///   refused. The other kinds are ignored.
     pub(crate) fn meet_term(&mut self, kind: MessageType, m: &Message) -> bool {
         // BEGIN SOLUTION 2AA.meet_term
         use MessageType as T;

@@ -67,9 +67,8 @@ impl Unstable {
     /// entries from there on. The log reaches at least to `prev_index`, and the entries are
     /// consecutive and start at `prev_index + 1`.
     ///
-    /// There are three cases: the new entries go after the end; they replace some entries of this
-    /// part; or they replace all of it and also entries in the storage. Which fields change in the
-    /// last case?
+    /// If the new entries also replace entries in the storage, this part then starts right after
+    /// `prev_index`.
     pub(crate) fn replace_after(&mut self, prev_index: u64, prev_term: u64, entries: Vec<Entry>) {
         // BEGIN SOLUTION 2AB.replace_after
         if prev_index < self.offset {
