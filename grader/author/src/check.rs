@@ -8,11 +8,12 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use grader::cargo_build;
 use grader::course::{Course, Stage};
 use grader::cut;
 use grader::grade::{Programs, long_forms, wanted};
+use grader::guides;
 use grader::holes::{Holes, Spot};
 use grader::markers;
 use grader::report::progress::Progress;
@@ -48,6 +49,7 @@ pub fn check(workspace: &Workspace) -> Result<Vec<Complaint>> {
     checker.unique_names();
     for stage in course.stages.iter().filter(|stage| !stage.is_on_request()) {
         checker.stage(stage);
+        checker.guides(stage)?;
     }
     for test in unlisted {
         let what = format!("`{test}` is either in the suite or in this file, but not once in both");
@@ -286,6 +288,27 @@ impl Checker<'_> {
                 );
             }
         }
+    }
+
+    /// Checks that each guide has its function. In a starter, a student may have moved that.
+    fn guides(&mut self, stage: &Stage) -> Result<()> {
+        let is_starter = self.workspace.root.join(grader::base::BASE).is_file();
+        if is_starter || self.is_replaced(&stage.id) {
+            return Ok(());
+        }
+        for guide in guides::read(self.workspace, stage)? {
+            let hole = stage.holes.iter().find(|hole| hole.id == guide.hole);
+            let shown = hole.with_context(|| format!("the stage has no hole {}", guide.hole));
+            let shown = shown.and_then(|hole| {
+                let text = self.workspace.read(&hole.file)?;
+                guide.show_in(hole, &mut [(hole.file.clone(), text.into())].into())
+            });
+            if let Err(error) = shown {
+                let spot = Spot { file: guides::file(stage), line: 1 };
+                self.complain(spot, error.to_string(), "correct the guide, or remove it");
+            }
+        }
+        Ok(())
     }
 
     fn strays(&mut self, strays: Vec<Found>) {

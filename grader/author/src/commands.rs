@@ -71,8 +71,8 @@ fn handout(args: Handout, app: &App) -> Result<ExitCode> {
         checkpoint: args.checkpoint,
         assistant: args.assistant,
     };
-    let files = app
-        .during("making the starter", || handout::handout(&app.workspace, &course, &dir, &scope))?;
+    let make = || handout::write(&app.workspace, &course, &dir, &scope, app.is_guided());
+    let files = app.during("making the starter", make)?;
     let solved: Vec<&str> = scope.solved(&course)?.iter().map(|s| s.id.as_str()).collect();
     let what = if scope.checkpoint.is_some() {
         let solved = if solved.is_empty() { "none".into() } else { solved.join(", ") };

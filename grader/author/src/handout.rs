@@ -5,6 +5,7 @@
 //!
 //! - Sources of student packages: the solutions are [cut](grader::cut). The crate's root gets the function
 //!   `hole` and the few `allow`s that cut code needs.
+//! - The [guides] of the first stages, or of all, go into the documentation of their holes.
 //! - Files that only authors need are left out, and so are projects without a graded stage. The
 //!   workspace's manifest, its lock file and the book's summary are changed accordingly.
 //! - `README.md` and `AGENTS.md` are written for the student. `grader/base.json` records the files
@@ -29,6 +30,7 @@ use grader::cargo_build;
 use grader::course::{Course, Stage};
 use grader::cut::Cut;
 use grader::former_holes;
+use grader::guides;
 use grader::manifest;
 use grader::markers;
 use grader::track;
@@ -50,6 +52,9 @@ const TRACK: &str = "
 You are on the track \"Raft from a blank file\": you design Raft yourself, in
 `project2-raftkv/own-raft`. Leave the holes in `project2-raftkv/raft` alone. `docs/src/own-raft.md`
 replaces chapters 2AA to 2AC, and the first half of 2C.";
+
+/// The stages whose guides every starter shows.
+const GUIDED: [&str; 3] = ["0", "1", "2AA"];
 
 /// The book's table of contents.
 const SUMMARY: &str = "docs/src/SUMMARY.md";
@@ -129,8 +134,19 @@ pub fn handout(
     folder: &Path,
     scope: &Scope,
 ) -> Result<usize> {
+    write(workspace, course, folder, scope, false)
+}
+
+/// Works like [`handout`]. A `guided` starter shows the guides of all stages.
+pub(crate) fn write(
+    workspace: &Workspace,
+    course: &Course,
+    folder: &Path,
+    scope: &Scope,
+    guided: bool,
+) -> Result<usize> {
     refuse_occupied(folder)?;
-    let files = starter(workspace, course, scope)?;
+    let files = make(workspace, course, scope, guided)?;
     tree::write(folder, &files)?;
     Ok(files.len())
 }
@@ -140,6 +156,10 @@ pub fn handout(
 /// # Errors
 /// See [`handout`].
 pub fn starter(workspace: &Workspace, course: &Course, scope: &Scope) -> Result<Files> {
+    make(workspace, course, scope, false)
+}
+
+fn make(workspace: &Workspace, course: &Course, scope: &Scope, guided: bool) -> Result<Files> {
     let mut original = tree::read_course(&workspace.root)?;
     leave_out_authors_parts(&mut original)?;
     let mut files = original.clone();
@@ -164,6 +184,13 @@ pub fn starter(workspace: &Workspace, course: &Course, scope: &Scope) -> Result<
         bail!(
             "no source has a `BEGIN SOLUTION` marker, so there is nothing to cut. This workspace is a starter; make starters from the reference."
         );
+    }
+    for stage in course.stages.iter().filter(|s| guided || GUIDED.contains(&s.id.as_str())) {
+        for guide in guides::read(workspace, stage)? {
+            if let Some(hole) = stage.holes.iter().find(|h| h.id == guide.hole && is_cut(&h.id)) {
+                guide.show_in(hole, &mut files)?;
+            }
+        }
     }
     for former in former_holes::read(workspace)? {
         former.add_copy(&mut files)?;

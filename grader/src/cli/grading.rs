@@ -10,7 +10,7 @@ use clap::Args;
 use super::{App, code, say};
 use crate::course::Course;
 use crate::focus::{self, Focused};
-use crate::grade::Options;
+use crate::grade::{self, Options, Programs};
 use crate::holes::Holes;
 use crate::report::{Standing, explain, json, table};
 use crate::workspace::Workspace;
@@ -298,6 +298,24 @@ impl Replay {
         say(&format!("\n{}{explanation}", replay::sentence(&report)));
         Ok(code(&report))
     }
+}
+
+/// Count the ticks and messages that your Raft spends, to compare it with the reference
+#[derive(Debug, Args)]
+pub struct Counts;
+
+pub(super) fn counts(app: &App) -> Result<ExitCode> {
+    let (workspace, course) = (&app.workspace, app.workspace.course()?);
+    let stage = course.select(&["2AA".into()])?[0];
+    let wanted = grade::wanted(&[stage], false);
+    let built = cargo_build::build(workspace, &wanted, app.paint().colours(), &app.progress())?;
+    let folder = workspace.root.join(&workspace.student_folders(&course)?[&stage.package]);
+    let programs = Programs::of(stage, &folder, &built, false).map_err(anyhow::Error::msg)?;
+    let counted = std::process::Command::new(programs.test).arg("--counts").status()?.success();
+    if counted {
+        say("\nThe reference's counts, and what they mean: docs/src/ending.md#compare-your-raft\n");
+    }
+    Ok(super::success(counted))
 }
 
 /// Show a famous bug: figure 8 of the Raft paper, broken on purpose

@@ -64,6 +64,7 @@ enum Command {
     Replay(grading::Replay),
     View(view::View),
     Try(student::Try),
+    Counts(grading::Counts),
     Solution(student::Solution),
     Reset(student::Reset),
     TakeRaft(student::TakeRaft),
@@ -74,7 +75,14 @@ enum Command {
     Similar(author::Similar),
     Viva(author::Viva),
     Check(author::Check),
-    Handout(author::Handout),
+    /// For authors: make a starter, the workspace that students get
+    Handout {
+        #[command(flatten)]
+        options: author::Handout,
+        /// Name the helpers and the steps above the holes of all stages, not only up to 2AA
+        #[arg(long)]
+        guided: bool,
+    },
     Demo(grading::Demo),
     Sweep(author::Sweep),
     Zoo(author::Zoo),
@@ -142,7 +150,7 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
     if cli.own_raft {
         workspace = track::reference(&workspace)?;
     }
-    let app = App { workspace, here, home, plain: cli.plain };
+    let app = App { workspace, here, home, plain: cli.plain, guided: false };
     if let Some(version) = upgrade::finish(&app.workspace)? {
         say(&format!("The interrupted upgrade to course {version} is now complete.\n"));
     }
@@ -161,6 +169,7 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
             Ok(ExitCode::SUCCESS)
         }
         Some(Command::Try(tryout)) => tryout.run(&app),
+        Some(Command::Counts(grading::Counts)) => grading::counts(&app),
         Some(Command::Solution(solution)) => solution.run(&app),
         Some(Command::Reset(reset)) => reset.run(&app),
         Some(Command::TakeRaft(take)) => take.run(&app),
@@ -171,7 +180,9 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
         Some(Command::Similar(similar)) => run_tool(Tool::Similar(similar), &app),
         Some(Command::Viva(viva)) => run_tool(Tool::Viva(viva), &app),
         Some(Command::Check(check)) => run_tool(Tool::Check(check), &app),
-        Some(Command::Handout(handout)) => run_tool(Tool::Handout(handout), &app),
+        Some(Command::Handout { options, guided }) => {
+            run_tool(Tool::Handout(options), &App { guided, ..app })
+        }
         Some(Command::Demo(demo)) => demo.run(&app),
         Some(Command::Sweep(sweep)) => run_tool(Tool::Sweep(sweep), &app),
         Some(Command::Zoo(zoo)) => run_tool(Tool::Zoo(zoo), &app),
@@ -190,9 +201,15 @@ pub struct App {
     /// The root with the grader's own packages. With `--own-raft`, the workspace is a copy of it.
     home: PathBuf,
     plain: bool,
+    guided: bool,
 }
 
 impl App {
+    /// Returns true for `handout --guided`.
+    pub fn is_guided(&self) -> bool {
+        self.guided
+    }
+
     /// The colours for standard output.
     pub fn paint(&self) -> Paint {
         Paint::detect(self.plain)

@@ -111,20 +111,31 @@ impl Solution {
     }
 }
 
-/// Restore a hole to its original state and keep a copy of your code
+/// Restore holes to their original state and keep a copy of your code
 #[derive(Debug, Args)]
 pub struct Reset {
-    /// The hole
-    hole: String,
+    /// A hole, or a stage; `2` means all stages that begin with 2
+    #[arg(value_name = "HOLE|STAGE", required_unless_present = "all")]
+    hole: Option<String>,
+    /// Restore every hole of the course
+    #[arg(long, conflicts_with = "hole")]
+    all: bool,
 }
 
 impl Reset {
     pub(super) fn run(self, app: &App) -> Result<ExitCode> {
         let course = app.workspace.course()?;
-        if report_if_given(app, &course, &self.hole)? {
-            return Ok(ExitCode::SUCCESS);
+        let workspace = &app.workspace;
+        match self.hole {
+            Some(id) if report_if_given(app, &course, &id)? => {}
+            Some(id) if id.contains('.') || course.hole(&id).is_ok() => {
+                say(&app.during("resetting", || reset::reset(workspace, &course, &id))?);
+            }
+            stage => {
+                let stages = course.select(stage.as_slice())?;
+                say(&app.during("resetting", || reset::stages(workspace, &course, &stages))?);
+            }
         }
-        say(&app.during("resetting", || reset::reset(&app.workspace, &course, &self.hole))?);
         Ok(ExitCode::SUCCESS)
     }
 }

@@ -141,7 +141,8 @@ pub fn upgrade(sources: &mut Files, old: &Base, starter: &Files) -> Vec<String> 
         match (mine == old.as_bytes(), starter.get(path)) {
             (true, Some(new)) => drop(sources.insert(path.clone(), new.clone())),
             (true, None) => drop(sources.remove(path)),
-            (false, Some(new)) if new != old.as_bytes() => {
+            // Starters with and without guides differ only in documentation, which needs no merge.
+            (false, Some(new)) if !code(&String::from_utf8_lossy(new)).eq(code(old)) => {
                 let [mine, new] = [mine, new].map(|text| String::from_utf8_lossy(text));
                 let short = old.lines().count().max(mine.lines().count()) <= MERGED_LINES;
                 match short.then(|| diffy::merge(old, &mine, &new)) {
@@ -153,6 +154,11 @@ pub fn upgrade(sources: &mut Files, old: &Base, starter: &Files) -> Vec<String> 
         }
     }
     conflicts
+}
+
+/// Returns the lines that are not documentation.
+fn code(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().filter(|line| !line.trim_start().starts_with("///"))
 }
 
 /// Lists the first few names, and counts the others.

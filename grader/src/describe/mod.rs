@@ -3,7 +3,7 @@
 //! [`course`] reads `grader/course.toml`, which defines the stages, holes and weights. [`suites`]
 //! reads the descriptions of the tests. [`holes`] finds the holes and whether they are written, and
 //! [`former_holes`] lets a hole become given code. [`track`] replaces the holes of Raft with a blank
-//! file.
+//! file. [`guides`] has the help for each hole.
 //!
 //! [`workspace`] finds files and packages, and [`build_folders`] finds cargo's output. [`base`]
 //! stores a starter's original files, and [`given`] decides which of a student's files count.
@@ -15,6 +15,7 @@ pub(crate) mod cargo;
 pub mod course;
 pub mod former_holes;
 pub mod given;
+pub mod guides;
 mod hole_calls;
 pub mod holes;
 pub mod included;

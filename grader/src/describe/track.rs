@@ -26,6 +26,9 @@ pub const FILE: &str = "project2-raftkv/own-raft/track.toml";
 
 pub(crate) const PACKAGE: &str = "ownraft";
 pub(crate) const FOLDER: &str = "project2-raftkv/own-raft";
+
+/// The name of the reference's copy, and so the mark in the versions of its packages.
+pub(super) const COPY: &str = "own-raft";
 const NODE: &str = "project2-raftkv/own-raft/src/node.rs";
 const CHAPTER: &str = "own-raft.md";
 const STORE: &str = "project2-raftkv/Cargo.toml";
@@ -137,7 +140,9 @@ pub fn apply(workspace: &Workspace, course: &mut Course) -> Result<Vec<String>> 
             };
             stage.tests.extend(take(&rule.paper, "This is a rule of the paper."));
             stage.tests.extend(take(&rule.contract, "The contract of the trait adds this rule."));
-            extensions.extend(take(&rule.extension, "This is an extension, and earns no points."));
+            let optional = take(&rule.extension, "This is an extension, and earns no points.");
+            let chapter = Some(format!("{CHAPTER}#extensions"));
+            extensions.extend(optional.into_iter().map(|t| Test { chapter: chapter.clone(), ..t }));
         }
     }
     if let Some(last) = course.stages.iter().rfind(|stage| replaces(&stage.id))
@@ -212,7 +217,8 @@ pub fn reference(workspace: &Workspace) -> Result<Workspace> {
             }
         }
     }
-    workspace.variant("own-raft", &files)
+    // A command may start another program that needs the same copy.
+    Ok(workspace.copy(COPY, files)?.unlocked())
 }
 
 /// Removes the track's crate from a tree that is not on the track. It is a solution.

@@ -88,6 +88,11 @@ pub fn read_course(root: &Path) -> Result<Files> {
     for (path, content) in &mut files {
         let saved = fs::read(root.join(path)).with_context(|| format!("cannot read {path}"))?;
         *content = given::plain(&saved);
+        // The track's reference is a scratch copy, whose mark must not reach a starter.
+        if path.ends_with("Cargo.toml") || path == "Cargo.lock" {
+            let mark = format!("+{}\"", track::COPY);
+            *content = String::from_utf8_lossy(content).replace(&mark, "\"").into();
+        }
     }
     Ok(files)
 }

@@ -217,19 +217,9 @@ impl Workspace {
         self.copy(name, files)
     }
 
-    /// Creates a scratch copy that can stand for this workspace: its manifests have no mark, and it
-    /// holds no lock. A package that differs must also differ in its dependencies, so that cargo
-    /// keeps the two builds apart. Equal files get their original's time, and are not built again.
-    pub(crate) fn variant(&self, name: &str, files: &tree::Files) -> Result<Workspace> {
-        let copy = self.write_copy(name, files)?;
-        for (path, content) in files {
-            let original = self.root.join(path);
-            if std::fs::read(&original).is_ok_and(|same| same == *content) {
-                let time = std::fs::metadata(&original)?.modified()?;
-                File::options().write(true).open(copy.root.join(path))?.set_modified(time)?;
-            }
-        }
-        Ok(Workspace { _lock: None, ..copy })
+    /// Releases the lock of a scratch copy, for one whose files depend only on the original's.
+    pub(crate) fn unlocked(self) -> Workspace {
+        Workspace { _lock: None, ..self }
     }
 
     /// Locks the scratch copy with this name, and makes it contain exactly these files.

@@ -1,6 +1,7 @@
 //! `cargo grade hint HOLE`: shows one more hint each time, from a question to an outline.
 //!
-//! The first hint is a question, which is often enough. The number of hints shown is kept in
+//! The first hint is a question, which is often enough. The second brings the hole's [guides].
+//! The number of hints shown is kept in
 //! `target/grade/hints.json`. If that file is lost, the hints start over.
 //!
 //! Without a name, the hint is about the hole that the student is working on. A written hole stays
@@ -12,12 +13,12 @@ use std::fs;
 use anyhow::{Context, Result, bail};
 
 use crate::course::{Course, Hole, Stage};
-use crate::failures;
 use crate::holes::{Holes, State};
 use crate::report::explain::wrap;
 use crate::report::paint::Paint;
 use crate::results::{Progress, Results};
 use crate::workspace::Workspace;
+use crate::{failures, guides};
 
 /// The names of the three levels of hints.
 const TIERS: [&str; 3] = ["a question", "where to look", "an outline"];
@@ -55,6 +56,12 @@ pub fn next(
         text += &format!("\n  hint {} of {}, {tier}:\n", at + 1, hole.hints.len());
         for line in hint.trim().lines().flat_map(|line| wrap(line, 90)) {
             text += &format!("    {line}\n");
+        }
+        if at == 1 {
+            for guide in guides::read(workspace, stage)?.iter().filter(|g| g.hole == hole.id) {
+                text += &format!("\n  for `{}`:\n", guide.function);
+                guide.text.trim().lines().for_each(|line| text += &format!("    {line}\n"));
+            }
         }
     }
     text += &if now < hole.hints.len() {

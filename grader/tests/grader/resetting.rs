@@ -78,3 +78,21 @@ fn a_real_solution_that_breaks_off_anywhere_is_reset() {
         assert!(restored == Some(text), "seed {seed}: {} in {file}", f.path);
     }
 }
+
+#[test]
+fn a_stage_or_the_whole_course_is_reset_at_once() {
+    let course = Course::toy_starter("reset-stage");
+    let original = course.read(LIB);
+    let scan = "crate::hole(\"2.scan\", (self,))";
+    course.replace(LIB, GET, "mine()\n    }");
+    course.replace(LIB, "crate::hole(\"1.put\", (self, key, value))", "mine_too()");
+    course.replace(LIB, scan, "later()");
+    course.grade(&["reset"]).ends(2);
+    course.grade(&["reset", "1"]).ends(0).says("The holes of 1 have their original bodies");
+    assert_eq!(course.read(LIB), original.replace(scan, "later()"));
+    let kept = course.read("target/grade/reset/1-1.rs");
+    assert!(kept.contains("mine()") && kept.contains("mine_too()"), "{kept}");
+    course.grade(&["reset", "1"]).ends(0).says("Nothing was reset");
+    course.grade(&["reset", "--all"]).ends(0);
+    assert_eq!(course.read(LIB), original);
+}

@@ -13,6 +13,9 @@ use sim::harness::{run_suites, suite};
 const TRACK: &str = include_str!("../track.toml");
 
 fn main() -> ExitCode {
+    if let Some(code) = raft_suite::counts::print_if_asked(support::Subject::default) {
+        return code;
+    }
     let (listed, _) = TRACK.split_once("[left-out]").expect("track.toml ends with this table");
     let mut tests = raft_suite::tests();
     tests.retain(|test| listed.contains(&format!("\"{}\"", test.name)));

@@ -10,6 +10,9 @@ use std::process::ExitCode;
 use sim::harness::{run_suites, suite};
 
 fn main() -> ExitCode {
+    if let Some(code) = raft_suite::counts::print_if_asked(support::subject::Node::default) {
+        return code;
+    }
     run_suites(vec![
         suite(raft_suite::tests(), support::subject::Node::default),
         suite(raft_suite::seams::tests(), support::seams::Node::default),

@@ -1,4 +1,4 @@
-//! `cargo grade reset HOLE`: restores the original body of a hole.
+//! `cargo grade reset HOLE`: restores the original body of a hole, or of all holes of a stage.
 //!
 //! The original bodies are in `grader/base.json`. A function is found by its path, even if the
 //! student moved it to another file. Only bodies are restored. Helpers, fields and imports stay,
@@ -13,8 +13,9 @@ use std::fs;
 use anyhow::{Context, Result, bail};
 
 use crate::base::{Base, CutBody};
-use crate::course::Course;
+use crate::course::{Course, Stage};
 use crate::cut;
+use crate::list::count;
 use crate::tree::{self, Files};
 use crate::workspace::Workspace;
 
@@ -39,26 +40,7 @@ pub fn reset(workspace: &Workspace, course: &Course, id: &str) -> Result<String>
             hole.id
         );
     }
-    let (mut changed, mut kept) = (Files::new(), String::new());
-    let mut places = BTreeSet::new();
-    for cut_body in &bodies {
-        let file = place(workspace, course, cut_body)?;
-        let text = match changed.get(&file) {
-            Some(content) => String::from_utf8_lossy(content).into_owned(),
-            None => workspace.read(&file)?,
-        };
-        let Some(restored) = body::restore(&text, cut_body) else {
-            bail!(
-                "{file} no longer has the function `{}`; write its signature again, then repeat the reset",
-                cut_body.path
-            );
-        };
-        if restored.text != text {
-            kept += &format!("// {file}: {}\n{}\n\n", cut_body.path, restored.removed);
-            changed.insert(file.clone(), restored.text.into());
-        }
-        places.insert(file);
-    }
+    let Restored { changed, kept, places } = restored(workspace, course, &bodies)?;
     let errors = || -> String {
         let errors = places.iter().filter_map(|file| syntax_error(workspace, file));
         errors
@@ -82,6 +64,61 @@ pub fn reset(workspace: &Workspace, course: &Course, id: &str) -> Result<String>
         files.join(", "),
         errors()
     ))
+}
+
+/// Restores all holes of these stages at once. Returns the message for the student.
+///
+/// # Errors
+/// See [`reset`].
+pub(crate) fn stages(workspace: &Workspace, course: &Course, stages: &[&Stage]) -> Result<String> {
+    let base = Base::read(workspace)?;
+    let holes = stages.iter().flat_map(|stage| &stage.holes);
+    let bodies: Vec<CutBody> = holes.flat_map(|hole| base.bodies(&hole.id)).collect();
+    let Restored { changed, kept, .. } = restored(workspace, course, &bodies)?;
+    let ids: Vec<&str> = stages.iter().map(|stage| stage.id.as_str()).collect();
+    if changed.is_empty() {
+        return Ok(format!("Nothing was reset: you have written no hole of {}.\n", ids.join(", ")));
+    }
+    let backup = backup(workspace, &ids.join("-"), &kept)?;
+    let files = count(changed.len(), "file");
+    tree::write(&workspace.root, &workspace.keep_line_ends(changed))?;
+    Ok(format!(
+        "The holes of {} have their original bodies again, in {files}.\nYour code is kept in {backup} until you run cargo clean. Your own helpers, fields and imports are unchanged.\n",
+        ids.join(", ")
+    ))
+}
+
+/// The result of restoring bodies in memory.
+struct Restored {
+    changed: Files,
+    /// The student's code that was removed.
+    kept: String,
+    /// The files with the functions, changed or not.
+    places: BTreeSet<String>,
+}
+
+fn restored(workspace: &Workspace, course: &Course, bodies: &[CutBody]) -> Result<Restored> {
+    let (mut changed, mut kept) = (Files::new(), String::new());
+    let mut places = BTreeSet::new();
+    for cut_body in bodies {
+        let file = place(workspace, course, cut_body)?;
+        let text = match changed.get(&file) {
+            Some(content) => String::from_utf8_lossy(content).into_owned(),
+            None => workspace.read(&file)?,
+        };
+        let Some(restored) = body::restore(&text, cut_body) else {
+            bail!(
+                "{file} no longer has the function `{}`; write its signature again, then repeat the reset",
+                cut_body.path
+            );
+        };
+        if restored.text != text {
+            kept += &format!("// {file}: {}\n{}\n\n", cut_body.path, restored.removed);
+            changed.insert(file.clone(), restored.text.into());
+        }
+        places.insert(file);
+    }
+    Ok(Restored { changed, kept, places })
 }
 
 /// Finds the file that contains the function now.

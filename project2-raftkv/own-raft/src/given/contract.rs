@@ -60,7 +60,7 @@ pub trait Raft: Sized + Send {
     fn propose(&mut self, data: Bytes) -> bool;
 
     /// Starts a read that bypasses the log (section 8). It ends with [`Effect::Read`] when a
-    /// majority has answered a heartbeat that was sent after this call. That heartbeat leaves at
+    /// majority has answered a heartbeat that was sent after this call. The first one leaves at
     /// once. Reads end in the order of the calls, or never if the leadership ends first.
     ///
     /// Returns false and does nothing if this node does not lead, or has not committed an entry of
@@ -77,7 +77,8 @@ pub trait Raft: Sized + Send {
 
     /// Reports that the snapshot for `to` has arrived, or that it was lost or could not be built
     /// yet. A snapshot is large, so a leader sends `to` no second one before this call or an
-    /// `Accepted` that covers the first. The answer to a snapshot that has arrived may be lost.
+    /// `Accepted` that covers the first. The answer to a snapshot that has arrived may be lost; an
+    /// append after that snapshot then saves a second transfer.
     fn on_snapshot_sent(&mut self, to: u64, arrived: bool);
 
     /// Returns the effects since the last call, in order.
@@ -95,8 +96,8 @@ pub struct Config {
     pub id: u64,
     /// The ids of all members, including this node.
     pub members: Vec<u64>,
-    /// Election timeouts are drawn from `election_tick..2 * election_tick`. A node draws again at
-    /// least for each campaign, and when it meets a new leader.
+    /// Election timeouts are drawn from `election_tick..2 * election_tick`. A node draws again
+    /// whenever it restarts its timer, or at least once in each term.
     pub election_tick: u64,
     /// The time between two heartbeats of an idle leader.
     pub heartbeat_tick: u64,
@@ -150,8 +151,11 @@ pub enum Effect {
     /// Save only entries that are new: a committed one is never saved again.
     SaveEntries(Vec<Entry>),
     /// Replaces the state machine and the whole saved log with the snapshot that `step` has just
-    /// received. Its entries count as committed and applied. Only for a snapshot beyond the commit
-    /// index whose last entry is not in the log (figure 13, rule 6).
+    /// received. Its entries count as committed and applied, and `on_durable` follows.
+    ///
+    /// Only for a snapshot beyond the commit
+    /// index whose last entry is not in the log (figure 13, rule 6). If that entry is in the log,
+    /// the node only commits up to it.
     InstallSnapshot,
     /// Sends a message.
     Send {
@@ -208,6 +212,6 @@ pub struct Progress {
     pub id: u64,
     /// The paper's matchIndex. For the leader itself, its last durable index.
     pub match_index: u64,
-    /// The paper's nextIndex.
+    /// The paper's nextIndex. For the leader itself, the index after its last one.
     pub next_index: u64,
 }

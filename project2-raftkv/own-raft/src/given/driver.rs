@@ -5,8 +5,8 @@
 //! chooses. The tests drive the same adapter.
 //!
 //! After each call, the driver takes the node's effects and adds them to the next Ready. It keeps
-//! the promises of [`contract`](super::contract), and checks those saves that no storage could
-//! carry out. The tests check all other rules.
+//! the promises of [`contract`](super::contract), and panics with "contract: ..." at saves
+//! that no storage could carry out. The tests check all other rules.
 //!
 //! PreVote, CheckQuorum and leases are options of the course's Raft, and are ignored here.
 
@@ -320,7 +320,10 @@ impl<R: Raft, S: Storage> Driver<R, S> {
         }
         let before = mem::replace(&mut self.status, self.node.status());
         let (commit, last) = (self.status.commit, self.last.index);
-        assert!(commit <= last, "the commit index is {commit}, but the saved log ends at {last}");
+        assert!(
+            commit <= last,
+            "contract: the commit index is {commit}, but the saved log ends at {last}"
+        );
         self.hard_state.commit = self.hard_state.commit.max(commit);
         while let Some(&(index, size)) = self.uncommitted.front()
             && (index <= commit || before.term != self.status.term)
@@ -341,10 +344,16 @@ impl<R: Raft, S: Storage> Driver<R, S> {
     fn save_entries(&mut self, entries: Vec<Entry>) {
         let (Some(first), Some(last)) = (entries.first(), entries.last()) else { return };
         let (first, end, commit) = (first.index, self.last.index, self.hard_state.commit);
-        assert!(first <= end + 1, "SaveEntries starts at {first}, but the saved log ends at {end}");
-        assert!(first > commit, "SaveEntries replaces entry {first}, but {commit} is committed");
+        assert!(
+            first <= end + 1,
+            "contract: SaveEntries starts at {first}, but the saved log ends at {end}"
+        );
+        assert!(
+            first > commit,
+            "contract: SaveEntries replaces entry {first}, but {commit} is committed"
+        );
         let is_consecutive = (first..).zip(&entries).all(|(index, entry)| entry.index == index);
-        assert!(is_consecutive, "the indexes in SaveEntries are not consecutive");
+        assert!(is_consecutive, "contract: the indexes in SaveEntries are not consecutive");
         self.last = Position { index: last.index, term: last.term };
         self.disk.begin(self.next.number, first, last.index);
         let kept = self.next.entries.partition_point(|entry| entry.index < first);
@@ -354,11 +363,12 @@ impl<R: Raft, S: Storage> Driver<R, S> {
 
     fn install(&mut self, received: Option<Snapshot>) {
         let last = received.as_ref().and_then(wire::end_of);
-        self.last = last.expect("InstallSnapshot needs a snapshot that this call has received");
+        self.last =
+            last.expect("contract: InstallSnapshot needs a snapshot that this call has received");
         let (index, commit) = (self.last.index, self.hard_state.commit);
         assert!(
             index > commit,
-            "the installed snapshot ends at {index}, but {commit} is committed"
+            "contract: the installed snapshot ends at {index}, but {commit} is committed"
         );
         self.compacted = index;
         self.disk.begin(self.next.number, 1, index);

@@ -46,7 +46,7 @@ pub enum Body {
         base: Position,
         /// Consecutive entries after `base`; possibly none.
         entries: Vec<Entry>,
-        /// The leader's commit index.
+        /// The leader's commit index. A new one can wait for the next append or heartbeat.
         commit: u64,
     },
     /// The sender has accepted an `Append` or a `Snapshot`.
@@ -62,7 +62,7 @@ pub enum Body {
     Refused {
         /// The index of that base.
         base: u64,
-        /// An entry of the sender, such that no later one is in both logs. The sender's entry at
+        /// A place in the sender's log, such that no later one is in both logs. The sender's entry at
         /// `base` is always right, or its last one if its log is shorter. An earlier one can save
         /// round trips (end of section 5.3). The leader may ignore the hint.
         hint: Position,

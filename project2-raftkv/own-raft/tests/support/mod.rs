@@ -3,10 +3,13 @@
 
 mod storage;
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+
 use bytes::Bytes;
 use ownraft::{Driver, Node};
 use prost::Message;
 use raft_suite::protocol::{self, Durable, Effect, Input, RaftNode, ReadyOut};
+use raft_suite::world::self_check;
 use raftcore::{Error, RaftState, Ready, Role};
 use serde_bytes::ByteBuf;
 
@@ -22,10 +25,23 @@ impl sim::seam::Subject<RaftNode> for Subject {
             (Input::Start(config, durable), node) => {
                 done(start(config, durable).map(|started| *node = Some(started)))
             }
-            (input, Some(node)) => handle(node, input),
+            (input, Some(node)) => checked(|| handle(node, input)),
             (_, None) => panic!("the judge sent an input before it started the node"),
         }]
     }
+}
+
+/// Has the suite report a broken contract with the input that caused it, and not with a line of the
+/// driver.
+fn checked(call: impl FnOnce() -> Effect) -> Effect {
+    catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|panic| {
+        let owned = panic.downcast_ref::<String>().map(String::as_str);
+        let text = owned.or(panic.downcast_ref::<&str>().copied()).unwrap_or_default();
+        if let Some(broken) = text.strip_prefix("contract: ") {
+            self_check(|| panic!("{broken}"));
+        }
+        resume_unwind(panic)
+    })
 }
 
 fn start(config: protocol::Config, durable: Durable) -> Result<Driver<Node, Memory>, Error> {

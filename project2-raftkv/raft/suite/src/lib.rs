@@ -8,6 +8,7 @@
 //!   is controlled step by step, and a group under random faults.
 //! - [`monitor`]: the rules that hold across all nodes, checked after every event.
 //! - [`notation`], [`messages`], [`members`]: helpers to print and to build messages and groups.
+//! - [`counts`]: the ticks and messages that a Raft spends. It is not a test.
 //! - `stage2aa`, `stage2ab`, `stage2ac`, `stage2c`, `stage2x`: the tests, one module per stage. The
 //!   doc comment of a test explains its failure.
 //!
@@ -18,6 +19,7 @@
 
 mod determinism;
 
+pub mod counts;
 pub mod members;
 pub mod messages;
 pub mod monitor;

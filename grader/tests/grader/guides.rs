@@ -1,0 +1,70 @@
+//! Tests the guides: where a starter shows them, and how a student asks for them.
+
+use crate::support::Course;
+
+const GUIDES: [(&str, &str); 2] = [
+    (
+        "1",
+        "[[guide]]\nhole = '1.get'\nfunction = 'Store::get'\ntext = '''\nYou will need the map.\n\n- Twice.\n'''",
+    ),
+    (
+        "2",
+        "[[guide]]\nhole = '2.scan'\nfunction = 'Store::scan'\ntext = 'You will need an iterator.'",
+    ),
+];
+
+fn starter(name: &str, options: &[&str]) -> Course {
+    let reference = Course::toy(name);
+    for (stage, text) in GUIDES {
+        reference.write(&format!("grader/guides/{stage}.toml"), text);
+    }
+    reference.replace("grader/course.toml", "id = \"2\"", "id = \"2B\"");
+    std::fs::rename(
+        reference.root.join("grader/guides/2.toml"),
+        reference.root.join("grader/guides/2B.toml"),
+    )
+    .unwrap();
+    let root = reference.root.join("target/starter");
+    let _ = std::fs::remove_dir_all(&root);
+    reference.grade(&[&["handout", "target/starter"], options].concat()).ends(0);
+    Course { root }
+}
+
+#[test]
+fn a_starter_shows_the_first_guides_and_a_guided_one_all() {
+    let first =
+        "    ///\n    /// You will need the map.\n    ///\n    /// - Twice.\n    pub fn get";
+    let plain = starter("guides-plain", &[]).read("kv/src/lib.rs");
+    assert!(plain.contains(first) && !plain.contains("an iterator"), "{plain}");
+    let guided = starter("guides-all", &["--guided"]).read("kv/src/lib.rs");
+    assert!(
+        guided.contains(first) && guided.contains("/// You will need an iterator.\n"),
+        "{guided}"
+    );
+}
+
+#[test]
+fn the_second_hint_brings_the_guide() {
+    let course = starter("guides-hint", &[]);
+    course.grade(&["hint", "2.scan"]).ends(0).omits("an iterator");
+    course
+        .grade(&["hint", "2.scan"])
+        .ends(0)
+        .says("`Store::scan`:\n    You will need an iterator.");
+}
+
+#[test]
+fn a_guide_without_a_function_is_reported() {
+    let course = Course::toy("guides-check");
+    course.write("grader/guides/1.toml", &GUIDES[0].1.replace("Store::get", "Store::got"));
+    course.grade(&["check", "--quick"]).ends(1).says("hole 1.get has no function `Store::got`");
+}
+
+#[test]
+fn the_reference_documents_contracts_and_not_help() {
+    let workspace = grader::workspace::Workspace::find(crate::support::manifest_dir()).unwrap();
+    for (_, hole) in workspace.course().unwrap().holes() {
+        let text = workspace.read(&hole.file).unwrap();
+        assert!(!text.contains("You will need"), "{}: move the help to grader/guides", hole.file);
+    }
+}

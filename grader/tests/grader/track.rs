@@ -1,0 +1,141 @@
+//! Tests the track "Raft from a blank file" on the real course, without building it. CI grades it.
+
+use std::sync::OnceLock;
+
+use author::handout::{Scope, starter};
+use grader::tree::{self, Files};
+use grader::workspace::Workspace;
+use grader::{holes, track};
+
+use crate::support::{Course, manifest_dir, scratch};
+
+const NODE: &str = "project2-raftkv/own-raft/src/node.rs";
+const ELECTION: &str = "project2-raftkv/raft/src/election.rs";
+
+/// The reference, its starter, the track's reference, and the track's starter.
+struct Trees {
+    holes: (Workspace, Files),
+    track: (Workspace, Files),
+}
+
+fn trees() -> &'static Trees {
+    static TREES: OnceLock<Trees> = OnceLock::new();
+    TREES.get_or_init(|| {
+        let cut = |workspace: Workspace| {
+            let files = starter(&workspace, &workspace.course().unwrap(), &Scope::default());
+            (workspace, files.unwrap())
+        };
+        // A copy has its own scratch folder, which other tests do not use at the same time.
+        let clone = written("reference", &tree::read_course(&manifest_dir().join("..")).unwrap());
+        let mut files = tree::read_course(&clone.root).unwrap();
+        let root = tree::text(&files, "Cargo.toml").unwrap();
+        let root = grader::manifest::without_members(root, tree::authors_only).unwrap();
+        files.insert("Cargo.toml".into(), root.into());
+        tree::sync(&clone.root, &files).unwrap();
+        let reference = Workspace::find(&clone.root).unwrap();
+        Trees { track: cut(track::reference(&reference).unwrap()), holes: cut(reference) }
+    })
+}
+
+fn written(name: &str, files: &Files) -> Course {
+    let root = scratch().join(format!("track-{name}"));
+    tree::sync(&root, files).unwrap();
+    Course { root }
+}
+
+#[test]
+fn no_starter_has_the_small_raft() {
+    let Trees { holes, track } = trees();
+    assert!(!holes.1.keys().any(|path| path.contains("own-raft/")));
+    assert!(!tree::text(&holes.1, "Cargo.lock").unwrap().contains("ownraft"));
+    assert!(!tree::text(&track.1, "Cargo.toml").unwrap().contains("+own-raft"));
+    let node = tree::text(&track.1, NODE).unwrap();
+    assert_eq!(node.matches("fn ").count(), holes::calls(node).len(), "{node}");
+    assert!(node.contains("pub struct Node {\n}") && !node.contains("enum"), "{node}");
+    assert!(!holes::calls(tree::text(&track.1, ELECTION).unwrap()).is_empty());
+}
+
+#[test]
+fn the_track_has_the_same_points_and_names_no_internals() {
+    let [holes, track] = [&trees().holes, &trees().track].map(|(at, _)| at.course().unwrap());
+    let points = |course: &grader::course::Course| -> Vec<(String, u32)> {
+        course.select(&[]).unwrap().iter().map(|stage| (stage.id.clone(), stage.points)).collect()
+    };
+    assert_eq!(points(&holes), points(&track));
+    assert_eq!(
+        track.select(&["2".into()]).unwrap().len(),
+        holes.select(&["2".into()]).unwrap().len()
+    );
+    assert_eq!(track.select(&["2e".into()]).unwrap()[0].points, 0);
+    let functions = holes.holes().filter(|(_, hole)| track::replaces(&hole.id));
+    let internals: Vec<String> =
+        functions.map(|(_, hole)| format!("`{}`", &hole.id[4..])).collect();
+    for test in track.stages.iter().filter(|s| s.package == "ownraft").flat_map(|s| &s.tests) {
+        let text = format!("{} {}", test.rule, test.doc);
+        assert!(!internals.iter().any(|name| text.contains(name)), "{}: {text}", test.name);
+    }
+}
+
+#[test]
+fn a_test_that_the_track_forgets_is_reported() {
+    assert_eq!(author::check::check(&trees().track.0).unwrap(), []);
+    let course = written("forgets", &tree::read_course(&trees().track.0.root).unwrap());
+    course.replace(track::FILE, "::a_node_votes_once_a_term", "::a_node_votes_twice");
+    let complaints = author::check::check(&Workspace::find(&course.root).unwrap()).unwrap();
+    let told: Vec<String> = complaints.iter().map(ToString::to_string).collect();
+    assert!(told.len() == 2 && told[0].contains("a_node_votes_once_a_term"), "{told:?}");
+}
+
+#[test]
+fn taking_the_courses_raft_keeps_the_students_work() {
+    let course = written("take", &trees().track.1);
+    let reference = trees().holes.0.root.to_str().unwrap();
+    course.append(NODE, "// mine\n");
+    course.append(ELECTION, "// a note\n");
+    let (node, lease) = (course.read(NODE), course.read("project2-raftkv/raft/src/lease.rs"));
+
+    let unsolved = written("take-unsolved", &trees().holes.1);
+    let before = course.read(ELECTION);
+    course.grade(&["take-raft"]).ends(2).complains("--reference DIR");
+    let from_starter = ["take-raft", "--reference", unsolved.root.to_str().unwrap()];
+    course.grade(&from_starter).ends(2).complains("checkpoint for stage 3A");
+    unsolved.grade(&["take-raft", "--reference", reference]).ends(2).complains("not on the track");
+    assert_eq!(course.read(ELECTION), before);
+
+    course.grade(&["take-raft", "--reference", reference]).ends(0).says("cargo grade 3a");
+    for file in tree::rust_files(&course.root, "project2-raftkv/raft/src").unwrap() {
+        let text = course.read(&file);
+        assert!(holes::calls(&text).iter().all(|(id, _)| id.starts_with("2X")), "{file}");
+        assert!(!text.contains("SOLUTION"), "{file}");
+    }
+    assert!(course.read(ELECTION).ends_with("// a note\n"));
+    assert_eq!(
+        (course.read(NODE), course.read("project2-raftkv/raft/src/lease.rs")),
+        (node, lease)
+    );
+    course.grade(&["take-raft", "--reference", reference]).ends(0).says("already here");
+}
+
+#[test]
+fn an_upgrade_enters_the_track_but_never_leaves_it() {
+    let course = written("upgrade", &trees().holes.1);
+    let (holes, track) = (written("holes", &trees().holes.1), written("new", &trees().track.1));
+    course.grade(&["list", "2aa", "--own-raft"]).ends(2).complains("clone of the whole course");
+    course.grade(&["upgrade", track.root.to_str().unwrap()]).ends(0);
+    course.grade(&["list", "2aa"]).ends(0).says("hole 2AA.votes  not written yet");
+    course.grade(&["upgrade", holes.root.to_str().unwrap()]).ends(2).complains("--own-raft");
+}
+
+#[test]
+fn a_checkpoint_has_all_of_the_small_raft_or_none() {
+    let (workspace, _) = &trees().track;
+    let at = |stage: &str| {
+        let scope = Scope { checkpoint: Some(stage.into()), ..Scope::default() };
+        starter(workspace, &workspace.course().unwrap(), &scope)
+    };
+    assert!(at("2B").unwrap_err().to_string().contains("from 2CB on"));
+    let files = at("3A").unwrap();
+    for path in [NODE, ELECTION] {
+        assert_eq!(holes::calls(tree::text(&files, path).unwrap()), [], "{path}");
+    }
+}
