@@ -247,8 +247,11 @@ impl Names {
             }
         }
         let first = arguments.split_whitespace().next()?;
-        let mut letters = first.chars();
-        let variant: String = letters.next()?.to_uppercase().chain(letters.by_ref()).collect();
+        let capital = |word: &str| -> String {
+            let mut letters = word.chars();
+            letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+        };
+        let variant: String = first.split('-').map(capital).collect();
         let is_stage = || self.course.select(&[first.to_owned()]).is_ok();
         (!first.starts_with('-') && !known(&variant) && !is_stage())
             .then(|| (format!("`cargo grade` has no command or stage {first}"), mend))

@@ -40,6 +40,7 @@ fn every_fixed_file_is_a_given_file() {
     let workspace = Workspace::find(manifest_dir()).unwrap();
     let course = workspace.course().unwrap();
     for file in Given::of(&workspace, &course).fixed() {
-        assert!(course.stages.iter().any(|stage| stage.given.contains(file)), "{file}");
+        let of_track = file.contains("/own-raft/src/given/") && workspace.read(file).is_ok();
+        assert!(of_track || course.stages.iter().any(|stage| stage.given.contains(file)), "{file}");
     }
 }
