@@ -40,7 +40,7 @@ pub const CORE_SOURCES: &str = "project2-raftkv/raft/src/";
 const STAGES: [&str; 4] = ["2AA", "2AB", "2AC", "2CA"];
 
 /// The changes that put the reference on the track: a file, a text in it, and its replacement.
-const SWITCH: [(&str, &str, &str); 4] = [
+const SWITCH: [(&str, &str, &str); 5] = [
     (STORE, "\n[dependencies]\n", "\n[dependencies]\nownraft = { path = \"own-raft\" }\n"),
     (
         "project2-raftkv/src/node.rs",
@@ -51,6 +51,11 @@ const SWITCH: [(&str, &str, &str); 4] = [
         "project2-raftkv/tests/support/look.rs",
         "(&node.raft().log, node.raft().conf_state().voters.clone())",
         "(node, node.members().to_vec())",
+    ),
+    (
+        "project2-raftkv/src/server/member.rs",
+        "        let extras = ",
+        "        // The driver of your own Raft has none of these options.\n        (setup.raft.pre_vote, setup.raft.check_quorum, setup.raft.lease_read) = Default::default();\n        let extras = ",
     ),
     // Of the course's Raft, the servers then need only the holes of stage 2X.
     (

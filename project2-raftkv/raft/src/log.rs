@@ -233,7 +233,8 @@ impl<S: Storage> RaftLog<S> {
     /// Terms never fall along a log. So if an entry has a larger term than the other log at that
     /// index, the other log cannot contain it.
     ///
-    /// `index` may be beyond the log. The search also stops at a compacted entry. Term 0 means
+    /// If `index` is beyond the log, the search starts at the last entry. It returns the entry at
+    /// `floor` even if its term is larger. It also stops at a compacted entry, whose term 0 means
     /// unknown.
     pub(crate) fn find_conflict_by_term(
         &self,

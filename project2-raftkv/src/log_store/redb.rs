@@ -59,10 +59,10 @@ impl RedbLog {
         batch.put(CF_DEFAULT, keys::log_key(region, first.index), encode(entries));
     }
 
-    /// Removes the rounds that have no entry after `index`.
+    /// Removes the rounds before the one that entry `index + 1` belongs to.
     ///
-    /// The round with entry `index + 1` stays as a whole, although it may also have older entries.
-    /// If there is no such round, nothing is removed. The
+    /// That is the last round that starts at or before this entry. It stays as a whole, although it
+    /// may also have older entries. If no round starts that early, nothing is removed. The
     /// logs of other regions must not change.
     fn compact(&self, batch: &mut WriteBatch, region: u64, index: u64) -> Result<()> {
         // BEGIN SOLUTION 2CB.log_compact

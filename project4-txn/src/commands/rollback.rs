@@ -32,7 +32,8 @@ pub fn batch_rollback(
 ///
 /// The key may have this transaction's lock, another transaction's lock, or none. The rollback is
 /// recorded in all three cases. This transaction's lock and value are removed, and another
-/// transaction's lock stays. A repeated rollback succeeds and changes nothing.
+/// transaction's lock stays. A repeated rollback succeeds and changes nothing. The record is
+/// protected, unless this transaction's lock names another key as its primary.
 ///
 /// # Errors
 /// `abort`, if the transaction has committed the key.

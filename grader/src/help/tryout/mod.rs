@@ -169,7 +169,9 @@ pub(crate) fn run(app: &App, stage: Option<&str>, stay: bool) -> Result<bool> {
     }
 
     say(&paint.strong(format!("Your code as {} (after stage {})\n\n", system.what, system.after)));
-    let mut scene = Scene { rig: Rig::new(&app.workspace, built)?, paint };
+    let raft = if system.program == "raftkv" { "your own Raft" } else { "the course's Raft" };
+    let whole_raft = track::is_on(&app.workspace).then_some(raft);
+    let mut scene = Scene { rig: Rig::new(&app.workspace, built)?, paint, whole_raft };
     let addresses = match (system.play)(&mut scene).and_then(|at| scene.rig.check().map(|()| at)) {
         Ok(addresses) => addresses,
         Err(why) => {

@@ -14,6 +14,7 @@ use serde::Deserialize;
 use super::rig::{Rig, TIMEOUT, field, free_addresses};
 use crate::cli::say;
 use crate::report::paint::Paint;
+use crate::track;
 
 const KEY: &str = "greeting";
 
@@ -32,6 +33,8 @@ const LARGE_VALUES: usize = 54;
 pub(super) struct Scene {
     pub(super) rig: Rig,
     pub(super) paint: Paint,
+    /// The name of the Raft that runs, if the student has not written it as holes.
+    pub(super) whole_raft: Option<&'static str>,
 }
 
 /// The addresses of a running system.
@@ -44,7 +47,13 @@ pub(super) struct Addresses {
 impl Scene {
     fn tell(&self, step: &str, what: &str, holes: &str) {
         let mut text = format!("  {} {what}\n", self.paint.good(format!("{step:<8}")));
-        if !holes.is_empty() {
+        let mut parts: Vec<&str> = holes.split(", ").filter(|hole| !hole.is_empty()).collect();
+        if let Some(raft) = self.whole_raft.filter(|_| parts.iter().any(|id| track::replaces(id))) {
+            parts.retain(|id| !track::replaces(id));
+            parts.insert(0, raft);
+        }
+        if !parts.is_empty() {
+            let holes = parts.join(", ");
             text += &self.paint.dim(format!("           your code: {holes}\n"));
         }
         say(&text);
