@@ -8,8 +8,8 @@ use super::board::Board;
 use super::proposal::{Change, Kind, Proposal};
 use super::region::{RegionInfo, is_voter};
 
-/// Returns the repair for a region's most urgent problem, or `None` if it has no problem or none
-/// can be repaired. The problems, most urgent first:
+/// Returns the repair for a region's most urgent problem, or `None` if it has no problem or that
+/// one cannot be repaired now. The problems, most urgent first:
 ///
 /// 1. A *learner* was left over by an operator that ended early, for example because the scheduler
 ///    restarted. If the region has enough voters, or the learner's store is lost, it is removed
