@@ -6,8 +6,8 @@
 //! holes. A *rule* takes the place of a hole. `raftcore` stays, with its holes unwritten, until the
 //! student needs it for project 3 (see `take_raft`).
 //!
-//! The reference is not on the track. `--own-raft` runs a command in a [copy](reference) that is,
-//! and that copy is what `handout` cuts and `class` grades against. All other starters lack the
+//! The reference is not on the track. `--own-raft` runs a command in a [copy](reference()) that
+//! is, and that copy is what `handout` cuts and `class` grades against. Other starters lack the
 //! crate.
 
 use std::collections::BTreeMap;

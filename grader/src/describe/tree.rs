@@ -98,7 +98,7 @@ pub fn read_course(root: &Path) -> Result<Files> {
 }
 
 /// Removes the authors' packages from the workspace's manifest, and the crate of the
-/// [track](crate::track) from a tree that is not on it.
+/// [track] from a tree that is not on it.
 ///
 /// # Errors
 /// The manifest cannot be read.
