@@ -199,7 +199,7 @@ fn viva(args: Viva, app: &App) -> Result<ExitCode> {
 fn unpacked(app: &App, folder: &Path, scratch: &Path) -> Result<PathBuf> {
     let packages = app.workspace.student_folders(&app.workspace.course()?)?;
     let (_, others) = similar::corpus::members(folder, &Vec::from_iter(packages.into_values()))?;
-    if others.is_empty() || app.workspace.root.join(grader::base::BASE).is_file() {
+    if others.is_empty() || !class::is_here(app) {
         return Ok(folder.to_owned());
     }
     let out = scratch.join(folder.file_name().unwrap_or_default());

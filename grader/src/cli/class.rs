@@ -31,12 +31,17 @@ impl Class {
     }
 }
 
+/// Returns true if the workspace has the class program. A starter does not.
+pub fn is_here(app: &App) -> bool {
+    app.home.join("grader/class/Cargo.toml").is_file()
+}
+
 /// Builds the class program and runs it with these arguments.
 ///
 /// # Errors
 /// The workspace is a starter, or cargo cannot be started.
 pub fn hand_over(app: &App, arguments: &[OsString]) -> Result<ExitCode> {
-    if !app.home.join("grader/class/Cargo.toml").is_file() {
+    if !is_here(app) {
         bail!(
             "this workspace cannot grade a class, because it is a starter; use a clone of the whole course"
         );
