@@ -74,7 +74,7 @@ pub fn climb(
     progress: &Progress,
 ) -> Result<Climbed> {
     let mut stages = course.select(&options.stages)?;
-    // The rules of the track are no functions that a gate could close.
+    // A rule of the track is not a function, so no gate can close it.
     stages.retain(|stage| !(grader::track::is_on(workspace) && grader::track::replaces(&stage.id)));
     let mut files = tree::read_course(&workspace.root)?;
     let folders = workspace.student_folders(course)?;
