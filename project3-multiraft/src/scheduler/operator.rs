@@ -69,8 +69,8 @@ impl Operator {
     /// A finished plan is a `Success`, even after the timeout. An unfinished plan ends with
     /// `Timeout` once more than `timeout` has passed since `started`, whatever else has happened.
     ///
-    /// Until then, the plan runs only while its current step has no obstacle and nobody else has
-    /// changed the peers. Otherwise it ends with `Cancel`. Each step up to and including the
+    /// Before the timeout, a plan ends with `Cancel` if its current step has an obstacle, or if the
+    /// peers were changed outside this plan. Each step up to and including the
     /// current one explains one rise of `conf_ver`, if the region's peers show its change. Any
     /// further rise since `epoch` is someone else's change.
     pub fn advance(&mut self, region: &RegionInfo, now: Millis, timeout: Millis) -> Next {
