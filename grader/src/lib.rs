@@ -33,8 +33,8 @@ pub mod help;
 pub use cli::class;
 pub use derived::{bugs, cut, markers, packages, submission};
 pub use describe::{
-    base, build_folders, course, former_holes, given, guides, holes, manifest, suggest, suites,
-    track, tree, workspace,
+    base, build_folders, course, former_holes, given, guides, holes, manifest, releases, suggest,
+    suites, track, tree, workspace,
 };
 pub use grading::{
     cargo_build, debugger, demo, grade, limits, lint, process, replay, report, results, run,

@@ -29,7 +29,6 @@ use grader::base::{BASE, Base};
 use grader::cargo_build;
 use grader::course::{Course, Stage};
 use grader::cut::Cut;
-use grader::former_holes;
 use grader::guides;
 use grader::manifest;
 use grader::markers;
@@ -191,9 +190,6 @@ fn make(workspace: &Workspace, course: &Course, scope: &Scope, guided: bool) -> 
                 guide.show_in(hole, &mut files)?;
             }
         }
-    }
-    for former in former_holes::read(workspace)? {
-        former.add_copy(&mut files)?;
     }
     leave_out_ungraded_projects(&mut files, folders.values().map(String::as_str))?;
     let course = keep_stages(&mut files, course, &scope.graded(course)?)?;

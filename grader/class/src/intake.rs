@@ -8,6 +8,7 @@ use anyhow::{Context, Result};
 use grader::base::{BASE, Base};
 use grader::course::{Course, Stage};
 use grader::given::{self, Given, some};
+use grader::releases::{self, Moves};
 use grader::tree::{self, Files};
 use grader::workspace::{COURSE, Workspace};
 
@@ -22,6 +23,7 @@ pub(crate) const MISSING: &str = "missing: nothing was handed in under this name
 pub(crate) struct Intake {
     layout: Layout,
     given: Given,
+    moves: Moves,
     base: Base,
     /// The package, its source folder with a slash, and its files with graded holes.
     graded: Vec<(String, String, Vec<String>)>,
@@ -63,7 +65,8 @@ impl Intake {
         let required = stages.iter().filter(|stage| !stage.extra).chain(stages);
         let example = required.flat_map(|stage| &stage.holes).next().map(|hole| hole.file.clone());
         let layout = Layout::new(folders, sources.collect(), example.unwrap_or_default());
-        Ok(Intake { layout, given: Given::of(workspace, course), base, graded })
+        let (given, moves) = (Given::of(workspace, course), Moves::read(workspace)?);
+        Ok(Intake { layout, given, moves, base, graded })
     }
 
     /// Reads an entry. The error is the reason for a refusal.
@@ -115,8 +118,14 @@ impl Intake {
         let version = record.map(|record| record.course.as_str()).or_else(declared);
         let Some(theirs) = version else { return };
         // An instructor may also correct the starter without changing its version.
-        let conflicts =
-            record.map(|old| given::upgrade(&mut found.sources, old, &self.layout.starter));
+        let conflicts = record.map(|old| {
+            let (sources, starter) = (&mut found.sources, &self.layout.starter);
+            let mut conflicts = given::upgrade(sources, old, starter);
+            let moved = self.moves.follow(sources, old, starter);
+            conflicts.extend(moved.into_iter().filter(|f| !f.is_merged).map(|file| file.from));
+            releases::keep_given_code(sources, old, starter, &|_| true);
+            conflicts
+        });
         if theirs == ours && conflicts.as_ref().is_none_or(Vec::is_empty) {
             return;
         }

@@ -2,6 +2,9 @@
 
 use std::io::Cursor;
 
+use grader::base::Base;
+use grader::releases::keep_given_code;
+use grader::tree::Files;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
@@ -29,6 +32,21 @@ proptest! {
         failure_persistence: None,
         ..Config::with_cases(200)
     })]
+
+    #[test]
+    fn a_new_hole_gets_only_code_from_the_older_starter(
+        old in "( ?(fn [aé]\\(\\))? ?[{};é]?(//)?\n){0,12}",
+    ) {
+        let new = "fn a() {\n    hole(\"1.a\", ())\n}\n";
+        let starter = Files::from([("a.rs".into(), new.into())]);
+        let sources = [("a.rs".into(), old.clone())].into();
+        let base = Base { course: String::new(), sources, others: [].into() };
+        let mut merged = starter.clone();
+        let is_kept = !keep_given_code(&mut merged, &base, &starter, &|_| true).is_empty();
+        let text = std::str::from_utf8(&merged["a.rs"]).unwrap();
+        let body = text.strip_prefix("fn a() {\n").and_then(|rest| rest.strip_suffix("}\n"));
+        prop_assert_eq!(body.is_some_and(|body| old.contains(body)), is_kept);
+    }
 
     #[test]
     fn a_written_table_is_read_back(

@@ -154,6 +154,7 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
     if let Some(version) = upgrade::finish(&app.workspace)? {
         say(&format!("The interrupted upgrade to course {version} is now complete.\n"));
     }
+    say(&upgrade::settle(&app.workspace)?);
     upgrade::carried::record(&app.workspace)?;
     match cli.command {
         None => cli.grade.run(&app),

@@ -261,6 +261,7 @@ impl Upgrade {
         }
         plan.mark_conflicts();
         let old = app.during("writing the files", || upgrade::apply(&app.workspace, &plan))?;
+        say(&upgrade::settle(&app.workspace)?);
         say(&format!(
             "The upgrade is complete. Copies of the old files are in {} until you run cargo clean.\n",
             old.display()

@@ -1,11 +1,8 @@
-//! Functions that were holes in an earlier release and are given code now.
+//! Functions that were holes in an earlier release and are given code now. [`LIST`] names them.
 //!
-//! A student upgrades with the grader of the *old* release, which merges line by line. If the new
-//! starter simply replaced the call of `hole`, every student who has written that hole would get a
-//! conflict. So the starter keeps the three lines of the empty function below the given one, and
-//! the compiler skips them. The merge puts the student's code there.
-//!
-//! The reference has no such copies. [`LIST`] names the functions, and the handout adds the copies.
+//! A student upgrades with the grader of the *old* release, which merges line by line. The given
+//! body would conflict with every solution. So the file of a former hole has
+//! [moved](crate::releases), and the merge does not compare the two.
 
 use anyhow::{Context, Result, bail};
 
@@ -55,10 +52,11 @@ pub fn read(workspace: &Workspace) -> Result<Vec<FormerHole>> {
 }
 
 impl FormerHole {
-    /// Adds the skipped copy to the files of a starter.
+    /// Adds a copy of the function with an empty hole, which the compiler skips.
     ///
     /// # Errors
     /// The file or the function does not exist.
+    #[deprecated(since = "0.1.11", note = "starters have no such copies")]
     pub fn add_copy(&self, files: &mut Files) -> Result<()> {
         let FormerHole { id, file, function, .. } = self;
         let text = self.with_copy(tree::text(files, file)?).with_context(|| {

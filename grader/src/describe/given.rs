@@ -144,16 +144,21 @@ pub fn upgrade(sources: &mut Files, old: &Base, starter: &Files) -> Vec<String> 
             // Starters with and without guides differ only in documentation, which needs no merge.
             (false, Some(new)) if !code(&String::from_utf8_lossy(new)).eq(code(old)) => {
                 let [mine, new] = [mine, new].map(|text| String::from_utf8_lossy(text));
-                let short = old.lines().count().max(mine.lines().count()) <= MERGED_LINES;
-                match short.then(|| diffy::merge(old, &mine, &new)) {
-                    Some(Ok(merged)) => drop(sources.insert(path.clone(), merged.into())),
-                    _ => conflicts.push(path.clone()),
+                match merge(old, &mine, &new) {
+                    Some(merged) => drop(sources.insert(path.clone(), merged.into())),
+                    None => conflicts.push(path.clone()),
                 }
             }
             (false, _) => {}
         }
     }
     conflicts
+}
+
+/// Merges the changes from `old` to `mine` and to `new`, unless they conflict or a text is too long.
+pub(super) fn merge(old: &str, mine: &str, new: &str) -> Option<String> {
+    let is_short = [old, mine, new].iter().all(|text| text.lines().count() <= MERGED_LINES);
+    is_short.then(|| diffy::merge(old, mine, new).ok())?
 }
 
 /// Returns the lines that are not documentation.

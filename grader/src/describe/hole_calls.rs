@@ -1,7 +1,7 @@
 //! Finds the calls that stand for unwritten holes. The macro in `grader/holes` compiles this file,
 //! too, so it uses only the standard library.
 
-/// The line above the copy of a former hole, which the compiler skips.
+/// The line above the copy of a former hole, in starters up to 0.1.10. The compiler skips the copy.
 pub const SKIPPED: &str = "#[cfg(false)] // Nothing to write. An upgrade keeps your earlier version of this function here.";
 
 /// Finds the calls `hole("id"` and their lines. A formatter may have inserted a line break.

@@ -90,32 +90,85 @@ fn a_students_work_survives_a_newer_release() {
     old.grade(&["reset", "1.put"]).ends(0);
 }
 
-#[test]
-fn a_written_hole_that_became_given_code_is_not_a_conflict() {
-    let (old, new) = releases("former-hole");
-    old.replace(LIB, "crate::hole(\"1.put\", (self,))", "self.pairs.len()");
-    old.replace(LIB, "crate::hole(\"1.get\", (self, key))", "my_unfinished_attempt(key)");
-    new.replace(LIB, "        // BEGIN SOLUTION 1.get\n", "");
-    new.replace(LIB, "key.cloned()\n        // END SOLUTION\n", "key.cloned()\n");
-    let course = new.read("grader/course.toml");
-    let tables: Vec<_> = course.split("\n\n").filter(|t| !t.contains("id = \"1.get\"")).collect();
-    new.write("grader/course.toml", &tables.join("\n\n").replace("1.get", "1.put"));
-    new.write("grader/former-holes.txt", "1.get kv/src/lib.rs Store::get stage2::scan::\n");
-    let newer = handed_out(&new, "former-hole-newer-starter");
-    let text = std::fs::read_to_string(format!("{newer}/{LIB}")).unwrap();
-    let open: Vec<_> = grader::holes::calls(&text).into_iter().map(|(id, _)| id).collect();
-    assert_eq!(open, ["1.put", "2.scan", "1.put"]);
+/// Adds a file to a starter, as if it had been handed out.
+fn hand_out(old: &Course, file: &str, text: &str) {
+    let mut base: serde_json::Value = serde_json::from_str(&old.read("grader/base.json")).unwrap();
+    base["sources"][file] = text.into();
+    old.write("grader/base.json", &base.to_string());
+    old.write(file, text);
+}
 
-    old.grade(&["upgrade", &newer]).ends(0);
-    assert!(old.read(LIB).contains("my_unfinished_attempt(key)"));
-    old.grade(&["1"]).ends(0).says("1 A map 3/3 6.0/6");
+/// Upgrades as the graders up to 0.1.10 do: with a merge of lines, and nothing else.
+fn merge_only(old: &Course, newer: &str) {
+    let workspace = Workspace::find(&old.root).unwrap();
+    let plan = upgrade::plan(&workspace, newer.as_ref()).unwrap();
+    assert_eq!(plan.conflicts, []);
+    upgrade::apply(&workspace, &plan).unwrap();
+}
+
+#[test]
+fn changes_follow_a_moved_file_and_a_former_hole_stays_behind() {
+    let (old, new) = releases("former-hole");
+    let file = |body: &str| format!("//! Sums.\n\nfn one() {{}}\n\nfn sum() {{\n    {body}\n}}\n");
+    hand_out(&old, "kv/src/sums.rs", &file("crate::hole(\"1.sum\", ())"));
+    let mine = file("my_unfinished_attempt()").replace("Sums.", "My note.");
+    old.write("kv/src/sums.rs", &mine);
+    hand_out(&old, "kv/src/one.rs", "// old\n");
+    old.write("kv/src/one.rs", "// mine\n");
+    new.write("kv/src/sum.rs", &file("given()"));
+    new.write("kv/src/two.rs", "// new\n");
+    let moves = "kv/src/sums.rs kv/src/sum.rs\nkv/src/one.rs kv/src/two.rs\n";
+    new.write("grader/moved-files.txt", moves);
+    new.write("grader/former-holes.txt", "1.sum kv/src/sum.rs sum stage2::scan::\n");
+    merge_only(&old, &handed_out(&new, "former-hole-newer-starter"));
+
+    old.grade(&["list"])
+        .ends(0)
+        .says("kv/src/sums.rs is now kv/src/sum.rs. It has your changes")
+        .says("kv/src/one.rs is now kv/src/two.rs. Your changes conflict");
+    assert_eq!(old.read("kv/src/sum.rs"), file("given()").replace("Sums.", "My note."));
+    assert_eq!(old.read("kv/src/sums.rs.old"), mine);
+    assert_eq!(
+        [old.read("kv/src/two.rs"), old.read("kv/src/one.rs.old")],
+        ["// new\n", "// mine\n"]
+    );
     // The list says that this test has moved from the former hole to one that is still empty.
-    old.grade(&["2"]).says("2 Scans 0/1 4.0/4");
+    old.grade(&["2"]).says("2 Scans 0/1 4.0/4").omits("is now");
     old.replace(LIB, "crate::hole(\"2.scan\", (self,))", "Vec::new()");
     old.grade(&["2"]).says("2 Scans 0/1 0.0/4");
     for command in ["hint", "solution", "reset"] {
-        old.grade(&[command, "1.GET"]).ends(0).says("1.get is given code now").says(LIB);
+        old.grade(&[command, "1.SUM"]).ends(0).says("1.sum is given code now").says("src/sum.rs");
     }
+}
+
+#[test]
+fn given_code_that_became_a_hole_stays_where_it_is_needed() {
+    let (old, new) = releases("new-hole");
+    old.replace(LIB, "crate::hole(\"1.put\", (self,))", "self.pairs.len()");
+    // Stage 1 is begun, and stage 2 is not. `get` was given, with a skipped copy for a solution.
+    let (get, scan) = ("crate::hole(\"1.get\", (self, key))", "crate::hole(\"2.scan\", (self,))");
+    let signature = "pub fn get(&self, key: &str) -> Option<String> {";
+    let skipped = grader::former_holes::SKIPPED;
+    let given = format!(
+        "{signature} // given\n        self.pairs.get(key).cloned()\n    }}\n\n    {skipped}\n    {signature}"
+    );
+    let older = |text: &str| text.replace(signature, &given).replace(scan, "vec![]");
+    let mine = older(&old.read(LIB)).replace(get, "my_unfinished_attempt(key)");
+    let base = grader::base::Base::read(&Workspace::find(&old.root).unwrap()).unwrap();
+    hand_out(&old, LIB, &older(&base.sources[LIB]));
+    old.write(LIB, &mine);
+
+    old.grade(&["upgrade", &handed_out(&new, "new-hole-newer-starter")])
+        .ends(0)
+        .says("This release asks for code that was given before, in 1.get.");
+    let text = old.read(LIB);
+    assert!(text.contains(scan) && !text.contains("cfg(false)"), "{text}");
+    assert!(text.contains("//         my_unfinished_attempt(key)"), "{text}");
+    old.grade(&["1"]).ends(0).says("1 A map 3/3 6.0/6");
+    // The code does not come back a second time.
+    old.grade(&["reset", "1.get"]).ends(0);
+    old.grade(&["list"]).ends(0);
+    assert!(old.read(LIB).contains(get));
 }
 
 #[test]
@@ -182,12 +235,8 @@ fn conflicts_are_named_and_change_nothing() {
 #[test]
 fn dropped_files_are_removed_unless_they_were_changed() {
     let (old, new) = releases("drops");
-    // Add sources that only the old release has, as if they had been handed out.
-    let mut base: serde_json::Value = serde_json::from_str(&old.read("grader/base.json")).unwrap();
-    base["sources"]["kv/src/gone.rs"] = "// handed out\n".into();
-    base["sources"]["kv/src/kept.rs"] = "// handed out\n".into();
-    old.write("grader/base.json", &base.to_string());
-    old.write("kv/src/gone.rs", "// handed out\n");
+    hand_out(&old, "kv/src/gone.rs", "// handed out\n");
+    hand_out(&old, "kv/src/kept.rs", "// handed out\n");
     old.write("kv/src/kept.rs", "// written by me\n");
     let newer = handed_out(&new, "drops-newer-starter");
     old.grade(&["upgrade", &newer])

@@ -146,7 +146,24 @@ impl<A: AdminExec> Apply<A> {
         // END SOLUTION
     }
 
-    /// Applies one entry as a whole, or refuses it as a whole.
+    /// Applies one entry as a whole, or refuses it as a whole. A refused entry writes nothing.
+    ///
+    /// | entry | meaning |
+    /// |---|---|
+    /// | its type is not `EntryNormal` | a change of members, for [`AdminExec::conf_change`] |
+    /// | no data | a new leader's first entry, which succeeds and changes nothing |
+    /// | otherwise | a `RaftCmdRequest`, with either an admin command or writes |
+    ///
+    /// An earlier entry may have changed the region since the request was proposed. So the epoch in
+    /// its header must still be right now. A missing header counts as an empty one.
+    ///
+    /// The response has the entry's term, and either the admin command's response or one response for
+    /// each of the requests, with its type. The outcome of an admin command or of a change of members
+    /// is added to `outcomes`, and the bytes of the writes to `written`.
+    ///
+    /// # Errors
+    /// [`Refusal::Invalid`] if the data is not a request. Otherwise the refusal of
+    /// [`region::check_epoch`], [`cmd::batch`] or the admin command.
     fn apply_entry(
         &mut self,
         entry: &Entry,
@@ -154,6 +171,7 @@ impl<A: AdminExec> Apply<A> {
         outcomes: &mut Vec<A::Outcome>,
         written: &mut u64,
     ) -> Applied {
+        // BEGIN SOLUTION 2B.apply
         if entry.entry_type() != EntryType::EntryNormal {
             let mut scope =
                 AdminScope { region: &mut self.region, state: &mut self.state, entry, batch };
@@ -183,6 +201,7 @@ impl<A: AdminExec> Apply<A> {
         }
         let kinds = request.requests.iter().map(proto::raft_cmdpb::Request::cmd_type).collect();
         Ok(respond(entry, kinds, None))
+        // END SOLUTION
     }
 }
 

@@ -46,17 +46,20 @@ impl RedbLog {
         RedbLog { engine }
     }
 
-    /// Puts `entries` under one key, and removes the entries that they replace. Without entries, it
-    /// changes nothing.
+    /// Adds a round of `entries` to the log as one value, in the layout that the module describes.
+    /// Without entries, it changes nothing.
     ///
-    /// Afterwards the log ends with the last new entry. No replaced entry ever appears again, even
-    /// if the log grows later.
+    /// The entries may replace the end of the log. Afterwards the log ends with the last new entry,
+    /// and no replaced entry ever appears again, even if the log grows later. The logs of other
+    /// regions must not change. Earlier operations of `batch` may have appended entries, too.
     fn append(batch: &mut WriteBatch, region: u64, entries: &[Entry]) {
+        // BEGIN SOLUTION 2B.log_append
         let Some(first) = entries.first() else { return };
         // Every round that starts at or after the first new entry is replaced entirely. A round
         // that starts before it may also contain replaced entries, but the new key clips them.
         batch.delete_range(CF_DEFAULT, keys::log_range(region, first.index, None));
         batch.put(CF_DEFAULT, keys::log_key(region, first.index), encode(entries));
+        // END SOLUTION
     }
 
     /// Removes the rounds before the one that entry `index + 1` belongs to.

@@ -22,7 +22,7 @@
 //!  12. the commit is done: waiting readers see the value            peer/done.rs
 //! ```
 //!
-//! A store's own part is its `rounds.rs`, which finds the peer for each step.
+//! A store's own part is its round, which finds the peer for each step.
 //!
 //! # One crash
 //!

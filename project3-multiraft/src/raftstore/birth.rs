@@ -125,13 +125,18 @@ impl<N: MembershipNode> MultiStore<N> {
         dead.is_some_and(|dead| dead.id >= peer)
     }
 
-    /// Creates an uninitialized peer for a region that this store does not know. Returns false if
-    /// the message must not create one.
+    /// Decides whether a message for a region without a peer here creates one, and creates it.
+    /// Returns true if it did.
     ///
-    /// A destroyed peer must not return, because it would vote with an empty log. And while the
-    /// data of an earlier peer is still being removed, the removal would delete the new peer's
-    /// state.
+    /// The new peer is the message's receiver, and is uninitialized. It *claims* the range that the
+    /// message names (`Replica::claimed`). No peer is created in these cases:
+    ///
+    /// - The message has no receiver, or one with the id 0, or cannot be the first to a new peer.
+    /// - The peer, or a later one, was destroyed here. It would vote again, with an empty log.
+    /// - An earlier peer of the region is still being removed, which would delete the new state.
+    /// - There is no room for the peer.
     fn maybe_born(&mut self, message: &RaftMessage) -> Result<bool> {
+        // BEGIN SOLUTION 3B.birth
         let Some(to) = message.to_peer else { return Ok(false) };
         let region = message.region_id;
         if to.id == 0 || !is_first_word(message) {
@@ -148,6 +153,7 @@ impl<N: MembershipNode> MultiStore<N> {
             replica.claimed = (message.start_key.to_vec(), message.end_key.to_vec());
         }
         Ok(true)
+        // END SOLUTION
     }
 
     /// Returns true if a message to an uninitialized peer may pass.

@@ -1,4 +1,4 @@
-//! Former names of methods, for solutions that were written for course 0.1.0.
+//! Former names, for solutions that were written for earlier releases.
 
 #![allow(dead_code, reason = "only older solutions use these names")]
 
@@ -35,4 +35,9 @@ impl<N: MembershipNode> MultiStore<N> {
     pub(super) fn still_born(&mut self, region: &Region, peer: u64) -> bool {
         self.discard_split_data(region, peer)
     }
+}
+
+#[deprecated(since = "0.1.10", note = "use `raftkv::snapshot::suits`")]
+pub(super) fn replica_is_member(region: &Region, peer: u64) -> bool {
+    region.peers.iter().any(|member| member.id == peer)
 }

@@ -14,9 +14,9 @@
 //! | `changes` | the effects of an applied change on its peer: new members, new regions |
 //! | `birth`, `death` | creating peers for messages, and destroying peers |
 //! | `snapshots` | sending, receiving and installing snapshots |
-//! | `rounds` | the round, and the order of its effects |
+//! | `round` | the round, and the order of its effects |
 //! | `ids` | the ids in use here: reported to the scheduler, refused in splits |
-//! | `scheduler` | heartbeats of the leaders, and the operators that answer them |
+//! | `heartbeats` | heartbeats of the leaders, and the operators that answer them |
 //! | `sizes` | the scans that measure regions, and the decision to split |
 //! | `handover` | moving all leaders away before the store stops |
 //! | `sleep` | idle regions go to sleep and cost nothing |
@@ -95,15 +95,15 @@ mod death;
 pub mod effect;
 mod former_names;
 mod handover;
+mod heartbeats;
 mod ids;
 pub mod keys;
 mod look;
 pub mod map;
 mod open;
 mod replica;
-mod rounds;
+mod round;
 mod route;
-mod scheduler;
 #[cfg(feature = "server")]
 pub mod server;
 mod sizes;

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use proto::eraftpb::{MessageType, SnapshotMetadata};
 use proto::metapb::Region;
 use proto::raft_serverpb::{RaftApplyState, RaftMessage, RaftTruncatedState};
+use raftkv::log_store::LogBatch;
 use raftkv::peer::Restore;
 use raftkv::snapshot::{Admission, Incoming, Install, Received, SnapSource, label, suits};
 use raftkv::store::SnapStream;
@@ -20,6 +21,8 @@ use raftkv::{Result, keys};
 use standalone::engine::CF_DEFAULT;
 
 use super::effect::{Job, JobDone};
+#[allow(deprecated, unused_imports, reason = "older solutions of `gate` call it")]
+use super::former_names::replica_is_member;
 use super::map::overlaps;
 use super::{Effect, MultiStore};
 use crate::membership::MembershipNode;
@@ -29,12 +32,13 @@ impl<N: MembershipNode> MultiStore<N> {
     ///
     /// It may be installed if all of this is true; otherwise the result is [`Admission::Later`]:
     ///
-    /// - This store has a peer of the region, and the snapshot's members include it. Other
-    ///   snapshots are useless to the peer.
+    /// - This store has a peer of the region, and the snapshot [`suits`] it. Other snapshots are
+    ///   useless to the peer.
     /// - No other region in the map overlaps the range.
     /// - The range does not overlap one that is reserved for another region's snapshot
     ///   (`self.claims`).
     fn gate(&mut self, region: &Region, _: &SnapshotMetadata) -> Admission {
+        // BEGIN SOLUTION 3B.gate
         let Some(replica) = self.replicas.get(&region.id) else { return Admission::Later };
         if !suits(region, replica.me) {
             return Admission::Later;
@@ -45,6 +49,7 @@ impl<N: MembershipNode> MultiStore<N> {
             .iter()
             .any(|(other, (start, end))| *other != region.id && overlaps(region, start, end));
         if there.is_empty() && !claimed { Admission::Now } else { Admission::Later }
+        // END SOLUTION
     }
 
     /// Handles a part of a snapshot, with the message that the snapshot belongs to. The caller has
@@ -183,9 +188,19 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Finishes an installation whose data is durable. Apply continues from the snapshot, the log
-    /// is updated, and the region enters the map.
+    /// Finishes an installation whose data is durable. It takes the installation out of
+    /// `transfers.restoring`, and does nothing if there is none.
+    ///
+    /// The snapshot's [`label`] has the region, and the index and term of its last entry. The region
+    /// may have other members and another range than before. Afterwards:
+    ///
+    /// - Apply continues with that region. The last entry counts as applied, committed and truncated.
+    /// - The map has the region with its new range. The region has no claim and no tombstone.
+    /// - The peer continues (`resume_peer`).
+    /// - Data in the parts of the old range that the region has lost is removed.
+    /// - A `doomed` peer is destroyed. It was removed during the installation, which could not stop.
     fn installed(&mut self, id: u64) {
+        // BEGIN SOLUTION 3B.gate
         let Some(replica) = self.replicas.get_mut(&id) else { return };
         let Some((install, before, then)) = replica.transfers.restoring.take() else { return };
         let Some((metadata, data)) = label(&install.snapshot) else { return };
@@ -199,20 +214,29 @@ impl<N: MembershipNode> MultiStore<N> {
         let region = data.region.unwrap_or_default();
         tracing::info!(region = id, index, term, "snapshot installed");
         replica.apply.reset(region.clone(), apply_state);
-        (replica.durable_applied, replica.gc_waits) = (index, None);
-        replica.grown = self.config.split_bytes;
-        let ready = replica.peer.on_installed(index, &mut self.round);
-        let (life, doomed) = (replica.life, replica.doomed);
+        let doomed = replica.doomed;
         self.claims.remove(&id);
         self.tombstones.remove(&id);
         self.map.enter(region.clone());
-        self.unsynced_regions.remove(&id);
-        self.busy.insert(id);
-        self.write_log(then, ready.map(|ready| (id, life, ready)).into_iter().collect());
+        self.resume_peer(id, index, then);
         self.sweep_around(&before, &region);
         if doomed {
             self.destroy(id, None);
         }
+        // END SOLUTION
+    }
+
+    /// Lets a peer continue after the snapshot at `index`, and writes the log operations that have
+    /// waited for the installation.
+    fn resume_peer(&mut self, id: u64, index: u64, log: LogBatch) {
+        let Some(replica) = self.replicas.get_mut(&id) else { return };
+        (replica.durable_applied, replica.gc_waits) = (index, None);
+        replica.grown = self.config.split_bytes;
+        let ready = replica.peer.on_installed(index, &mut self.round);
+        let life = replica.life;
+        self.unsynced_regions.remove(&id);
+        self.busy.insert(id);
+        self.write_log(log, ready.map(|ready| (id, life, ready)).into_iter().collect());
     }
 
     /// Removes the data in ranges that a region no longer covers after a snapshot, unless another

@@ -87,12 +87,12 @@ impl RegionMap {
     }
 
     /// Returns the region that contains `key`, or `None` if the key lies in a hole.
-    ///
-    /// Only the last region that starts at or before the key can contain it.
     pub fn find(&self, key: &[u8]) -> Option<&RegionInfo> {
+        // BEGIN SOLUTION 3C.region_map
         let (_, id) =
             self.by_start.range::<[u8], _>((Bound::Unbounded, Bound::Included(key))).next_back()?;
         self.by_id.get(id).filter(|info| info.contains(key))
+        // END SOLUTION
     }
 
     /// Returns the left neighbour of the region that contains `key`: the region that ends exactly

@@ -51,10 +51,12 @@ impl Regions {
     /// Regions are ranges of *positions*. The position of a key is its encoding ([`encode`]). The
     /// `start_key` is included and the `end_key` is excluded; an empty `end_key` means no end.
     pub fn find(&self, key: &[u8]) -> Option<&Known> {
+        // BEGIN SOLUTION 4D.group
         let position = encode(key);
         let (_, known) = self.by_start.range(..=position.clone()).next_back()?;
         let end = &known.region.end_key[..];
         (end.is_empty() || &position[..] < end).then_some(known)
+        // END SOLUTION
     }
 
     /// Groups keys by region. Returns one part for each region that contains any of the keys, and

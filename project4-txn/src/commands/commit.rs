@@ -8,10 +8,15 @@ use crate::{Result, TimeStamp};
 
 /// Commits all keys of the request, or none.
 ///
+/// Some keys may be committed already: a client repeats requests, and readers commit the keys that
+/// they meet. The response has the timestamp of the last key's commit, or the request's if there
+/// are no keys.
+///
 /// # Errors
 /// `abort`, if `commit_version` is not above `start_version`. Otherwise the errors of
 /// [`commit_key`], for the first key that fails.
 pub fn commit(reader: &MvccReader, request: &CommitRequest) -> Result<Decided<CommitResponse>> {
+    // BEGIN SOLUTION 4B.commit
     let start_ts = TimeStamp::new(request.start_version);
     let commit_ts = TimeStamp::new(request.commit_version);
     if commit_ts <= start_ts {
@@ -24,6 +29,7 @@ pub fn commit(reader: &MvccReader, request: &CommitRequest) -> Result<Decided<Co
         response.commit_version = commit_key(reader, &mut txn, key, commit_ts)?.get();
     }
     Ok(Decided::new(txn.into_modifies(), response))
+    // END SOLUTION
 }
 
 /// Commits one key at `commit_ts`, and returns the timestamp of its commit.

@@ -44,8 +44,7 @@ pub enum TxnOutcome {
     RolledBack,
 }
 
-/// The former name of [`TxnOutcome`].
-#[deprecated(since = "0.1.1", note = "renamed to `TxnOutcome`")]
+/// The result of [`async_fate`].
 pub type Fate = TxnOutcome;
 
 /// Returns the outcome of an async-commit transaction. `primary` is its lock on the primary.
@@ -55,7 +54,6 @@ pub type Fate = TxnOutcome;
 /// The first matching row of the table at the top of this file decides. So a committed key counts
 /// before a missing lock, because that lock has already been resolved. A transaction without
 /// secondaries is committed as soon as the primary's lock is written.
-#[allow(deprecated, reason = "a new signature would conflict with solutions in an upgrade")]
 pub fn async_fate(primary: &LockInfo, answers: &[CheckSecondaryLocksResponse]) -> Fate {
     // BEGIN SOLUTION 4C.async_fate
     // The transaction is being resolved, so locks may be missing on other keys.

@@ -9,12 +9,12 @@ use crate::{Result, TimeStamp};
 
 /// Returns the value of `key` at the read's timestamp.
 ///
-/// If a lock blocks the read, its owner may still commit a version that belongs to this snapshot.
 /// For an absent or deleted key, `not_found` is set. An empty value is not absent.
 ///
 /// # Errors
-/// `locked`, if a lock blocks the read.
+/// `locked`, if a lock [blocks](crate::mvcc::Lock::blocks) the read.
 pub fn get(reader: &MvccReader, key: &[u8], reading: &Reading) -> Result<GetResponse> {
+    // BEGIN SOLUTION 4B.get
     if let Some(lock) = reader.load_lock(key)?
         && lock.blocks(reading)
     {
@@ -26,6 +26,7 @@ pub fn get(reader: &MvccReader, key: &[u8], reading: &Reading) -> Result<GetResp
         value: value.unwrap_or_default().into(),
         ..Default::default()
     })
+    // END SOLUTION
 }
 
 /// Returns the value of a single key, as [`read`] does. At [`TimeStamp::MAX`], it also ignores a

@@ -65,9 +65,9 @@ use standalone::Modify;
 
 pub use commit::commit;
 pub(crate) use errors::txn_not_found;
-#[allow(deprecated, reason = "the former name stays available")]
-pub use finish::Fate;
-pub use finish::{TxnOutcome, absent_primary, async_fate, async_primary, is_outlived, outlived};
+pub use finish::{
+    Fate, TxnOutcome, absent_primary, async_fate, async_primary, is_outlived, outlived,
+};
 pub use gc::{Garbage, collect, delete_range, garbage};
 pub use get::{batch_get, get, point_get, read};
 pub use inspect::mvcc_info;

@@ -133,20 +133,35 @@ impl Prewriting<'_> {
             }
         };
         check_existence(reader, self.request, mutation)?;
-        if mutation.op() == Op::CheckNotExists {
-            return Ok(());
+        match mutation.op() {
+            Op::CheckNotExists => return Ok(()),
+            // Every lock is exclusive here.
+            Op::SharedLock => self.lock(&Mutation { op: Op::Lock.into(), ..mutation.clone() }, own),
+            _ => self.lock(mutation, own),
         }
-        self.lock(mutation, own);
+        if self.min_commit_ts.is_none() {
+            self.promised.push(TimeStamp::ZERO);
+        }
         Ok(())
     }
 
-    /// Writes the lock of a key that passed its checks, or keeps it for a one-phase commit.
+    /// Locks a key that has passed its checks, and stores its new value. The finished lock goes to
+    /// `store_lock`.
+    ///
+    /// The operation is `Put`, `Insert` (a put), `Del` or `Lock`. Only a put has a value. A value of
+    /// up to [`SHORT_VALUE_MAX`] bytes, even an empty one, is in the lock. A longer one is in
+    /// `default`, and the lock has none.
+    ///
+    /// The lock has the request's primary, time to live, `for_update_ts`, `txn_size` and
+    /// `min_commit_ts`. It may replace `own`, a pessimistic lock of this transaction. Others rely on
+    /// that lock, so neither its time to live nor its `min_commit_ts` may shrink, and its
+    /// `rollback_ts` stay.
     fn lock(&mut self, mutation: &Mutation, own: Option<Lock>) {
+        // BEGIN SOLUTION 4B.prewrite
         let (key, request) = (&mutation.key[..], self.request);
         let kind = match mutation.op() {
             Op::Del => LockKind::Delete,
-            Op::Lock | Op::SharedLock => LockKind::Lock,
-            // The handler has refused all operations except `Put` and `Insert`.
+            Op::Lock => LockKind::Lock,
             _ => LockKind::Put,
         };
         let mut lock = Lock::new(kind, &request.primary_lock, self.start_ts, request.lock_ttl);
@@ -167,10 +182,16 @@ impl Prewriting<'_> {
                 self.txn.put_value(key, mutation.value.to_vec());
             }
         }
-        let Some(promised) = self.min_commit_ts else {
-            self.promised.push(TimeStamp::ZERO);
-            return self.txn.put_lock(key, &lock);
-        };
+        self.store_lock(key, lock, had_lock);
+        // END SOLUTION
+    }
+
+    /// Writes a lock, with the promises of an async commit if this is one. A one-phase commit keeps
+    /// the lock for `finish` instead. `had_lock` says whether the transaction has locked the key
+    /// before.
+    fn store_lock(&mut self, key: &[u8], mut lock: Lock, had_lock: bool) {
+        let request = self.request;
+        let Some(promised) = self.min_commit_ts else { return self.txn.put_lock(key, &lock) };
         lock.min_commit_ts = lock.min_commit_ts.max(promised);
         self.promised.push(lock.min_commit_ts);
         if request.try_one_pc {

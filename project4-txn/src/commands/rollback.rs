@@ -13,7 +13,7 @@ use super::{Decided, errors};
 use crate::mvcc::{Lock, LockKind, MvccReader, MvccTxn, Record, Write};
 use crate::{Result, TimeStamp};
 
-/// Rolls back all keys of the request, or none.
+/// Rolls back all keys of the request, or none. Others may have rolled back some of them already.
 ///
 /// # Errors
 /// The errors of [`rollback_key`], for the first key that fails.
@@ -21,11 +21,13 @@ pub fn batch_rollback(
     reader: &MvccReader,
     request: &BatchRollbackRequest,
 ) -> Result<Decided<BatchRollbackResponse>> {
+    // BEGIN SOLUTION 4C.rollback
     let mut txn = MvccTxn::new(request.start_version.into());
     for key in &request.keys {
         rollback_key(reader, &mut txn, key)?;
     }
     Ok(Decided::new(txn.into_modifies(), BatchRollbackResponse::default()))
+    // END SOLUTION
 }
 
 /// Rolls back the transaction on one key, unless it has committed the key.

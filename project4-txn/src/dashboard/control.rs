@@ -12,6 +12,7 @@ use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
+use multiraft::raftstore::keys;
 use multiraft::raftstore::server::Links;
 use multiraft::scheduler::Change;
 use multiraft::scheduler::server::Driver;
@@ -19,7 +20,6 @@ use proto::kvrpcpb::SplitRegionRequest;
 use serde_json::{Value, json};
 use standalone::server::Security;
 use tokio::sync::{OnceCell, mpsc, oneshot};
-use txn::mvcc::key;
 use txn::server::{Slot, State as StoreState};
 
 use super::bank::Bank;
@@ -133,7 +133,7 @@ impl Control {
             return Err("cannot split without a key: enter one".into());
         }
         let at = bytes(at)?;
-        let position = key::encode(&at);
+        let position = keys::encode(&at);
         let ask = SplitRegionRequest { split_keys: vec![at.into()], ..Default::default() };
         let answer = self.client().await?.ask(&position, ask).await.map_err(|e| e.to_string())?;
         let new = answer.regions.iter().map(|region| region.id.to_string()).collect::<Vec<_>>();

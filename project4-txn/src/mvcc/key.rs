@@ -43,6 +43,7 @@ const TS_LEN: usize = 8;
 /// than eight real bytes. If the key's length is a multiple of eight (or the key is empty), this
 /// group is all padding. Without it, no marker would show where the key ends.
 pub fn encode(key: &[u8]) -> Vec<u8> {
+    // BEGIN SOLUTION 4A.key
     let mut encoded = Vec::with_capacity((key.len() / GROUP + 1) * (GROUP + 1) + 2 + TS_LEN);
     let mut groups = key.chunks_exact(GROUP);
     for group in &mut groups {
@@ -55,6 +56,7 @@ pub fn encode(key: &[u8]) -> Vec<u8> {
     encoded.resize(encoded.len() + padding, 0);
     encoded.push(FULL - u8::try_from(padding).expect("at most eight"));
     encoded
+    // END SOLUTION
 }
 
 /// Decodes a key and returns it with the bytes that follow the encoding.

@@ -103,15 +103,18 @@ impl Lock {
 
     /// Returns true if a reader must check the owner's status before it can read the key.
     ///
-    /// The lock blocks if the owner may have committed at or below the reader's timestamp. The new
-    /// value would then belong to the reader's snapshot. It does not block if the owner started
-    /// later, changes nothing, or can only commit above that timestamp.
+    /// That is so if the owner may commit a new value or a deletion at or below the reader's
+    /// timestamp. A lock of another kind changes nothing. Assume that the owner can commit at any
+    /// timestamp that is below neither its `start_ts` nor its `min_commit_ts`. A lock whose owner
+    /// is in [`Reading::bypass`] never blocks.
     pub fn blocks(&self, reading: &Reading) -> bool {
+        // BEGIN SOLUTION 4B.blocks
         let writes = matches!(self.kind, LockKind::Put | LockKind::Delete);
         writes
             && self.start_ts <= reading.ts
             && self.min_commit_ts <= reading.ts
             && !reading.bypass.contains(&self.start_ts)
+        // END SOLUTION
     }
 
     /// Returns the record that the lock becomes, if the client has found out that the lock's owner

@@ -1,6 +1,7 @@
 //! Calls about regions that are not transactions: splitting a region, and destroying a range in all
 //! its regions.
 
+use multiraft::raftstore::keys;
 use multiraft::raftstore::server::{Inputs, Pd};
 use proto::kvrpcpb::{
     Context, SplitRegionRequest, SplitRegionResponse, UnsafeDestroyRangeRequest,
@@ -50,7 +51,7 @@ impl Regions {
             let error = raftkv::region::not_leader(named.region_id, None);
             return refused(error);
         };
-        let encoded = |key: &[u8]| if request.is_raw_kv { key.to_vec() } else { key::encode(key) };
+        let encoded = |key: &[u8]| if request.is_raw_kv { key.to_vec() } else { keys::encode(key) };
         #[expect(deprecated, reason = "older clients name their only key this way")]
         let single = Some(&request.split_key).filter(|key| !key.is_empty());
         let keys = single.into_iter().chain(&request.split_keys);

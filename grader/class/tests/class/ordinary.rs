@@ -72,6 +72,15 @@ fn usual_forms_give_the_same_sources() {
     let archive = zip(&[(LIB, lib)]);
     let old = |text: &str| text.replace("that remembers", "of old");
     let record = old(tree::text(&class.starter, BASE).unwrap()).replace("0.0.1", "0.0.0");
+    // In this release, `scan` was given.
+    let scan = "self.pairs.keys().cloned().collect::<Vec<String>>()";
+    let given = record.replace(r#"crate::hole(\"2.scan\", (self,))"#, scan);
+    let unmarked = |text: &str| {
+        let block = format!("// BEGIN SOLUTION 2.scan\n        {scan}\n        // END SOLUTION");
+        text.replace(&block, scan)
+    };
+    let lib_of_then = old(&unmarked(&text));
+    class.write("in/given.zip", zip(&[(LIB, lib_of_then.as_bytes()), (BASE, given.as_bytes())]));
     let forms = [
         ("nested", zip(&[("inner.zip", &archive)])),
         ("src", zip(&[("src/lib.rs", lib)])),
@@ -94,6 +103,7 @@ fn usual_forms_give_the_same_sources() {
     for (id, _) in forms {
         assert_eq!(class.read(&format!("sources/{id}/{LIB}")), text, "{id}");
     }
+    assert_eq!(class.read(&format!("sources/given/{LIB}")), unmarked(&text));
     class.write("in/conflict.zip", zip(&[(LIB, b"//! Mine.\n"), (BASE, record.as_bytes())]));
     class.write("in/both.zip", zip(&[(LIB, b"//! A draft.\n"), ("final.zip", &archive)]));
     class.write("in/src/work.zip", archive);

@@ -28,6 +28,13 @@ fn folder(workspace: &Workspace) -> PathBuf {
     workspace.root.join("target/grade/upgrade")
 }
 
+/// Returns the folder with the files that the last upgrade has replaced. The first graders kept it
+/// in cargo's target folder, wherever that is.
+pub(super) fn replaced(workspace: &Workspace) -> PathBuf {
+    let here = folder(workspace).join("old");
+    if here.exists() { here } else { workspace.scratch().join("upgrade/old") }
+}
+
 /// Carries out a plan. Returns the folder with copies of the old files.
 ///
 /// # Errors

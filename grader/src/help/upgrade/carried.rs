@@ -78,7 +78,7 @@ impl Carried {
 /// # Errors
 /// The workspace cannot be read, or the record cannot be written.
 pub fn record(workspace: &Workspace) -> Result<()> {
-    let replaced = workspace.scratch().join("upgrade/old");
+    let replaced = super::apply::replaced(workspace);
     let Ok(text) = fs::read_to_string(replaced.join(BASE)) else { return Ok(()) };
     let Ok(before) = serde_json::from_str::<Base>(&text) else { return Ok(()) };
     let course = workspace.course()?;

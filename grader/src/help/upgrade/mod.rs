@@ -4,7 +4,7 @@
 //! three versions: the old starter (in `grader/base.json`), the student's text, and the newer
 //! starter. The student's helpers, fields and written holes stay, and the course's changes
 //! elsewhere in the file are added. All other files belong to the course and are replaced. If the
-//! student had changed one, a copy is kept.
+//! student had changed one, a copy is kept. Then `settle` handles moved files and new holes.
 //!
 //! Invariants:
 //!
@@ -19,9 +19,11 @@
 mod apply;
 pub mod carried;
 mod plan;
+mod settle;
 
 pub use apply::{apply, finish, prepare};
 pub use plan::{Conflict, Plan, plan};
+pub(crate) use settle::settle;
 
 use crate::list::count;
 

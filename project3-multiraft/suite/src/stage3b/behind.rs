@@ -114,7 +114,7 @@ fn a_peer_without_data_votes_before_its_split(run: &mut Run<'_, Cluster>) -> Out
 /// The new region's snapshot comes first. It must wait until the old region has become smaller and
 /// no longer covers its range.
 ///
-/// Hint: `gate` is given, and reads the store's map. Is the map right after each split and removal?
+/// Hint: which ranges does `gate` compare? Is the map right after each split and snapshot?
 fn a_snapshot_waits_until_its_range_is_free(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { gc_entries: 6, ..StoreConfig::new(3, 3) };
     let mut cluster = TestCluster::new(run, &config)?;

@@ -96,7 +96,7 @@ fn a_removed_sender_is_told_every_time(run: &mut Run<'_, Cluster>) -> Outcome {
     Ok(())
 }
 
-// graded: 3B after 3B.admit, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.birth, chapter-3b.md#members, since 0.1.4
 /// An uninitialized peer does not answer its leader while another region covers its range.
 ///
 /// The leader would send a snapshot, for which there is no room.

@@ -74,7 +74,7 @@ fn gone(cluster: &mut TestCluster<'_, '_>, node: NodeId, meanwhile: &str) -> Out
 /// region is already being installed. Two peers of one store must never have the same keys.
 /// Afterwards the old region, which is smaller now, must find its place next to the new one.
 ///
-/// Hint: `gate` is given, and reads the store's map. Is the map right after each split and removal?
+/// Hint: a snapshot's range is not in the map until it is installed. Look at `claims`.
 fn a_late_snapshot_does_not_overlap_a_neighbour(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { snapshot_patience: 200, ..StoreConfig::new(4, 3) };
     let mut setup = config.setup();
@@ -112,7 +112,7 @@ fn a_late_snapshot_does_not_overlap_a_neighbour(run: &mut Run<'_, Cluster>) -> O
 /// refused the second snapshot, the sender would repeat it only after a timeout of twenty seconds.
 /// A store that is to hold a thousand regions would get them one at a time.
 ///
-/// Hint: `gate` is given, and reads the store's map. Is the map right after each split and removal?
+/// Hint: a claim blocks only the ranges that overlap it, and only until `installed`.
 fn a_snapshot_waits_for_no_other_range(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { snapshot_patience: 400, ..StoreConfig::new(4, 3) };
     let mut setup = config.setup();

@@ -190,7 +190,7 @@ fn a_change_with_a_stale_conf_ver_is_refused(run: &mut Run<'_, Cluster>) -> Outc
     }
 }
 
-// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.birth, seeds 4, chapter-3b.md#members
 /// The first message of a leader to a store that does not know the region creates a peer there.
 ///
 /// The new peer has the id in the message. It has no range, no log and no vote yet.
@@ -216,7 +216,7 @@ fn the_first_message_of_a_leader_creates_a_peer(run: &mut Run<'_, Cluster>) -> O
     )
 }
 
-// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.gate, seeds 4, chapter-3b.md#members
 /// A new member on a store that does not know the region gets all data.
 ///
 /// The leader's first message creates an empty peer, and the leader's snapshot fills it.
@@ -233,7 +233,7 @@ fn a_new_peer_is_created_and_gets_all_data(run: &mut Run<'_, Cluster>) -> Outcom
     cluster.finish()
 }
 
-// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.gate, seeds 4, chapter-3b.md#members
 /// A learner gets all data, and can then be promoted to a voter without a new peer.
 fn a_learner_is_promoted(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(2, 1))?;

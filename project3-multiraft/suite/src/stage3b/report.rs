@@ -29,7 +29,7 @@ fn expect_pending(cluster: &TestCluster<'_, '_>, wanted: &[NodeId], why: &str) -
     )
 }
 
-// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.gate, seeds 4, chapter-3b.md#members
 /// A leader reports as pending exactly the members that lack entries truncated from its log.
 ///
 /// Such a member waits for a snapshot. A member that is only a few entries behind does not. Under

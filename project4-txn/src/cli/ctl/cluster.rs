@@ -2,6 +2,7 @@
 
 use std::num::IntErrorKind;
 
+use multiraft::raftstore::keys;
 use proto::kvrpcpb::SplitRegionRequest;
 use proto::metapb::{Peer, PeerRole, Region};
 use proto::pdpb::GetRegionResponse;
@@ -28,7 +29,7 @@ impl Session {
                 );
             }
             _ if raw => self.client.pd().region_at(&bytes(wanted)?).await?,
-            _ => self.client.pd().region_at(&key::encode(&bytes(wanted)?)).await?,
+            _ => self.client.pd().region_at(&keys::encode(&bytes(wanted)?)).await?,
         };
         if found.region.is_none() {
             return Err(format!("there is no region {wanted}: `region` alone shows all").into());
@@ -63,7 +64,7 @@ impl Session {
     }
 
     pub(super) async fn split(&self, at: Vec<u8>) -> Result<(), AnyError> {
-        let position = key::encode(&at);
+        let position = keys::encode(&at);
         let request = SplitRegionRequest { split_keys: vec![at.into()], ..Default::default() };
         let answer = self.client.ask(&position, request).await?;
         for region in answer.regions {

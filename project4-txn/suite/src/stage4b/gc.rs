@@ -175,13 +175,13 @@ fn a_read_below_the_safe_point_is_refused(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4B after 4B.execute, chapter-4b.md#garbage
+// graded: 4B after 4B.get, chapter-4b.md#garbage
 /// A new leader serves no reads until it has heard from the scheduler.
 ///
 /// The previous leader may have collected garbage up to a safe point that the new one does not
 /// know.
 fn a_new_leader_reads_after_it_has_caught_up(run: &mut World) -> Outcome {
-    let mut store = super::get::used_store(run)?;
+    let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 10, 15, b"v")])?;
     let context = Some(Context { region_id: 7, ..Default::default() });
     let here = GetRequest { context, ..get(b"k", 20) };
@@ -207,12 +207,12 @@ fn a_new_leader_reads_after_it_has_caught_up(run: &mut World) -> Outcome {
     }
 }
 
-// graded: 4B after 4B.execute, chapter-4b.md#garbage
+// graded: 4B after 4B.blocks, chapter-4b.md#garbage
 /// A deleted range loses all locks, records and values of its keys, and no others.
 ///
 /// An empty end means that the range has no upper bound.
 fn a_deleted_range_is_gone_with_all_its_versions(run: &mut World) -> Outcome {
-    let mut store = super::get::used_store(run)?;
+    let mut store = Store::in_memory(run)?;
     let all = |key: &[u8]| {
         [
             committed(key, 5, 10, b"v"),

@@ -1,8 +1,6 @@
 //! Tests of `KvGet` and `KvBatchGet`, on data that the tests write directly to the storage.
 
-use proto::kvrpcpb::{
-    BatchGetRequest, Context, GetRequest, GetResponse, PessimisticRollbackRequest,
-};
+use proto::kvrpcpb::{BatchGetRequest, Context, GetRequest, GetResponse};
 use sim::failure::Outcome;
 use sim::harness::Test;
 
@@ -24,19 +22,6 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         a_read_of_the_newest_version_ignores_a_primary_lock,
         a_batch_get_leaves_absent_keys_out,
     )
-}
-
-/// Opens an empty store that has executed one command. Reads are given code, so without this
-/// command their tests would earn points before any hole of the stage is written.
-pub(super) fn used_store<'w, 'a>(run: &'w mut World<'a>) -> Outcome<Store<'w, 'a>> {
-    let mut store = Store::in_memory(run)?;
-    store.call(&PessimisticRollbackRequest {
-        start_version: 1,
-        for_update_ts: 1,
-        keys: vec!["k".into()],
-        ..Default::default()
-    })?;
-    Ok(store)
 }
 
 /// The expected answer to a read.
@@ -68,10 +53,10 @@ fn show(response: &GetResponse) -> String {
     }
 }
 
-// graded: 4B after 4B.execute, chapter-4b.md#reading
+// graded: 4B after 4B.get, chapter-4b.md#reading
 /// A read returns the newest version that was committed at or before its timestamp.
 fn a_read_sees_earlier_commits(run: &mut World) -> Outcome {
-    let mut store = used_store(run)?;
+    let mut store = Store::in_memory(run)?;
     let long = vec![b'l'; 300];
     store.load([
         committed(b"k", 50, 54, b"a"),
@@ -88,20 +73,20 @@ fn a_read_sees_earlier_commits(run: &mut World) -> Outcome {
     expect(&mut store, &get(b"k", u64::MAX), &Right::Value(&long), "122 is the newest")
 }
 
-// graded: 4B after 4B.execute, chapter-4b.md#reading
+// graded: 4B after 4B.get, chapter-4b.md#reading
 /// A read of a key without a version at or before its timestamp returns `not_found`.
 fn an_absent_key_is_not_found(run: &mut World) -> Outcome {
-    let mut store = used_store(run)?;
+    let mut store = Store::in_memory(run)?;
     expect(&mut store, &get(b"k", u64::MAX), &Right::NotFound, "the store is empty")?;
     store.load([committed(b"j", 50, 54, b"v"), committed(b"l", 50, 54, b"v")])?;
     expect(&mut store, &get(b"k", u64::MAX), &Right::NotFound, "only its neighbours are there")?;
     expect(&mut store, &get(b"j", 53), &Right::NotFound, "it was committed at 54")
 }
 
-// graded: 4B after 4B.execute, chapter-4b.md#reading
+// graded: 4B after 4B.get, chapter-4b.md#reading
 /// A read of a deleted key returns `not_found` until the next version.
 fn a_deleted_key_is_not_found(run: &mut World) -> Outcome {
-    let mut store = used_store(run)?;
+    let mut store = Store::in_memory(run)?;
     store.load([
         committed(b"k", 50, 54, b"old"),
         deleted(b"k", 60, 66),
@@ -119,17 +104,17 @@ fn a_deleted_key_is_not_found(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4B after 4B.execute, chapter-4b.md#reading
+// graded: 4B after 4B.get, chapter-4b.md#reading
 /// A read of an empty value does not return `not_found`.
 ///
 /// Only this field distinguishes an empty value from an absent key.
 fn an_empty_value_is_found(run: &mut World) -> Outcome {
-    let mut store = used_store(run)?;
+    let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 5, 10, b""), rolled_back(b"k", 20)])?;
     expect(&mut store, &get(b"k", 30), &Right::Value(b""), "it has an empty value")
 }
 
-// graded: 4B after 4B.execute, chapter-4b.md#reading
+// graded: 4B after 4B.blocks, chapter-4b.md#reading
 /// A read does not ignore a lock that may become a version in its snapshot.
 ///
 /// If the lock's owner started at or before the read, it may still commit in that snapshot. A
@@ -137,9 +122,9 @@ fn an_empty_value_is_found(run: &mut World) -> Outcome {
 /// after it. The answer is `locked`, with the information that the client needs to find out the
 /// owner's status.
 ///
-/// Hint: `commands::get` is given. It uses your `load_lock` and `get_value`.
+/// Hint: look at the lock before the versions. May its owner commit at the read's own timestamp?
 fn an_earlier_lock_blocks_a_read(run: &mut World) -> Outcome {
-    let mut store = used_store(run)?;
+    let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 50, 54, b"v"), locked(b"k", b"primary", 200, b"w")])?;
     expect(&mut store, &get(b"k", 199), &Right::Value(b"v"), "the owner started at 200")?;
     for at in [200, 300, u64::MAX] {
@@ -160,16 +145,16 @@ fn an_earlier_lock_blocks_a_read(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4B after 4B.execute, chapter-4b.md#reading
+// graded: 4B after 4B.blocks, chapter-4b.md#reading
 /// A read ignores a lock that cannot become a version in its snapshot.
 ///
 /// There are three cases. Some locks change nothing (kind Lock, and pessimistic ones). Some will
 /// commit only after the read (`min_commit_ts`). The others belong to transactions that the client
 /// has already checked (`resolved_locks`).
 ///
-/// Hint: `Lock::blocks` handles all of them.
+/// Hint: look at the lock's kind, its `min_commit_ts`, and the read's `bypass` in `Lock::blocks`.
 fn an_irrelevant_lock_does_not_block_a_read(run: &mut World) -> Outcome {
-    let mut store = used_store(run)?;
+    let mut store = Store::in_memory(run)?;
     for kind in [Kind::Lock, Kind::Pessimistic] {
         store.load([
             committed(b"k", 50, 54, b"v"),
@@ -187,7 +172,7 @@ fn an_irrelevant_lock_does_not_block_a_read(run: &mut World) -> Outcome {
     expect(&mut store, &knowing, &Right::Value(b"v"), "the client has already checked 60")
 }
 
-// graded: 4B after 4B.execute, since 0.1.1, chapter-4b.md#reading
+// graded: 4B after 4B.blocks, since 0.1.1, chapter-4b.md#reading
 /// A read returns the value in a lock if the client knows that its owner is committed.
 ///
 /// The client has checked the status at the primary, and names the owner in `committed_locks`. So
@@ -195,7 +180,7 @@ fn an_irrelevant_lock_does_not_block_a_read(run: &mut World) -> Outcome {
 ///
 /// Hint: `commands::read` handles this, before it calls `get`.
 fn a_lock_of_a_committed_transaction_has_the_value(run: &mut World) -> Outcome {
-    let mut store = used_store(run)?;
+    let mut store = Store::in_memory(run)?;
     let long = vec![b'l'; 300];
     store.load([
         committed(b"k", 50, 54, b"old"),
@@ -220,7 +205,7 @@ fn a_lock_of_a_committed_transaction_has_the_value(run: &mut World) -> Outcome {
     expect(&mut store, &knowing(b"k", 59, 60), &Right::Value(b"old"), why)
 }
 
-// graded: 4B after 4B.execute, since 0.1.1, chapter-4b.md#reading
+// graded: 4B after 4B.blocks, since 0.1.1, chapter-4b.md#reading
 /// A `KvGet` at the largest timestamp ignores the lock on a primary.
 ///
 /// Such a read asks for the newest committed version. As long as the primary is locked, its
@@ -229,7 +214,7 @@ fn a_lock_of_a_committed_transaction_has_the_value(run: &mut World) -> Outcome {
 ///
 /// Hint: `commands::point_get` handles this, before it calls `get`.
 fn a_read_of_the_newest_version_ignores_a_primary_lock(run: &mut World) -> Outcome {
-    let mut store = used_store(run)?;
+    let mut store = Store::in_memory(run)?;
     store.load([committed(b"k", 50, 54, b"old"), locked(b"k", b"k", 60, b"new")])?;
     let why = "60 has not committed its primary";
     expect(&mut store, &get(b"k", u64::MAX), &Right::Value(b"old"), why)?;
@@ -240,10 +225,10 @@ fn a_read_of_the_newest_version_ignores_a_primary_lock(run: &mut World) -> Outco
     expect(&mut store, &get(b"k", u64::MAX), &Right::LockedBy(60), why)
 }
 
-// graded: 4B after 4B.execute, chapter-4b.md#reading
+// graded: 4B after 4B.blocks, chapter-4b.md#reading
 /// `KvBatchGet` omits absent keys, and returns an error in the pair of a locked key.
 fn a_batch_get_leaves_absent_keys_out(run: &mut World) -> Outcome {
-    let mut store = used_store(run)?;
+    let mut store = Store::in_memory(run)?;
     store.load([
         committed(b"a", 50, 54, b"1"),
         committed(b"c", 50, 54, b"3"),

@@ -204,7 +204,7 @@ fn pessimistic(start: u64, mutations: &[Mutation]) -> PrewriteRequest {
     }
 }
 
-// graded: 4B after 4B.execute, chapter-4b.md#pessimistic-transactions
+// graded: 4B after 4B.prewrite, chapter-4b.md#pessimistic-transactions
 /// The prewrite of a pessimistic transaction needs its pessimistic lock, and adds the value to it.
 ///
 /// Commits since the transaction's start do not matter: the transaction accepted them when it took
