@@ -173,7 +173,8 @@ impl Open {
     }
 
     fn rows(&self) -> Vec<(Cf, Vec<u8>, ByteBuf)> {
-        let reader = self.reader();
+        let storage = self.storage.clone();
+        let reader = alone(async move { storage.peek().await }).expect("the disk has no fault");
         let mut rows = Vec::new();
         for cf in CFS {
             let range = KeyRange { start: b"x".to_vec(), end: b"y".to_vec() };

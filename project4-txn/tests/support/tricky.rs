@@ -101,6 +101,16 @@ impl Tricky {
         })))
     }
 
+    /// Returns a reader that meets no fault and whose reads are not counted. So a trace, which looks
+    /// at the rows after each input, does not change the test.
+    pub async fn peek(&self) -> Result<TrickyReader> {
+        let moment = match &*self.inner {
+            Inner::Disk(storage) => Moment::Disk(storage.reader(&Context::default()).await?),
+            Inner::Memory(storage) => Moment::Memory(storage.reader(&Context::default()).await?),
+        };
+        Ok(TrickyReader { moment, term: 0, operations: Arc::default() })
+    }
+
     /// Writes without faults and without a check of the term.
     pub async fn put(&self, batch: Vec<Modify>) -> Result<()> {
         match &*self.inner {
@@ -143,10 +153,7 @@ impl Storage for Tricky {
         self.check_leader()?;
         self.check_context("reader", context)?;
         let term = self.orders(|orders| orders.term);
-        let moment = match &*self.inner {
-            Inner::Disk(storage) => Moment::Disk(storage.reader(context).await?),
-            Inner::Memory(storage) => Moment::Memory(storage.reader(context).await?),
-        };
+        let TrickyReader { moment, .. } = self.peek().await?;
         yield_now().await;
         Ok(TrickyReader { moment, term, operations: self.operations.clone() })
     }

@@ -74,6 +74,11 @@ impl Rng {
 pub struct Draw(u64);
 
 impl Draw {
+    /// Creates the generator with this state.
+    pub fn new(state: u64) -> Self {
+        Draw(state)
+    }
+
     /// Creates the draws of the event that `what` and `names` identify.
     pub fn of(seed: u64, what: &str, names: &[u64]) -> Self {
         let mut hash = crate::cluster::digest::Hasher::default();

@@ -93,8 +93,11 @@ pub fn record(workspace: &Workspace) -> Result<()> {
     }
     for former in former_holes::read(workspace)? {
         let is_open = |text: &String| holes::calls(text).iter().any(|(id, _)| *id == former.id);
-        let was_written = before.sources.get(&former.file).is_some_and(is_open)
-            && fs::read_to_string(replaced.join(&former.file)).is_ok_and(|text| !is_open(&text));
+        // The file had another path then.
+        let was_written =
+            before.sources.iter().filter(|(_, text)| is_open(text)).any(|(path, _)| {
+                fs::read_to_string(replaced.join(path)).is_ok_and(|text| !is_open(&text))
+            });
         for test in course.stages.iter().flat_map(|stage| &stage.tests) {
             let moved = former.moved_tests.iter().any(|prefix| test.name.starts_with(prefix));
             if was_written && moved {

@@ -72,6 +72,7 @@ pub(crate) fn settle(workspace: &Workspace) -> Result<String> {
     tree::write(&workspace.root, &workspace.keep_line_ends(files))?;
     for file in &moved {
         let (from, aside) = (&file.from, format!("{}.old", file.from));
+        tree::write(&replaced, &[(from.clone(), before[from].clone())].into())?;
         fs::rename(workspace.root.join(from), workspace.root.join(aside))
             .with_context(|| format!("cannot rename {from}"))?;
     }

@@ -1,5 +1,8 @@
 //! Tests of applying committed entries to the data.
 
+use prost::Message as _;
+use proto::metapb::RegionEpoch;
+use proto::raft_cmdpb::RaftCmdRequest;
 use sim::failure::Outcome;
 use sim::harness::Test;
 
@@ -15,6 +18,7 @@ pub(super) fn tests() -> Vec<Test<Parts>> {
         data_and_apply_state_are_one_commit,
         a_bad_entry_is_refused_as_a_whole,
         an_undecodable_entry_does_no_harm,
+        an_entry_of_another_epoch_is_refused,
         a_gap_stops_the_store,
     )
 }
@@ -59,7 +63,7 @@ fn entries_are_applied_in_log_order(run: &mut Tester<'_>) -> Outcome {
 /// A leader begins its term with an empty entry. It has no command, but reads wait for its index,
 /// and it decides older proposals for that index.
 ///
-/// Hint: `apply_entry` handles it; count it like any other entry.
+/// Hint: empty data also decodes as a request. Count the entry like any other.
 fn an_empty_entry_changes_no_data(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -136,7 +140,8 @@ fn data_and_apply_state_are_one_commit(run: &mut Tester<'_>) -> Outcome {
 /// Here, the entry names an unknown column family. All replicas refuse it in the same way. It
 /// counts as applied.
 ///
-/// Hint: a refusal is the result of the entry, not an error of the store.
+/// Hint: check all writes before you make the first. A refusal is the result of the entry, not an
+/// error of the store.
 fn a_bad_entry_is_refused_as_a_whole(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -160,7 +165,7 @@ fn a_bad_entry_is_refused_as_a_whole(run: &mut Tester<'_>) -> Outcome {
 /// Such an entry comes from a peer with a newer or a faulty version. All replicas refuse it in the
 /// same way and continue.
 ///
-/// Hint: the result of `apply_entry` is all that you need.
+/// Hint: `apply_entry` returns a refusal, and `apply` goes on.
 fn an_undecodable_entry_does_no_harm(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
@@ -173,6 +178,27 @@ fn an_undecodable_entry_does_no_harm(run: &mut Tester<'_>) -> Outcome {
         format!("{:?}", outcome.entries),
     )?;
     same("a later entry was not applied", "c is", &Some("1".to_owned()), &bench.get("c")?)
+}
+
+// graded: 2B after 2B.apply, chapter-2b.md#apply, since 0.1.11
+/// An entry is refused if its region has another epoch when it is applied.
+///
+/// In project 3, a split can come between a proposal and its entry. The key may then belong to
+/// another region.
+///
+/// Hint: the request's header has the epoch. See `region::check_epoch`.
+fn an_entry_of_another_epoch_is_refused(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    let mut stale = put(6, 6, &[("a", "1")]);
+    let mut request = RaftCmdRequest::decode(&stale.data[..]).unwrap_or_default();
+    request.header.get_or_insert_default().region_epoch = Some(RegionEpoch::default());
+    stale.data = request.encode_to_vec();
+    let outcome = bench.apply(vec![stale, put(7, 6, &[("c", "1")])])?;
+    let refused: Vec<bool> = outcome.entries.iter().map(|(.., no)| no.is_some()).collect();
+    let fact = "entry 6 has an older epoch than its region; entries 6 and 7 refused";
+    same("the epoch is not checked when an entry is applied", fact, &vec![true, false], &refused)?;
+    same("a refused entry has changed the data", "a is", &None, &bench.get("a")?)
 }
 
 // graded: 2B after 2B.apply, chapter-2b.md#apply

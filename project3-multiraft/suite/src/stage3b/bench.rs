@@ -26,7 +26,7 @@ use sim::link::Link;
 use super::config::StoreConfig;
 use super::script::{self, LEADER, ME, PARENT};
 use super::talk::ToScheduler;
-use super::test_cluster::{CommandOutcome, broke};
+use super::test_cluster::{CommandOutcome, broke, put_command};
 use crate::notation;
 
 const TICK: Micros = 50 * MS;
@@ -66,6 +66,30 @@ pub struct Bench<'w, 'a> {
     pub snapshot_parts: Vec<ByteBuf>,
     /// The messages to the scheduler.
     pub reports: Vec<ToScheduler>,
+}
+
+/// The heartbeats of a leader to a learner without a log, and the parts of its snapshot.
+pub struct SentSnapshot {
+    from: NodeId,
+    messages: Vec<RaftMessage>,
+    parts: Vec<ByteBuf>,
+}
+
+impl SentSnapshot {
+    /// Lets the region's first member, its only voter, write `key` and send a snapshot.
+    pub fn of(run: &mut Run<'_, Cluster>, region: &Region, key: &[u8]) -> Outcome<Self> {
+        let from = region.peers[0].store_id;
+        let mut sender = Bench::with(run, from, config(std::slice::from_ref(region)))?;
+        sender.followers = Followers::Silent;
+        sender.lead()?;
+        sender.execute(&put_command(script::header(region), key, b"1"))?;
+        sender.followers = Followers::Empty;
+        sender.tick(6)?;
+        // With the appends, a receiver that has a log would need no snapshot.
+        let kind = |sent: &RaftMessage| sent.message.as_ref().map(Message::msg_type);
+        sender.sent.retain(|sent| kind(sent) == Some(MessageType::MsgHeartbeat));
+        Ok(SentSnapshot { from, messages: sender.sent, parts: sender.snapshot_parts })
+    }
 }
 
 /// Returns the settings of a store with these regions. Its leaders report only after a change.
@@ -191,6 +215,21 @@ impl<'w, 'a> Bench<'w, 'a> {
         let Some(next) = next else { return Ok(false) };
         let (id, _) = self.jobs.remove(next);
         self.input(Event::RunJob { id }).map(|()| true)
+    }
+
+    /// Finishes the oldest job although it is stalled, and settles. Returns false if there is none.
+    pub fn finish_stalled_job(&mut self) -> Outcome<bool> {
+        let stalled = self.stalled.take();
+        let found = self.finish_job()?;
+        self.stalled = stalled;
+        self.settle().map(|()| found)
+    }
+
+    /// Delivers a leader's messages and then its snapshot, and settles.
+    pub fn receive(&mut self, SentSnapshot { from, messages, parts }: SentSnapshot) -> Outcome {
+        self.together(messages.iter().map(arrival).collect())?;
+        let part = |bytes| Event::Message { from, channel: Channel::Snapshot, bytes };
+        self.together(parts.into_iter().map(part).collect())
     }
 
     /// Finishes jobs and delivers the followers' responses until there are none left.

@@ -24,6 +24,7 @@ mod member_steps;
 mod members;
 mod parts;
 pub mod pd;
+mod ranges;
 mod report;
 mod reuse;
 mod script;
@@ -44,6 +45,7 @@ pub fn tests() -> Vec<Test<Cluster>> {
         changes::tests(),
         late::tests(),
         reuse::tests(),
+        ranges::tests(),
         members::tests(),
         parts::tests(),
         split::tests(),

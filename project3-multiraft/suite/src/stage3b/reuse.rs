@@ -3,17 +3,16 @@
 
 use proto::eraftpb::ConfChangeType::{AddNode, RemoveNode};
 use proto::metapb::Region;
-use sim::cluster::protocol::{Channel, Cluster, Event, Lane};
+use sim::cluster::protocol::{Cluster, Event, Lane};
 use sim::failure::Outcome;
 use sim::harness::{Run, Test};
 
-use super::bench::{Bench, Followers, arrival, config, ensure};
+use super::bench::{Bench, SentSnapshot, arrival, ensure};
 use super::member_steps::learner;
 use super::script::{
-    CHILD, LEADER, ME, OTHER, PARENT, at_conf_ver, change, child, header, heartbeat, parent,
-    tombstone, vote_request, voter,
+    CHILD, LEADER, ME, OTHER, PARENT, at_conf_ver, change, child, heartbeat, parent, tombstone,
+    vote_request, voter,
 };
-use super::test_cluster::put_command;
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("reuse.rs":
@@ -124,22 +123,11 @@ fn a_removed_peer_applies_no_later_change(run: &mut Run<'_, Cluster>) -> Outcome
 ///
 /// Hint: what shows that a destruction is unfinished? See the table in `open.rs`.
 fn a_restart_keeps_new_data_in_the_range_of_a_tombstone(run: &mut Run<'_, Cluster>) -> Outcome {
-    let (leader, new) = (voter(21, 1), learner(22, 2));
-    let region = Region { peers: vec![leader, new], ..child() };
-    let mut sender = Bench::with(run, leader.store_id, config(std::slice::from_ref(&region)))?;
-    sender.followers = Followers::Silent;
-    sender.lead()?;
-    sender.execute(&put_command(header(&region), b"a", b"1"))?;
-    sender.followers = Followers::Empty;
-    sender.tick(6)?;
-    let (messages, parts) = (sender.sent.clone(), sender.snapshot_parts.clone());
-    drop(sender);
-
+    let region = Region { peers: vec![voter(21, 1), learner(22, 2)], ..child() };
+    let snapshot = SentSnapshot::of(run, &region, b"a")?;
     let mut bench = Bench::new(run, parent())?;
     bench.apply(&[change(3, RemoveNode, ME)])?;
-    bench.together(messages.iter().map(arrival).collect())?;
-    let part = |bytes| Event::Message { from: leader.store_id, channel: Channel::Snapshot, bytes };
-    bench.together(parts.into_iter().map(part).collect())?;
+    bench.receive(snapshot)?;
     let fact = "the peer of r7 was destroyed; then r8 sent a snapshot inside r7's old range";
     let before = digest(&mut bench)?;
     ensure(before.is_some(), "a snapshot was not installed", fact, bench.shown(CHILD))?;

@@ -21,6 +21,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         a_commit_after_the_rollback_fails,
         a_commit_leaves_the_lock_of_another_transaction,
         a_commit_without_a_prewrite_fails,
+        a_commit_goes_on_after_a_committed_key,
         a_commit_of_several_keys_is_atomic,
         a_commit_below_min_commit_ts_is_refused,
         a_commit_is_after_its_start,
@@ -177,6 +178,20 @@ fn a_commit_without_a_prewrite_fails(run: &mut World) -> Outcome {
     store.load(there.clone())?;
     fail(&mut store, &commit(10, 15, &[b"k"]), "there is only a pessimistic lock")?;
     expect_rows(&mut store, "after a refused commit", &there)
+}
+
+// graded: 4B after 4B.commit, chapter-4b.md#late-and-double, since 0.1.11
+/// A commit finishes all its keys, even if some are committed already.
+///
+/// A reader that meets a lock commits that one key. The owner's request for all keys comes later.
+///
+/// Hint: a committed key says nothing about the keys after it. When does your loop end?
+fn a_commit_goes_on_after_a_committed_key(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([committed(b"a", 10, 15, b"1"), locked(b"b", b"a", 10, b"2")])?;
+    succeed(&mut store, &commit(10, 15, &[b"a", b"b"]))?;
+    let right = [committed(b"a", 10, 15, b"1"), committed(b"b", 10, 15, b"2")];
+    expect_rows(&mut store, "after a commit of a and b, of which a was committed before", &right)
 }
 
 // graded: 4B after 4B.commit, chapter-4b.md#commit

@@ -24,6 +24,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         a_deadlock_is_refused,
         a_commit_after_for_update_ts_is_a_conflict,
         a_pessimistic_prewrite_replaces_the_lock,
+        a_prewrite_keeps_the_promises_of_its_lock,
         a_checked_prewrite_replaces_its_own_lock,
         a_pessimistic_rollback_leaves_no_record,
         a_heartbeat_extends_the_ttl_of_a_lock,
@@ -237,6 +238,28 @@ fn a_pessimistic_prewrite_replaces_the_lock(run: &mut World) -> Outcome {
             ));
         }
         expect_rows(&mut store, "after a refused prewrite", &[there])?;
+    }
+    Ok(())
+}
+
+// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite, since 0.1.11
+/// A new lock has the larger `min_commit_ts` of the request and of the lock that it replaces, and
+/// keeps that lock's `rollback_ts`.
+///
+/// Readers below a lock's `min_commit_ts` have ignored it. An earlier commit would change their
+/// snapshots.
+fn a_prewrite_keeps_the_promises_of_its_lock(run: &mut World) -> Outcome {
+    for (promised, asked) in [(30, 25), (25, 30)] {
+        let mut store = Store::in_memory(run)?;
+        let own = Lock { min_commit: promised, rollbacks: vec![22], ..held(10, 20) };
+        store.load([Row::Lock(b"k".to_vec(), own)])?;
+        let request =
+            PrewriteRequest { min_commit_ts: asked, ..pessimistic(10, &[put(b"k", b"v")]) };
+        expect_ok("the prewrite of a locked key", &store.call(&request)?.errors)?;
+        let lock = Lock::put(b"k", 10, TTL, b"v");
+        let lock = Lock { for_update: 20, min_commit: 30, rollbacks: vec![22], ..lock };
+        let when = format!("after a prewrite with min_commit_ts {asked} of a lock with {promised}");
+        expect_rows(&mut store, &when, &[Row::Lock(b"k".to_vec(), lock)])?;
     }
     Ok(())
 }

@@ -19,6 +19,7 @@ pub(super) fn tests() -> Vec<Test<Txn>> {
         a_rollback_leaves_the_lock_of_another_transaction,
         a_committed_key_is_not_rolled_back,
         a_rollback_that_comes_twice_is_done_once,
+        a_rollback_goes_on_after_a_rolled_back_key,
         a_key_may_be_named_twice,
         a_late_prewrite_fails_after_the_rollback,
         a_rollback_hides_no_commit,
@@ -133,6 +134,20 @@ fn a_rollback_that_comes_twice_is_done_once(run: &mut World) -> Outcome {
     succeed(&mut store, 10, &[b"k", b"j"])?;
     let right = [rolled_back(b"k", 10), rolled_back(b"j", 10), other];
     expect_rows(&mut store, "after the same rollback again", &right)
+}
+
+// graded: 4C after 4C.rollback, chapter-4c.md#rollback, since 0.1.11
+/// A rollback finishes all its keys, even if some are rolled back already.
+///
+/// Another client has rolled back the primary. The owner's request for all keys comes later.
+///
+/// Hint: a finished key says nothing about the keys after it. When does your loop end?
+fn a_rollback_goes_on_after_a_rolled_back_key(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([rolled_back(b"a", 10), locked(b"b", b"b", 10, b"2")])?;
+    expect_ok("a rollback", &store.call(&rollback(10, &[b"a", b"b"]))?.error)?;
+    let when = "after a rollback of a and b, of which a was rolled back before";
+    expect_rows(&mut store, when, &[rolled_back(b"a", 10), rolled_back(b"b", 10)])
 }
 
 // graded: 4C after 4C.rollback, chapter-4c.md#rollback

@@ -14,6 +14,7 @@ pub(super) enum Command {
         show: Show,
     },
     List,
+    Fingerprints,
     /// The name of the suite, if there is one.
     Subject(Option<String>),
     Libtest,
@@ -36,6 +37,7 @@ pub(super) fn parse(args: impl Iterator<Item = String>) -> Command {
             Command::Subject(args.get(1).filter(|of| !of.is_empty()).cloned())
         }
         Some("tests") if args.len() == 1 => Command::List,
+        Some("fingerprints") if args.len() == 1 => Command::Fingerprints,
         Some("grade") => grade(&secret_args(&args[1..])).unwrap_or_else(Command::Bad),
         _ => Command::Libtest,
     }

@@ -10,6 +10,8 @@
 //!   failure repeats, and to shorten the plan. `--brief` disables this. `--trace` writes the trace
 //!   of the last run.
 //! - `tests` lists the tests with their rules, as JSON lines.
+//! - `fingerprints` (test program only) prints each test's original name, and its verdict and the
+//!   hash of its trace with seed 1. A change that only moves code must not change them.
 //! - `subject [STAGE]` (test program only) answers the judge's inputs, with the protocol of this
 //!   stage.
 //! - All other arguments (test program only) are those that `cargo test` passes on. `libtest-mimic`
@@ -27,10 +29,11 @@ mod run;
 
 use std::process::ExitCode;
 
+use crate::cluster::digest::Hasher;
 use crate::failure::{Failure, Outcome};
 use crate::link::{InProcess, Launch, Process, serve};
 use crate::seam::{Protocol, Subject};
-use crate::trace::first_difference;
+use crate::trace::{first_difference, render};
 use args::Command;
 pub use args::{SECRET_ARGS, Show};
 pub use run::{Findings, Run};
@@ -107,6 +110,13 @@ pub fn run_suites(suites: Vec<Box<dyn Suite>>) -> ExitCode {
     match args::parse(std::env::args().skip(1)) {
         Command::Subject(of) => subject(&suites, of.as_deref()),
         Command::List => list(suites.iter().flat_map(|suite| suite.rules())),
+        Command::Fingerprints => {
+            suites
+                .iter()
+                .flat_map(|suite| suite.fingerprints())
+                .for_each(|line| println!("{line}"));
+            ExitCode::SUCCESS
+        }
         Command::Grade { subject: Some(_), .. } | Command::Grade { mute: true, .. } => {
             args::usage("this is the test program: --subject and --mute are for the judge")
         }
@@ -159,7 +169,7 @@ pub fn run_judges(suites: &[Box<dyn Judged>]) -> ExitCode {
             args::usage("the judge needs --subject PATH, the test program of a submission")
         }
         Command::Bad(why) => args::usage(&why),
-        Command::Subject(_) | Command::Libtest => {
+        Command::Subject(_) | Command::Fingerprints | Command::Libtest => {
             args::usage("the judge understands grade and tests")
         }
     }
@@ -229,6 +239,10 @@ pub trait Suite: Judged {
     fn serve(&self) -> std::io::Result<()>;
     /// Returns the tests for `cargo test`.
     fn trials(self: Box<Self>) -> Vec<libtest_mimic::Trial>;
+    /// Runs each test, and returns the lines of the command `fingerprints`.
+    fn fingerprints(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// Combines tests with a subject, for [`run_suites`].
@@ -280,6 +294,18 @@ impl<P: Protocol, S: Subject<P> + 'static> Suite for Bound<P, S> {
 
     fn trials(self: Box<Self>) -> Vec<libtest_mimic::Trial> {
         trials(self.tests, self.make)
+    }
+
+    fn fingerprints(&self) -> Vec<String> {
+        let line = |test: &Test<P>| {
+            let (outcome, findings) = run_once(test, 1, &InProcess(self.make), true, false);
+            let mut hash = Hasher::default();
+            hash.number(findings.hash.unwrap_or_default());
+            render(findings.trace.lines()).iter().for_each(|line| hash.bytes(line.as_bytes()));
+            let verdict = if outcome.is_ok() { "pass" } else { "fail" };
+            format!("{} {verdict} {:016x}", former_names::original(&test.name), hash.finish())
+        };
+        self.tests.iter().map(line).collect()
     }
 }
 
