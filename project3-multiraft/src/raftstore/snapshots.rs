@@ -247,11 +247,11 @@ impl<N: MembershipNode> MultiStore<N> {
         }
         let left = (before.start_key.clone(), after.start_key.clone());
         let right = (after.end_key.clone(), before.end_key.clone());
-        for (start_key, end_key) in [left, right] {
-            let nothing =
-                start_key == end_key || (start_key.is_empty() && start_key == after.end_key);
+        // A region without an end has lost nothing on its right.
+        let right = Some(right).filter(|_| !after.end_key.is_empty());
+        for (start_key, end_key) in std::iter::once(left).chain(right) {
             let free = self.map.overlapping(&start_key, &end_key, 0).is_empty();
-            if !nothing && free {
+            if start_key != end_key && free {
                 self.resting.jobs.push(Job::Sweep(Region { start_key, end_key, ..before.clone() }));
             }
         }
