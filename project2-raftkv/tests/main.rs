@@ -3,7 +3,7 @@
 //! `cargo test -p raftkv` runs all tests, `cargo grade` runs one test at a time, and the judge runs
 //! this program as its subject. You need not change anything here.
 
-mod support;
+mod adapters;
 
 use std::process::ExitCode;
 
@@ -11,8 +11,8 @@ use sim::harness::suite;
 
 fn main() -> ExitCode {
     sim::harness::run_suites(vec![
-        suite(raftkv_suite::tests(), support::subject::Life::default),
-        suite(raftkv_suite::part_tests(), support::parts::Bench::default),
-        suite(raftkv_suite::handoff_tests(), support::handoff::Subjects::default),
+        suite(raftkv_suite::tests(), adapters::subject::Life::default),
+        suite(raftkv_suite::part_tests(), adapters::parts::Bench::default),
+        suite(raftkv_suite::handoff_tests(), adapters::handoff::Subjects::default),
     ])
 }

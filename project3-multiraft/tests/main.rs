@@ -3,7 +3,7 @@
 //! `cargo test -p multiraft` runs all tests. `cargo grade` runs one test at a time. The judge
 //! starts this program as the node or store under test. You need not change anything here.
 
-mod support;
+mod adapters;
 
 use std::process::ExitCode;
 
@@ -11,13 +11,13 @@ use sim::harness::{run_suites, suite};
 
 fn main() -> ExitCode {
     run_suites(vec![
-        suite(multiraft_suite::stage3a::tests(), support::member::Member::default),
+        suite(multiraft_suite::stage3a::tests(), adapters::member::Member::default),
         suite(
             multiraft_suite::stage3b::tests(),
-            support::store::Life::<support::calls::Calls, multiraft::membership::Node>::default,
+            adapters::store::Life::<adapters::store::calls::Calls, multiraft::membership::Node>::default,
         ),
-        suite(multiraft_suite::stage3c::tests(), support::scheduler::Placement::default),
-        suite(multiraft_suite::stage3x::tests(), support::joint::Member::default),
-        suite(multiraft_suite::seams::tests(), support::member::WithSeams::default),
+        suite(multiraft_suite::stage3c::tests(), adapters::scheduler::Placement::default),
+        suite(multiraft_suite::stage3x::tests(), adapters::joint::Member::default),
+        suite(multiraft_suite::hook_tests(), adapters::member::WithSeams::default),
     ])
 }

@@ -1,15 +1,15 @@
-//! Tells the servers, while they are compiled, which holes are not written yet.
+//! Two macros that read the course's sources while they are compiled.
 //!
-//! The macro searches the sources with the grader's own function, so a server and
-//! `cargo grade list` always agree. Only the feature `server` of the projects uses it, and the
-//! graded builds do not wait for it.
+//! [`unwritten!`] tells the servers which holes are not written yet. It searches with the grader's
+//! own function, so a server and `cargo grade list` always agree. [`graded_tests!`] lists the tests
+//! of a file, so that each test is written in one place.
 //!
-//! A build script could do the same, but cargo would run it before every graded build.
+//! Build scripts could do the same, but cargo would run them before every graded build.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
-use proc_macro::{TokenStream, TokenTree};
+use proc_macro::{Span, TokenStream, TokenTree};
 
 #[path = "../../src/describe/hole_calls.rs"]
 mod hole_calls;
@@ -33,6 +33,25 @@ pub fn unwritten(folders: TokenStream) -> TokenStream {
     ids.sort();
     ids.dedup();
     format!("&{ids:?}").parse().expect("a list of strings is valid Rust")
+}
+
+/// Defines `fn tests()`, which returns the functions of the calling file that have a line
+/// `// graded: ...` above them. The argument is their protocol.
+#[proc_macro]
+pub fn graded_tests(protocol: TokenStream) -> TokenStream {
+    // An editor may expand the macro without a file.
+    let file = Span::call_site().local_file().unwrap_or_default();
+    let text = fs::read_to_string(&file).unwrap_or_default();
+    let described = text.split("\n// graded: ").skip(1);
+    let names: Vec<&str> =
+        described.filter_map(|rest| rest.split_once("\nfn ")?.1.split('(').next()).collect();
+    let list = match file.file_name().and_then(|name| name.to_str()) {
+        Some(file) if !names.is_empty() => format!("sim::tests!({file:?}: {})", names.join(", ")),
+        _ => "Vec::new()".to_owned(),
+    };
+    format!("pub(crate) fn tests() -> Vec<sim::harness::Test<{protocol}>> {{ {list} }}")
+        .parse()
+        .expect("the names come from valid Rust")
 }
 
 fn search(path: &Path, ids: &mut Vec<String>) -> io::Result<()> {

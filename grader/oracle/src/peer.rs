@@ -18,7 +18,7 @@ use proto::eraftpb;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChange, ConfChangeType, ConfChangeV2};
 use raft::{ProgressState, RawNode, StateRole, Storage};
-use raft_suite::members;
+use raft_suite::harness::members;
 
 /// The reason for a refusal.
 #[derive(Debug)]

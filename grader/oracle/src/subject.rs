@@ -2,7 +2,9 @@
 
 use raft::eraftpb::{ConfChange, ConfChangeV2, ConfState, Entry, HardState, Message, Snapshot};
 use raft::{Config, GetEntriesContext, RawNode, ReadOnlyOption, Ready, SnapshotStatus, StateRole};
-use raft_suite::protocol::{self, Durable, Effect, Input, RaftNode, ReadyOut, Role, Status};
+use raft_suite::harness::protocol::{
+    self, Durable, Effect, Input, RaftNode, ReadyOut, Role, Status,
+};
 use serde_bytes::ByteBuf;
 use sim::rng::Rng;
 use sim::seam::Subject;

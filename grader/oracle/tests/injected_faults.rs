@@ -4,10 +4,10 @@
 use std::process::Command;
 
 use oracle::InjectedFault;
-use raft_suite::messages::entry;
-use raft_suite::monitor::{Monitors, Nodes};
-use raft_suite::protocol::{Role, Status};
-use raft_suite::world::{Taken, When};
+use raft_suite::harness::messages::entry;
+use raft_suite::harness::monitor::{Monitors, Nodes};
+use raft_suite::harness::protocol::{Role, Status};
+use raft_suite::harness::world::{Taken, When};
 
 struct Verdict {
     verdict: String,

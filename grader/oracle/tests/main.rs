@@ -18,7 +18,7 @@ const NOT_RAFT_RS: [&str; 5] = [
     "stage2x::late::a_restarted_node_keeps_a_possible_promise",
     "stage2x::lease::a_lease_is_shorter_than_an_election_timeout",
     "stage2ac::replaced::an_entry_that_a_later_write_removes_is_not_applied",
-    "stage3x::sift::a_forwarded_change_cannot_take_the_leaders_vote",
+    "stage3x::forwarded::a_forwarded_change_cannot_take_the_leaders_vote",
 ];
 
 fn main() -> ExitCode {

@@ -9,18 +9,19 @@
 //! no committed entry lost, and no different entries applied at one index.
 
 /// The parts of project 2's test adapter that run a whole node.
-#[path = "../../../project2-raftkv/raft/tests/support"]
+#[path = "../../../project2-raftkv/raft/tests/adapters"]
 mod support {
     mod by_hand;
     pub mod subject;
+    mod whole;
 }
 
 use std::process::ExitCode;
 
 use oracle::Oracle;
-use raft_suite::protocol::{Effect, Input, Level, RaftNode};
-use raft_suite::world::World;
-use raft_suite::world::chaos::{self, Plan};
+use raft_suite::harness::protocol::{Effect, Input, Level, RaftNode};
+use raft_suite::harness::world::World;
+use raft_suite::harness::world::chaos::{self, Plan};
 use sim::failure::Outcome;
 use sim::harness::Test;
 use sim::seam::Subject;

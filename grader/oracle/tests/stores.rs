@@ -2,9 +2,7 @@
 //! splits, snapshots, crashes and monitors are the same. `oracle::node` lists the differences
 //! between raft-rs and our core.
 
-#[path = "../../../project3-multiraft/tests/support/calls.rs"]
-mod calls;
-#[path = "../../../project3-multiraft/tests/support/store/mod.rs"]
+#[path = "../../../project3-multiraft/tests/adapters/store/mod.rs"]
 mod store;
 
 use std::process::ExitCode;
@@ -34,5 +32,5 @@ impl Shown for RaftRs {
 }
 
 fn main() -> ExitCode {
-    sim::harness::run_tests(stage3b::tests(), Life::<calls::Calls, RaftRs>::default)
+    sim::harness::run_tests(stage3b::tests(), Life::<store::calls::Calls, RaftRs>::default)
 }

@@ -35,6 +35,9 @@ use crate::workspace::Workspace;
 /// The beginning of the line above a graded test.
 const GRADED: &str = "// graded: ";
 
+/// The modules of a stage that come before its others, because their failures are easier to read.
+const SMALL: [&str; 2] = ["unit", "scripted"];
+
 /// A test found in a suite, with the stage that it names.
 #[derive(Debug, Clone)]
 pub struct Found {
@@ -106,7 +109,8 @@ fn place(texts: &BTreeMap<String, String>, folder: &str, file: &str) -> Vec<usiz
         let above =
             ["lib.rs", "mod.rs"].iter().find_map(|name| texts.get(&format!("{parent}/{name}")));
         let call = format!("{module}::tests()");
-        place.push(above.and_then(|text| text.find(&call)).unwrap_or(usize::MAX));
+        let called = || above.and_then(|text| text.find(&call)).unwrap_or(usize::MAX);
+        place.push(SMALL.iter().position(|small| *small == module).unwrap_or_else(called));
         parent = format!("{parent}/{module}");
     }
     place

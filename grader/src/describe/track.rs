@@ -48,7 +48,7 @@ const SWITCH: [(&str, &str, &str); 5] = [
         "= ownraft::Driver<ownraft::Node, PeerStorage>;",
     ),
     (
-        "project2-raftkv/tests/support/look.rs",
+        "project2-raftkv/tests/adapters/look.rs",
         "(&node.raft().log, node.raft().conf_state().voters.clone())",
         "(node, node.members().to_vec())",
     ),

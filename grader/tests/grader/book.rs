@@ -34,10 +34,9 @@ const CRATES: [(&str, &str); 15] = [
     ("author", "grader/author/src"),
 ];
 
-/// Returns true if the name is that of a test. It begins with the module of the suite: `stage2ab`,
-/// or `parts2b` for the small tests of a stage.
+/// Returns true if the name is that of a test. It begins with the module of the suite, such as `stage2ab`.
 fn of_a_suite(name: &str) -> bool {
-    name.starts_with("stage") || name.starts_with("parts")
+    name.starts_with("stage")
 }
 
 /// Names that do not come from the course.
@@ -146,9 +145,7 @@ impl Names {
         if of_a_suite(token) && token.contains("::") {
             let tests =
                 || self.course.stages.iter().flat_map(|s| &s.tests).map(|t| t.name.as_str());
-            let whole = token.split("::").count() > 2;
-            let fits =
-                |name: &str| name == token || (!whole && name.starts_with(&format!("{token}::")));
+            let fits = |name: &str| name == token || name.starts_with(&format!("{token}::"));
             return (!tests().any(fits)).then(|| {
                 (format!("there is no test `{token}`"), "`cargo grade list` has the names")
             });

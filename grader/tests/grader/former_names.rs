@@ -41,7 +41,10 @@ fn a_new_name_does_not_make_a_part_ambiguous() {
     let course = Workspace::find(manifest_dir()).unwrap().course().unwrap();
     // The new name `a_read_is_granted_for_the_region_in_its_header` also contains this part.
     let part = "a_read_is_granted";
-    assert_eq!(course.test(part).unwrap().1.name, "parts2b::read::a_read_is_granted_by_a_majority");
+    assert_eq!(
+        course.test(part).unwrap().1.name,
+        "stage2b::unit::read::a_read_is_granted_by_a_majority"
+    );
 }
 
 #[test]

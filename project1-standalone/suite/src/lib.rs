@@ -1,12 +1,12 @@
 //! The graded tests of project 1. They do not link any student code.
 //!
 //! A test drives a standalone store through the interface of [`sim::seam`]. It sends an
-//! [`Input`](protocol::Input), gets [`Effect`](protocol::Effect)s back, and compares plain values.
+//! [`Input`](harness::protocol::Input), gets [`Effect`](harness::protocol::Effect)s back, and compares plain values.
 //! The same tests run in two programs. In the test program of the crate `standalone`, the store
 //! runs in the same process. In `standalone-judge`, it runs in another process, behind a pipe.
 //!
-//! - [`protocol`]: the messages between the tests and the store.
-//! - [`world`]: the store under test, with its disk. A test can send it requests, crash it and
+//! - [`harness::protocol`]: the messages between the tests and the store.
+//! - [`harness::world`]: the store under test, with its disk. A test can send it requests, crash it and
 //!   restart it.
 //! - [`stage1`]: the tests, with one module per subject. The doc comment of a test is the long form
 //!   of its failure text.
@@ -16,11 +16,14 @@
 //! `MemStorage`. So a mistake in one hole does not make the tests of another one fail. These tests
 //! write their data directly to the storage, without the handlers.
 
-pub mod protocol;
+mod former;
+pub mod harness;
 pub mod stage1;
-pub mod world;
 
-use protocol::Standalone;
+#[allow(deprecated)]
+pub use former::*;
+
+use harness::protocol::Standalone;
 use sim::harness::Test;
 
 /// Returns all graded tests of project 1.

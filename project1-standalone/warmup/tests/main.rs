@@ -1,10 +1,10 @@
 //! The test program of stage 0. It runs the suite of `warmup-suite` against this crate. There is
 //! nothing to change here.
 
-mod support;
+mod adapters;
 
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    sim::harness::run_tests(warmup_suite::tests(), support::Node::default)
+    sim::harness::run_tests(warmup_suite::tests(), adapters::Node::default)
 }

@@ -155,7 +155,8 @@ impl<A: AdminExec> Apply<A> {
     /// | otherwise | a `RaftCmdRequest`, with either an admin command or writes |
     ///
     /// An earlier entry may have changed the region since the request was proposed. So the epoch in
-    /// its header must still be right now. A missing header counts as an empty one.
+    /// its header must still be right now, for an admin command too. A missing header counts as an
+    /// empty one. A change of members checks its epoch itself.
     ///
     /// The response has the entry's term, and either the admin command's response or one response for
     /// each of the requests, with its type. The outcome of an admin command or of a change of members

@@ -134,7 +134,7 @@ impl<N: MembershipNode> MultiStore<N> {
     /// - The message has no receiver, or one with the id 0, or cannot be the first to a new peer.
     /// - The peer, or a later one, was destroyed here. It would vote again, with an empty log.
     /// - An earlier peer of the region is still being removed, which would delete the new state.
-    /// - There is no room for the peer.
+    /// - There is no room for the peer (`has_room`).
     fn maybe_born(&mut self, message: &RaftMessage) -> Result<bool> {
         // BEGIN SOLUTION 3B.birth
         let Some(to) = message.to_peer else { return Ok(false) };

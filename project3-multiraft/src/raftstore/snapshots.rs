@@ -5,7 +5,7 @@
 //! would remove the other's data. The other region is usually the parent, whose split is not
 //! applied here yet. A moment later there is room, or the split has created the peer. So the store
 //! refuses the snapshot for now, and the sender tries again. The other region's peer may also be
-//! obsolete, so it asks whether it is still a member.
+//! obsolete, so `has_room` lets it ask whether it is still a member.
 
 use std::sync::Arc;
 

@@ -8,13 +8,25 @@
 //!   disk, its clocks, and all stores.
 //! - `stage3x`: changes of several members at once. It uses the world of `stage3a` with joint
 //!   configurations.
+//! - [`harness`]: the scenes, worlds and protocols of these tests.
 
-mod notation;
-pub mod seams;
+mod former;
+pub mod harness;
 pub mod stage3a;
 pub mod stage3b;
 pub mod stage3c;
 pub mod stage3x;
+
+#[allow(deprecated)]
+pub use former::*;
+
+use raft_suite::harness::hooks::Seams;
+use sim::harness::Test;
+
+/// Returns the graded tests that use the protocol of [`raft_suite::harness::hooks`].
+pub fn hook_tests() -> Vec<Test<Seams>> {
+    stage3a::hooks::tests()
+}
 
 /// Returns true if the stores of 3B run as in the real binary, with the extra credit of stage 2X.
 /// Then every test uses PreVote and `CheckQuorum`, and the tests of leases run, too. Graded runs do

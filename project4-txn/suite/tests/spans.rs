@@ -1,15 +1,15 @@
 //! The events that a trace of stage 4D reports about transactions: each lock, from the answer that
 //! confirms it to the commit or rollback that ends it.
 
-use multiraft_suite::stage3b::pd::Pd;
+use multiraft_suite::harness::store::pd::Pd;
 use prost::Message;
 use proto::kvrpcpb as pb;
 use sim::cluster::dialect::{Dialect, MessageInfo};
 use sim::cluster::protocol::Channel;
 use sim::trace::Event;
-use txn_suite::stage4d::config::ENTRY_NODE;
-use txn_suite::stage4d::oracle::Oracle;
-use txn_suite::stage4d::talk::{FromStore, ToStore, encode};
+use txn_suite::harness::cluster::config::ENTRY_NODE;
+use txn_suite::harness::cluster::messages::{FromStore, ToStore, encode};
+use txn_suite::harness::cluster::oracle::Oracle;
 
 /// Sends a request from the first entry node to store 1, then its answer. Returns the request's
 /// text and the events that the answer causes.

@@ -10,18 +10,19 @@ mod cases;
 mod group;
 mod sickness;
 
-#[path = "../../../../project2-raftkv/tests/support"]
+#[path = "../../../../project2-raftkv/tests/adapters"]
 mod project2 {
+    #[allow(dead_code)]
     mod calls;
     pub mod files;
     mod jobs;
     mod look;
     pub mod subject;
+    mod view;
 }
 
-#[path = "../../../../project3-multiraft/tests/support"]
+#[path = "../../../../project3-multiraft/tests/adapters"]
 mod project3 {
-    pub mod calls;
     pub mod store;
 }
 
@@ -65,7 +66,7 @@ fn main() -> ExitCode {
         ),
         suite(
             [cases::tests::<3>(), sickness::tests::<3>()].into_iter().flatten().collect(),
-            Checked::<project3::store::Life<project3::calls::Calls>>::default,
+            Checked::<project3::store::Life<project3::store::calls::Calls>>::default,
         ),
     ])
 }

@@ -7,7 +7,7 @@ use futures_util::future::{Either, select};
 use proto::kvrpcpb::{KeyError, Op, PessimisticLockRequest, PessimisticRollbackRequest};
 use standalone::raw::MAX_KEY_LEN;
 use txn::client::Key;
-use txn_suite::world::{TTL, lock};
+use txn_suite::harness::world::{TTL, lock};
 
 use crate::client::Transaction;
 use crate::cluster::{Cluster, LETTERS, region_of};

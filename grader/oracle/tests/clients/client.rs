@@ -24,7 +24,7 @@ use proto::kvrpcpb::{
 };
 use proto::metapb::Peer;
 use txn::client::{Answer, Client, Config, Effect, Key, Outcome, Request, Response};
-use txn_suite::world::{TTL, ms, mutation, show_error};
+use txn_suite::harness::world::{TTL, ms, mutation, show_error};
 
 use crate::cluster::{by_region, region_at, region_of};
 use crate::history::{Event, Value};

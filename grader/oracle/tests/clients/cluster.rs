@@ -20,8 +20,8 @@ use standalone::latches::Latches;
 use standalone::{MemStorage, Storage, StorageReader};
 use txn::api::{Asking, Elsewhere};
 use txn::{Concurrency, TxnApi};
-use txn_suite::protocol::{Cf, Fault};
-use txn_suite::rows::{Row, encode};
+use txn_suite::harness::protocol::{Cf, Fault};
+use txn_suite::harness::rows::{Row, encode};
 
 use crate::net::{Net, TICK};
 use crate::project4::tricky::{Inner, Tricky};

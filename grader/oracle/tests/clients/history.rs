@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use proto::kvrpcpb::Action;
 use sim::failure::{Failure, show};
 use txn::client::{Key, Outcome};
-use txn_suite::rows::{Kind, Row, Write};
-use txn_suite::world::ms;
+use txn_suite::harness::rows::{Kind, Row, Write};
+use txn_suite::harness::world::ms;
 
 use crate::rpc::key;
 
@@ -223,7 +223,7 @@ fn check_atomic(start: u64, txn: &Txn, commits: &[Commit]) -> Result<(), Broken>
         _ => "no outcome".into(),
     };
     let row = |(key, at, write): &&Commit| Row::Write((*key).clone(), *at, (*write).clone());
-    let rows = txn_suite::rows::show_rows(&own.iter().map(row).collect::<Vec<_>>());
+    let rows = txn_suite::harness::rows::show_rows(&own.iter().map(row).collect::<Vec<_>>());
     let fact = format!("transaction {start} {writes}; its client reported {told}");
     Err((start, Failure::broke(what, fact, format!("the stores have committed {rows}"))))
 }

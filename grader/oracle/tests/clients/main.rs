@@ -37,7 +37,7 @@ mod resolver;
 mod rpc;
 
 #[allow(dead_code, reason = "these tests use the parts of the graded store, not the whole")]
-#[path = "../../../../project4-txn/tests/support"]
+#[path = "../../../../project4-txn/tests/adapters"]
 mod project4 {
     mod elsewhere;
     pub mod subject;

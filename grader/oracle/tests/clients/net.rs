@@ -16,7 +16,7 @@ use sim::rng::Rng;
 use txn::TxnApi;
 use txn::api::respond;
 use txn::timer::{Sleep, Timer};
-use txn_suite::world::{Responds, ms};
+use txn_suite::harness::world::{Responds, ms};
 
 use crate::history::{Event, History};
 use crate::project4::subject::call;

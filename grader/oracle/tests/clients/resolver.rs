@@ -13,7 +13,7 @@ use proto::kvrpcpb::{
     LockInfo, Op, PessimisticRollbackRequest, ResolveLockRequest,
 };
 use sim::failure::Failure;
-use txn_suite::world::{resolve as resolve_request, show_error};
+use txn_suite::harness::world::{resolve as resolve_request, show_error};
 
 use crate::cluster::{by_region, region_of};
 use crate::history::Event;

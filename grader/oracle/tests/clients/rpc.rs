@@ -2,8 +2,8 @@
 
 use proto::errorpb;
 use proto::kvrpcpb::{self as pb, KeyError, Mutation};
-use txn_suite::rows::text;
-use txn_suite::world::{Responds, show_error};
+use txn_suite::harness::rows::text;
+use txn_suite::harness::world::{Responds, show_error};
 
 /// A request that the network can deliver and describe.
 pub(crate) trait Rpc: Responds<Response: Send + Sync> + 'static {

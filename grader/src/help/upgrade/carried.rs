@@ -17,6 +17,7 @@ use std::fs;
 
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
+use sim_base::harness::former_names;
 
 use crate::base::{BASE, Base};
 use crate::course::{Course, Test};
@@ -57,7 +58,7 @@ impl Carried {
         self.holes.retain(|id, _| holes.state(id) != State::Unwritten);
         for test in course.stages.iter().flat_map(|stage| &stage.tests) {
             if holes.state(&test.after) == State::Written && !self.holes.contains_key(&test.after) {
-                self.holes.remove(&test.name);
+                self.holes.retain(|name, _| former_names::current(name) != test.name);
             }
         }
         self
@@ -65,7 +66,7 @@ impl Carried {
 
     /// The release for which the test's hole was written, if the test is newer than that.
     pub fn older_than(&self, test: &Test) -> Option<&str> {
-        if let Some(written) = self.holes.get(&test.name) {
+        if let Some(written) = former_names::all(&test.name).find_map(|name| self.holes.get(name)) {
             return Some(written);
         }
         let (since, written) = (test.since.as_deref()?, self.holes.get(&test.after)?);

@@ -7,24 +7,11 @@ use proto::kvrpcpb::{
     RawGetKeyTtlRequest, RawGetRequest, RawPutRequest, RawScanRequest, RawScanResponse,
 };
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::protocol::{Cf, Fault, Standalone};
-use crate::world::{Call, Kv, World, raw_key, raw_pair};
+use crate::harness::protocol::{Cf, Fault, Standalone};
+use crate::harness::world::{Call, Kv, World, raw_key, raw_pair};
 
-pub(super) fn tests() -> Vec<Test<Standalone>> {
-    sim::tests!("contract.rs":
-        raw_get_refuses_in_its_error_field,
-        raw_put_refuses_in_its_error_field,
-        raw_delete_refuses_in_its_error_field,
-        raw_scan_refuses_in_its_first_pair,
-        the_other_calls_refuse_in_the_response,
-        a_region_error_goes_into_its_field,
-        the_storage_gets_the_request_context,
-        a_failing_disk_is_never_a_success,
-        an_answer_that_is_too_large_is_refused,
-    )
-}
+holes::graded_tests!(Standalone);
 
 /// The maximum length of a key in bytes.
 const MAX_KEY: usize = 8 << 10;

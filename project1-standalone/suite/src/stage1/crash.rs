@@ -5,18 +5,11 @@
 
 use sim::disk::DiskOp;
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::protocol::{CFS, Cf, Change, Standalone};
-use crate::world::{Kv, World, show_value};
+use crate::harness::protocol::{CFS, Cf, Change, Standalone};
+use crate::harness::world::{Kv, World, show_value};
 
-pub(super) fn tests() -> Vec<Test<Standalone>> {
-    sim::tests!("crash.rs":
-        an_acknowledged_write_survives_a_power_cut,
-        a_batch_survives_a_crash_as_a_whole_or_not_at_all,
-        a_restart_finds_everything,
-    )
-}
+holes::graded_tests!(Standalone);
 
 fn put(cf: Cf, key: &str, value: &str) -> Change {
     Change::Put(cf, key.into(), value.into())

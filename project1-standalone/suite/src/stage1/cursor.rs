@@ -3,19 +3,11 @@
 use std::collections::BTreeMap;
 
 use sim::failure::{Failure, Outcome, show};
-use sim::harness::Test;
 
-use crate::protocol::{CFS, Cf, Change, Move, Pair, Standalone};
-use crate::world::{Kv, World, show_pairs};
+use crate::harness::protocol::{CFS, Cf, Change, Move, Pair, Standalone};
+use crate::harness::world::{Kv, World, show_pairs};
 
-pub(super) fn tests() -> Vec<Test<Standalone>> {
-    sim::tests!("cursor.rs":
-        a_cursor_walks_its_range_both_ways,
-        a_cursor_stays_in_its_column_family,
-        a_cursor_does_not_see_later_writes,
-        seek_goes_to_the_key_or_beyond_it,
-    )
-}
+holes::graded_tests!(Standalone);
 
 type Map = BTreeMap<Vec<u8>, Vec<u8>>;
 

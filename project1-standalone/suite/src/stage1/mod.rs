@@ -15,7 +15,7 @@ mod storage;
 
 use sim::harness::Test;
 
-use crate::protocol::Standalone;
+use crate::harness::protocol::Standalone;
 
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Standalone>> {

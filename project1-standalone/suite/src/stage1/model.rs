@@ -6,14 +6,11 @@ use proto::kvrpcpb::{
     RawDeleteRangeRequest, RawDeleteRequest, RawGetRequest, RawPutRequest, RawScanRequest,
 };
 use sim::failure::{Failure, Outcome, show};
-use sim::harness::Test;
 
-use crate::protocol::{CFS, Cf, Standalone};
-use crate::world::{Kv, World, cf_name, show_pairs, show_value};
+use crate::harness::protocol::{CFS, Cf, Standalone};
+use crate::harness::world::{Kv, World, cf_name, show_pairs, show_value};
 
-pub(super) fn tests() -> Vec<Test<Standalone>> {
-    sim::tests!("model.rs": a_store_behaves_like_a_map_across_crashes)
-}
+holes::graded_tests!(Standalone);
 
 type Maps = BTreeMap<Cf, BTreeMap<Vec<u8>, Vec<u8>>>;
 

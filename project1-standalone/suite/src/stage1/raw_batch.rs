@@ -6,20 +6,11 @@ use proto::kvrpcpb::{
     RawBatchScanRequest, RawDeleteRangeRequest,
 };
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::protocol::{Cf, Standalone};
-use crate::world::{Kv, World, raw_pair, show_pairs};
+use crate::harness::protocol::{Cf, Standalone};
+use crate::harness::world::{Kv, World, raw_pair, show_pairs};
 
-pub(super) fn tests() -> Vec<Test<Standalone>> {
-    sim::tests!("raw_batch.rs":
-        a_batch_get_leaves_absent_keys_out,
-        a_batch_put_and_a_batch_delete_act_on_all_keys,
-        a_batch_put_with_one_bad_pair_writes_nothing,
-        delete_range_removes_a_raw_range,
-        a_batch_scan_puts_its_ranges_one_after_the_other,
-    )
-}
+holes::graded_tests!(Standalone);
 
 fn keys(of: &[&[u8]]) -> Vec<prost::bytes::Bytes> {
     of.iter().map(|key| key.to_vec().into()).collect()
@@ -109,7 +100,11 @@ fn delete_range_removes_a_raw_range(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;
     let all: [&[u8]; 5] = [b"a", b"b", b"c", b"d", b"\xff"];
     kv.write(all.iter().map(|key| raw_pair(Cf::Default, key, b"v")).collect())?;
-    kv.write(vec![crate::protocol::Change::Put(Cf::Default, b"x1".to_vec(), b"t".to_vec())])?;
+    kv.write(vec![crate::harness::protocol::Change::Put(
+        Cf::Default,
+        b"x1".to_vec(),
+        b"t".to_vec(),
+    )])?;
     let range = |start: &'static [u8], end: &'static [u8]| RawDeleteRangeRequest {
         start_key: start.into(),
         end_key: end.into(),

@@ -3,23 +3,11 @@
 use prost::Message;
 use proto::kvrpcpb::{RawCasRequest, RawDeleteRequest, RawGetRequest, RawPutRequest};
 use sim::failure::{Failure, Outcome, show};
-use sim::harness::Test;
 
-use crate::protocol::{Cf, Effect, Input, Standalone};
-use crate::world::{Call, Kv, World, cf_name, raw_key, raw_pair};
+use crate::harness::protocol::{Cf, Effect, Input, Standalone};
+use crate::harness::world::{Call, Kv, World, cf_name, raw_key, raw_pair};
 
-pub(super) fn tests() -> Vec<Test<Standalone>> {
-    sim::tests!("raw_cas.rs":
-        a_swap_happens_only_if_the_value_is_the_expected_one,
-        a_swap_can_delete_the_key,
-        only_one_concurrent_swap_wins,
-        an_atomic_put_does_not_interleave_with_a_swap,
-        an_atomic_delete_does_not_interleave_with_a_swap,
-        a_swap_computed_in_an_older_term_is_refused,
-        an_atomic_put_latches_its_own_column_family,
-        an_atomic_delete_latches_its_own_column_family,
-    )
-}
+holes::graded_tests!(Standalone);
 
 fn cas(key: &[u8], expected: Option<&[u8]>, value: &[u8]) -> RawCasRequest {
     RawCasRequest {

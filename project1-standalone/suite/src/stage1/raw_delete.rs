@@ -2,19 +2,11 @@
 
 use proto::kvrpcpb::{RawDeleteRequest, RawDeleteResponse, RawGetRequest};
 use sim::failure::{Failure, Outcome, show};
-use sim::harness::Test;
 
-use crate::protocol::{CFS, Cf, Standalone};
-use crate::world::{Kv, World, raw_key, raw_pair};
+use crate::harness::protocol::{CFS, Cf, Standalone};
+use crate::harness::world::{Kv, World, raw_key, raw_pair};
 
-pub(super) fn tests() -> Vec<Test<Standalone>> {
-    sim::tests!("raw_delete.rs":
-        a_deleted_key_is_gone,
-        a_delete_leaves_other_keys_and_families,
-        a_delete_of_an_absent_key_is_answered,
-        a_get_after_a_delete_finds_nothing,
-    )
-}
+holes::graded_tests!(Standalone);
 
 fn delete(kv: &mut Kv, cf: &str, key: &[u8]) -> Outcome {
     let request =

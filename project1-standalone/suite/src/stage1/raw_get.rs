@@ -3,21 +3,11 @@
 
 use proto::kvrpcpb::{RawGetRequest, RawGetResponse};
 use sim::failure::{Failure, Outcome, show};
-use sim::harness::Test;
 
-use crate::protocol::{CFS, Cf, Change, Standalone};
-use crate::world::{Kv, World, cf_name, raw_key, raw_pair, raw_value};
+use crate::harness::protocol::{CFS, Cf, Change, Standalone};
+use crate::harness::world::{Kv, World, cf_name, raw_key, raw_pair, raw_value};
 
-pub(super) fn tests() -> Vec<Test<Standalone>> {
-    sim::tests!("raw_get.rs":
-        a_present_key_is_returned,
-        an_absent_key_is_not_found,
-        an_empty_value_is_found,
-        the_column_family_is_the_one_asked_for,
-        an_expired_value_is_not_found,
-        a_get_reports_a_damaged_value,
-    )
-}
+holes::graded_tests!(Standalone);
 
 fn get(kv: &mut Kv, cf: &str, key: &[u8]) -> Outcome<RawGetResponse> {
     kv.call(RawGetRequest { key: key.to_vec().into(), cf: cf.into(), ..Default::default() })

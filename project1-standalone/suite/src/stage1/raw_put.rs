@@ -2,20 +2,11 @@
 
 use proto::kvrpcpb::{RawGetRequest, RawPutRequest, RawPutResponse};
 use sim::failure::{Failure, Outcome, show};
-use sim::harness::Test;
 
-use crate::protocol::{Cf, Standalone};
-use crate::world::{Kv, World, raw_key, raw_pair, raw_value, show_value};
+use crate::harness::protocol::{Cf, Standalone};
+use crate::harness::world::{Kv, World, raw_key, raw_pair, raw_value, show_value};
 
-pub(super) fn tests() -> Vec<Test<Standalone>> {
-    sim::tests!("raw_put.rs":
-        a_put_is_stored,
-        a_put_replaces,
-        a_put_goes_to_its_column_family,
-        an_expiry_is_stored_as_a_point_in_time,
-        a_get_after_a_put_returns_it,
-    )
-}
+holes::graded_tests!(Standalone);
 
 fn put(kv: &mut Kv, request: RawPutRequest) -> Outcome {
     let text = format!("{request:?}");

@@ -4,26 +4,11 @@ use std::collections::BTreeMap;
 
 use proto::kvrpcpb::{RawDeleteRequest, RawPutRequest, RawScanRequest};
 use sim::failure::{Failure, Outcome, show};
-use sim::harness::Test;
 
-use crate::protocol::{CFS, Cf, Change, Standalone};
-use crate::world::{Kv, World, cf_name, raw_key, raw_pair, raw_value, show_pairs};
+use crate::harness::protocol::{CFS, Cf, Change, Standalone};
+use crate::harness::world::{Kv, World, cf_name, raw_key, raw_pair, raw_value, show_pairs};
 
-pub(super) fn tests() -> Vec<Test<Standalone>> {
-    sim::tests!("raw_scan.rs":
-        a_scan_returns_the_range_in_order,
-        a_scan_respects_its_limit,
-        the_start_is_in_and_the_end_is_out,
-        a_reverse_scan_goes_down_from_its_upper_bound,
-        a_scan_ends_with_its_column_family,
-        keys_only_leaves_the_values_out,
-        an_expired_pair_is_neither_returned_nor_counted,
-        a_scan_sees_the_latest_writes,
-        a_scan_of_keys_skips_expired_pairs,
-        a_scan_returns_empty_values,
-        a_scan_reports_a_damaged_value,
-    )
-}
+holes::graded_tests!(Standalone);
 
 type Map = BTreeMap<Vec<u8>, Vec<u8>>;
 

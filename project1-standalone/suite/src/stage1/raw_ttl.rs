@@ -4,18 +4,11 @@ use proto::kvrpcpb::{
     KvPair, RawBatchPutRequest, RawCasRequest, RawGetKeyTtlRequest, RawPutRequest,
 };
 use sim::failure::{Failure, Outcome, show};
-use sim::harness::Test;
 
-use crate::protocol::Standalone;
-use crate::world::{Kv, World};
+use crate::harness::protocol::Standalone;
+use crate::harness::world::{Kv, World};
 
-pub(super) fn tests() -> Vec<Test<Standalone>> {
-    sim::tests!("raw_ttl.rs":
-        a_ttl_counts_down_and_ends,
-        each_pair_of_a_batch_has_its_own_ttl,
-        an_expired_value_can_be_swapped_as_absent,
-    )
-}
+holes::graded_tests!(Standalone);
 
 fn expect_ttl(kv: &mut Kv, key: &[u8], expected: Option<u64>) -> Outcome {
     let seen = kv.call(RawGetKeyTtlRequest { key: key.to_vec().into(), ..Default::default() })?;

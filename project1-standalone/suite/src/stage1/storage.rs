@@ -1,25 +1,11 @@
 //! Tests of `Storage::write` and `Storage::reader` on the student's `StandaloneStorage`.
 
 use sim::failure::{Failure, Outcome, show};
-use sim::harness::Test;
 
-use crate::protocol::{CFS, Cf, Change, Move, Standalone};
-use crate::world::{Kv, World, show_value};
+use crate::harness::protocol::{CFS, Cf, Change, Move, Standalone};
+use crate::harness::world::{Kv, World, show_value};
 
-pub(super) fn tests() -> Vec<Test<Standalone>> {
-    sim::tests!("storage.rs":
-        a_new_store_is_empty,
-        a_write_is_seen_by_the_next_reader,
-        an_empty_value_is_not_an_absent_one,
-        a_batch_is_applied_in_its_order,
-        deleting_an_absent_key_is_not_an_error,
-        delete_range_includes_its_start_and_excludes_its_end,
-        column_families_are_separate,
-        a_reader_does_not_see_later_writes,
-        an_unknown_column_family_is_refused_as_a_whole,
-        an_empty_batch_is_fine,
-    )
-}
+holes::graded_tests!(Standalone);
 
 fn expect_value(kv: &mut Kv, cf: Cf, key: &[u8], expected: Option<&[u8]>, why: &str) -> Outcome {
     let seen = kv.get_now(cf, key)?;

@@ -1,13 +1,17 @@
 //! The tests of stage 0. They do not link any student code.
 //!
-//! This suite is small, but it is built like all others of the course. [`protocol`] defines the
+//! This suite is small, but it is built like all others of the course. [`harness::protocol`] defines the
 //! messages between the tests and the board. The tests send plain values and compare plain values.
 //! So the same tests run in the student's own process and in a separate judge.
 
-pub mod protocol;
+mod former;
+pub mod harness;
 pub mod stage0;
 
-use protocol::NoticeBoard;
+#[allow(deprecated)]
+pub use former::*;
+
+use harness::protocol::NoticeBoard;
 use sim::harness::Test;
 
 /// Returns all tests of stage 0.

@@ -4,9 +4,9 @@
 use sim::failure::Outcome;
 use sim::harness::Test;
 
-use crate::protocol::RaftNode;
-use crate::world::World;
-use crate::world::chaos::{self, Plan};
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::World;
+use crate::harness::world::chaos::{self, Plan};
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {
     sim::tests!("determinism.rs": the_same_seed_gives_the_same_run)

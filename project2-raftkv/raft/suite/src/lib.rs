@@ -1,15 +1,15 @@
 //! The graded tests of the Raft core. They do not link the student's code.
 //!
-//! - [`protocol`]: the inputs that a suite sends to one Raft node, and the node's answers. Any Raft
+//! - [`harness::protocol`]: the inputs that a suite sends to one Raft node, and the node's answers. Any Raft
 //!   with the Ready interface of raft-rs can take part: ours, the student's, or raft-rs itself (in
 //!   `grader/oracle`).
-//! - [`seams`]: a second protocol, for options and calls that only `raftcore` has.
-//! - [`world`]: the test environment: a node, scripted peers around it, a group on a network that
+//! - [`harness::hooks`]: a second protocol, for options and calls that only `raftcore` has.
+//! - [`harness::world`]: the test environment: a node, scripted peers around it, a group on a network that
 //!   is controlled step by step, and a group under random faults.
-//! - [`monitor`]: the rules that hold across all nodes, checked after every event.
-//! - [`notation`], [`messages`], [`members`]: helpers to print and to build messages and groups.
-//! - [`counts`]: the ticks and messages that a Raft spends. It is not a test.
-//! - `stage2aa`, `stage2ab`, `stage2ac`, `stage2c`, `stage2x`: the tests, one module per stage. The
+//! - [`harness::monitor`]: the rules that hold across all nodes, checked after every event.
+//! - [`harness::notation`], [`harness::messages`], [`harness::members`]: helpers to print and to build messages and groups.
+//! - [`harness::counts`]: the ticks and messages that a Raft spends. It is not a test.
+//! - `stage2aa`, `stage2ab`, `stage2ac`, `stage2ca`, `stage2x`: the tests, one module per stage. The
 //!   doc comment of a test explains its failure.
 //!
 //! The tests do not prescribe *when* a leader sends a message, except where the paper does.
@@ -18,22 +18,19 @@
 //! leader.
 
 mod determinism;
+mod former;
+pub mod harness;
 
-pub mod counts;
-pub mod members;
-pub mod messages;
-pub mod monitor;
-pub mod notation;
-pub mod protocol;
-pub mod seams;
 pub mod stage2aa;
 pub mod stage2ab;
 pub mod stage2ac;
-pub mod stage2c;
+pub mod stage2ca;
 pub mod stage2x;
-pub mod world;
 
-use protocol::RaftNode;
+#[allow(deprecated)]
+pub use former::*;
+
+use harness::protocol::RaftNode;
 use sim::harness::Test;
 
 /// Returns the test of whether a node is deterministic. It is not graded. A run of a
@@ -44,8 +41,14 @@ pub fn determinism_tests() -> Vec<Test<RaftNode>> {
 
 /// Returns the graded tests that any Raft can run, including extra credit.
 pub fn tests() -> Vec<Test<RaftNode>> {
-    [stage2aa::tests(), stage2ab::tests(), stage2ac::tests(), stage2c::tests(), stage2x::tests()]
+    [stage2aa::tests(), stage2ab::tests(), stage2ac::tests(), stage2ca::tests(), stage2x::tests()]
         .into_iter()
         .flatten()
         .collect()
+}
+
+/// Returns the graded tests of the options and calls that only `raftcore` has.
+pub fn hook_tests() -> Vec<Test<harness::hooks::Seams>> {
+    let early = [stage2aa::hooks::tests(), stage2ab::hooks::tests()];
+    early.into_iter().chain([stage2ca::hooks::tests(), stage2x::hooks::tests()]).flatten().collect()
 }

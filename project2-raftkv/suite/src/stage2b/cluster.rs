@@ -5,30 +5,16 @@ use sim::cluster::plan::Mix;
 use sim::cluster::protocol::Cluster;
 use sim::cluster::setup::{MS, SECOND};
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 use sim::history::{Op, OpResult};
 use sim::scenario::Scenario;
 use sim::world::World;
 
 use super::{expect, world};
-use crate::config::StoreConfig;
-use crate::dialect::dialect;
+use crate::harness::config::StoreConfig;
+use crate::harness::dialect::dialect;
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("cluster.rs":
-        a_group_of_one_serves,
-        three_stores_serve,
-        acknowledged_writes_survive_a_power_cut_on_all_stores,
-        a_power_cut_at_any_point_loses_nothing,
-        a_power_cut_at_any_point_of_a_lone_store_loses_nothing,
-        a_replaced_long_tail_is_gone_after_a_crash,
-        crashes_lose_nothing,
-        stores_stay_correct_over_an_unreliable_network,
-        everything_at_once,
-        the_same_seed_gives_the_same_run,
-        many_events_in_one_round_lose_nothing,
-    )
-}
+holes::graded_tests!(Cluster);
 
 // graded: 2B after 2B.round, chapter-2b.md#rounds
 /// A group of one store serves requests as soon as its own disk has the entries.

@@ -6,22 +6,15 @@ use sim::cluster::setup::{MS, SECOND};
 use sim::coverage;
 use sim::disk::DiskCall;
 use sim::failure::{Failure, Outcome};
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 use sim::history::{Op, OpResult};
 use sim::scenario::Scenario;
 
 use super::{expect, world};
-use crate::config::StoreConfig;
-use crate::dialect::{dialect, show_end};
+use crate::harness::config::StoreConfig;
+use crate::harness::dialect::{dialect, show_end};
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("disks.rs":
-        one_slow_disk_does_not_delay_writes,
-        a_write_on_the_leader_alone_is_not_acknowledged,
-        a_store_whose_disk_fails_stops_and_says_so,
-        failing_disks_lose_nothing,
-    )
-}
+holes::graded_tests!(Cluster);
 
 fn key(text: &str) -> Vec<u8> {
     text.as_bytes().to_vec()

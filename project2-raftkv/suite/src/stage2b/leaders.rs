@@ -6,28 +6,16 @@ use sim::cluster::plan::Mix;
 use sim::cluster::protocol::Cluster;
 use sim::cluster::setup::SECOND;
 use sim::failure::{Failure, Outcome};
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 use sim::history::{Op, OpResult};
 use sim::scenario::Scenario;
 use sim::world::{CallEnd, World};
 
 use super::{expect, world};
-use crate::config::StoreConfig;
-use crate::dialect::{dialect, show_end};
+use crate::harness::config::StoreConfig;
+use crate::harness::dialect::{dialect, show_end};
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("leaders.rs":
-        many_clients_are_served_at_once,
-        a_minority_serves_no_requests,
-        a_deposed_leader_serves_no_read,
-        every_write_is_answered_when_leaders_change,
-        a_leader_that_cannot_send_is_replaced,
-        a_leader_that_cannot_receive_serves_no_requests,
-        partitions_come_and_go,
-        links_fail_in_one_direction,
-        partitions_and_crashes_together,
-    )
-}
+holes::graded_tests!(Cluster);
 
 fn key(text: &str) -> Vec<u8> {
     text.as_bytes().to_vec()

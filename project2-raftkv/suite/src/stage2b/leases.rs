@@ -15,8 +15,8 @@ use sim::scenario::Scenario;
 use sim::world::World;
 
 use super::expect;
-use crate::config::StoreConfig;
-use crate::dialect::dialect;
+use crate::harness::config::StoreConfig;
+use crate::harness::dialect::dialect;
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("leases.rs":

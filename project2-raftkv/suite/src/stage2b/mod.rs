@@ -4,6 +4,8 @@ mod cluster;
 mod disks;
 mod leaders;
 mod leases;
+pub mod scripted;
+pub mod unit;
 
 use sim::cluster::protocol::Cluster;
 use sim::failure::{Failure, Outcome};
@@ -11,8 +13,8 @@ use sim::harness::{Run, Test};
 use sim::history::{Op, OpResult};
 use sim::world::World;
 
-use crate::config::StoreConfig;
-use crate::dialect::{dialect, show_end};
+use crate::harness::config::StoreConfig;
+use crate::harness::dialect::{dialect, show_end};
 
 /// Returns the tests, in course order.
 pub fn tests() -> Vec<Test<Cluster>> {

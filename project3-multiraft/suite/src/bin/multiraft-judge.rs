@@ -10,6 +10,6 @@ fn main() -> ExitCode {
         judged(multiraft_suite::stage3b::tests()),
         judged(multiraft_suite::stage3c::tests()),
         judged(multiraft_suite::stage3x::tests()),
-        judged(multiraft_suite::seams::tests()),
+        judged(multiraft_suite::hook_tests()),
     ])
 }

@@ -1,31 +1,16 @@
 //! Applying a change: its effect on the members, and on the leader's progress.
 
 use proto::eraftpb::{ConfChange, MessageType};
-use raft_suite::members::{self, add, add_learner, remove};
-use raft_suite::messages::{accepted, of_kind, vote};
-use raft_suite::notation;
-use raft_suite::protocol::{RaftNode, Role};
-use raft_suite::world::{Lab, Node, Setup, World, expect};
+use raft_suite::harness::members::{self, add, add_learner, remove};
+use raft_suite::harness::messages::{accepted, of_kind, vote};
+use raft_suite::harness::notation;
+use raft_suite::harness::protocol::{RaftNode, Role};
+use raft_suite::harness::world::{Lab, Node, Setup, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{lead, leader};
+use crate::harness::scene::{lead, leader};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("apply.rs":
-        a_change_gives_the_specified_voters_and_learners,
-        a_change_of_the_last_voter_changes_nothing,
-        a_change_counts_on_a_follower_too,
-        a_new_member_starts_without_progress,
-        a_remaining_member_keeps_its_progress,
-        a_promoted_learner_keeps_its_progress,
-        removing_a_slow_member_commits_waiting_entries,
-        a_removed_leader_no_longer_counts,
-        an_acknowledgement_of_a_removed_member_does_not_count,
-        a_vote_of_a_removed_member_does_not_count,
-        a_new_voter_is_asked_and_counted,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied
 /// A change gives exactly the voters and learners that the table at `conf::changed` names.

@@ -1,25 +1,15 @@
 //! The conditions under which a node may campaign.
 
 use proto::eraftpb::MessageType;
-use raft_suite::members;
-use raft_suite::messages::{Packet, entry};
-use raft_suite::protocol::{Input, RaftNode, Role};
-use raft_suite::world::{Lab, Node, Setup, World, expect};
+use raft_suite::harness::members;
+use raft_suite::harness::messages::{Packet, entry};
+use raft_suite::harness::protocol::{Input, RaftNode, Role};
+use raft_suite::harness::world::{Lab, Node, Setup, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{change_entry, expect_works, led_group, timeout_now};
+use crate::harness::scene::{change_entry, expect_works, led_group, timeout_now};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("campaign.rs":
-        a_group_elects_and_commits_as_before,
-        a_peer_without_a_group_never_campaigns,
-        a_learner_never_campaigns,
-        a_node_outside_its_group_never_campaigns,
-        a_node_with_an_unapplied_change_does_not_campaign,
-        a_node_campaigns_again_after_applying_the_change,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3A after 3A.look, chapter-3a.md#who-may-campaign
 /// A node whose members can change still elects leaders and commits writes.

@@ -1,33 +1,18 @@
 //! Transfers that the leader accepts: it sends the missing entries first, and then MsgTimeoutNow.
 
 use proto::eraftpb::MessageType;
-use raft_suite::members::remove;
-use raft_suite::messages::{accepted, request_vote};
-use raft_suite::protocol::{RaftNode, Role};
-use raft_suite::world::{Lab, Setup, World, expect};
+use raft_suite::harness::members::remove;
+use raft_suite::harness::messages::{accepted, request_vote};
+use raft_suite::harness::protocol::{RaftNode, Role};
+use raft_suite::harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{
+use crate::harness::scene::{
     change_entry, expect_changes, expect_closed, expect_open, expect_works, forward, leader,
     led_group, timeout_now, told,
 };
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("catch_up.rs":
-        an_up_to_date_transferee_is_told_to_campaign_at_once,
-        a_lagging_transferee_catches_up_first,
-        the_transferee_campaigns_at_once_and_wins,
-        no_proposals_while_the_leader_hands_over,
-        a_later_transfer_request_replaces_the_first,
-        a_request_for_the_leader_itself_ends_the_transfer,
-        a_voter_that_needs_a_snapshot_gets_one,
-        another_leader_ends_the_transfer,
-        a_deposed_leader_forgets_the_transfer,
-        a_transferee_that_is_removed_ends_the_transfer,
-        leadership_can_be_transferred_repeatedly,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
 /// If the transferee has the leader's whole log, it gets a MsgTimeoutNow at once.
@@ -43,7 +28,7 @@ fn an_up_to_date_transferee_is_told_to_campaign_at_once(run: &mut World) -> Outc
         m.to == 3 && m.from == 1 && m.term == 1,
         "MsgTimeoutNow has the wrong receiver, sender or term",
         why,
-        raft_suite::notation::message(m),
+        raft_suite::harness::notation::message(m),
     )
 }
 
@@ -139,7 +124,8 @@ fn no_proposals_while_the_leader_hands_over(run: &mut World) -> Outcome {
     expect_closed(&mut node, why)?;
     let _ = node.propose_change(&remove(2))?;
     expect_changes(&mut node, &[], why)?;
-    let brought = vec![raft_suite::messages::entry(0, 0, b"x"), change_entry(0, 0, &remove(2))];
+    let brought =
+        vec![raft_suite::harness::messages::entry(0, 0, b"x"), change_entry(0, 0, &remove(2))];
     node.deliver(&forward(2, 1, brought).into())?;
     expect::status(&mut node, "still at the same last index", why, |s| s.last_index == last)
 }

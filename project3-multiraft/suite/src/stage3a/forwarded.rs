@@ -1,25 +1,16 @@
 //! Changes that a follower forwards to its leader.
 
 use proto::eraftpb::{ConfChange, Entry, EntryType};
-use raft_suite::members::{add, remove};
-use raft_suite::messages::entry;
-use raft_suite::notation;
-use raft_suite::protocol::RaftNode;
-use raft_suite::world::{Lab, Node, World, expect};
+use raft_suite::harness::members::{add, remove};
+use raft_suite::harness::messages::entry;
+use raft_suite::harness::notation;
+use raft_suite::harness::protocol::RaftNode;
+use raft_suite::harness::world::{Lab, Node, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{change_entry, expect_changes, forward, leader};
+use crate::harness::scene::{change_entry, expect_changes, forward, leader};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("forwarded.rs":
-        a_forwarded_change_is_accepted,
-        a_forwarded_change_that_may_not_be_made_becomes_an_empty_entry,
-        only_one_of_two_forwarded_changes_is_made,
-        a_forwarded_change_blocks_the_next,
-        an_undecodable_change_never_enters_the_log,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 fn write(data: &[u8]) -> Entry {
     entry(0, 0, data)

@@ -1,23 +1,14 @@
 //! Transfers in which the transferee does not take over.
 
 use proto::eraftpb::MessageType;
-use raft_suite::messages::accepted;
-use raft_suite::protocol::RaftNode;
-use raft_suite::world::{Lab, Node, ScriptedPeers, World, expect};
+use raft_suite::harness::messages::accepted;
+use raft_suite::harness::protocol::RaftNode;
+use raft_suite::harness::world::{Lab, Node, ScriptedPeers, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{expect_closed, expect_open, expect_works, leader, led_group};
+use crate::harness::scene::{expect_closed, expect_open, expect_works, leader, led_group};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("give_up.rs":
-        a_transfer_is_given_up_after_an_election_timeout,
-        a_repeated_request_does_not_extend_the_transfer,
-        the_order_to_campaign_does_not_extend_the_transfer,
-        a_transfer_that_was_given_up_is_over,
-        a_lost_timeout_now_message_does_no_harm,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // Returns n1 as leader, during a transfer to n3, which is behind and does not answer.
 fn to_the_silent<'l>(lab: &'l Lab<'l>) -> Outcome<(Node<'l>, ScriptedPeers)> {

@@ -1,23 +1,14 @@
 //! The leader removes itself.
 
 use proto::eraftpb::MessageType;
-use raft_suite::members::{add, add_learner, remove};
-use raft_suite::protocol::{RaftNode, Role};
-use raft_suite::world::{Lab, World, expect};
+use raft_suite::harness::members::{add, add_learner, remove};
+use raft_suite::harness::protocol::{RaftNode, Role};
+use raft_suite::harness::world::{Lab, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{expect_changes, expect_works, led_group};
+use crate::harness::scene::{expect_changes, expect_works, led_group};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("leave.rs":
-        a_leader_of_three_can_remove_itself,
-        a_removed_leader_takes_no_proposals,
-        a_leader_of_two_hands_over_before_it_leaves,
-        a_leader_of_two_stays_if_the_other_voter_is_silent,
-        a_leader_of_two_can_remove_the_other_voter,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3A after 3A.go, chapter-3a.md#the-leader-goes
 /// A leader of three or more voters can remove itself, and the others elect a new leader.

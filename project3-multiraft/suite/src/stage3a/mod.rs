@@ -9,16 +9,16 @@ mod campaign;
 mod catch_up;
 mod forwarded;
 mod give_up;
+pub(crate) mod hooks;
 mod leave;
 mod pass_on;
 mod pending;
 mod propose;
-pub(crate) mod scene;
 mod storm;
 mod transfer;
 mod under_way;
 
-use raft_suite::protocol::RaftNode;
+use raft_suite::harness::protocol::RaftNode;
 use sim::harness::Test;
 
 /// Returns the tests in course order.

@@ -1,23 +1,15 @@
 //! Transfer requests that reach a follower, or arrive over the network.
 
 use proto::eraftpb::MessageType;
-use raft_suite::messages::heartbeat;
-use raft_suite::notation;
-use raft_suite::protocol::{RaftNode, Role};
-use raft_suite::world::{Lab, Setup, World, expect};
+use raft_suite::harness::messages::heartbeat;
+use raft_suite::harness::notation;
+use raft_suite::harness::protocol::{RaftNode, Role};
+use raft_suite::harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{expect_open, expect_works, leader, led_group, transfer_request};
+use crate::harness::scene::{expect_open, expect_works, leader, led_group, transfer_request};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("pass_on.rs":
-        a_follower_forwards_a_transfer_request,
-        a_forwarded_transfer_request_is_granted,
-        a_transfer_request_of_another_term_is_ignored,
-        a_follower_that_wants_to_lead_asks_its_leader,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over
 /// A follower forwards a transfer request to its leader, with the transferee as sender.
@@ -78,7 +70,7 @@ fn a_forwarded_transfer_request_is_granted(run: &mut World) -> Outcome {
 fn a_transfer_request_of_another_term_is_ignored(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).log(&[1, 1, 4]).applied(3);
-    let (mut node, _) = super::scene::lead(&lab, setup, &[2, 3])?;
+    let (mut node, _) = crate::harness::scene::lead(&lab, setup, &[2, 3])?;
     let sent = node.tell(transfer_request(3, 1, 4))?;
     let why = "n1 leads term 5; the request to hand over to n3 is of term 4";
     expect::none(&sent, MessageType::MsgTimeoutNow, why)?;

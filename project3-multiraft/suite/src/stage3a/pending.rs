@@ -1,25 +1,15 @@
 //! The pending change: its contents, its index, and the nodes that check it.
 
 use proto::eraftpb::{ConfChange, MessageType};
-use raft_suite::members::{add, add_learner, remove, show_change};
-use raft_suite::messages::{accepted, entry, heartbeat, vote};
-use raft_suite::protocol::RaftNode;
-use raft_suite::world::{Lab, Setup, World, expect};
+use raft_suite::harness::members::{add, add_learner, remove, show_change};
+use raft_suite::harness::messages::{accepted, entry, heartbeat, vote};
+use raft_suite::harness::protocol::RaftNode;
+use raft_suite::harness::world::{Lab, Setup, World, expect};
 use sim::failure::{Outcome, show};
-use sim::harness::Test;
 
-use super::scene::{change_entry, changes, expect_changes, forward, lead, leader};
+use crate::harness::scene::{change_entry, changes, expect_changes, forward, lead, leader};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("pending.rs":
-        a_proposed_change_keeps_its_context,
-        a_dropped_change_is_not_pending,
-        an_inherited_change_does_not_end_a_new_leaders_wait,
-        a_follower_forwards_a_change_unchecked,
-        a_forwarded_change_is_pending_at_its_own_index,
-        a_learner_is_not_a_third_voter,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed, since 0.1.4
 /// The log holds a proposed change with all its fields.

@@ -1,31 +1,18 @@
 //! Proposing a change: one at a time, and not too early in a term.
 
 use proto::eraftpb::MessageType;
-use raft_suite::members::{add, add_learner, remove};
-use raft_suite::messages::{accepted, entry, vote};
-use raft_suite::notation;
-use raft_suite::protocol::{RaftNode, Role};
-use raft_suite::world::{Lab, Setup, World, expect};
+use raft_suite::harness::members::{add, add_learner, remove};
+use raft_suite::harness::messages::{accepted, entry, vote};
+use raft_suite::harness::notation;
+use raft_suite::harness::protocol::{RaftNode, Role};
+use raft_suite::harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{change_entry, expect_changes, expect_works, lead, led_group, stranger};
+use crate::harness::scene::{
+    change_entry, expect_changes, expect_works, lead, led_group, stranger,
+};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("propose.rs":
-        a_proposed_change_is_a_log_entry,
-        a_group_grows_and_shrinks,
-        one_change_at_a_time,
-        a_new_leader_waits_for_its_own_first_entry,
-        a_new_leader_waits_for_the_tail_of_its_log,
-        a_lost_change_does_not_block_a_reelected_leader,
-        a_change_that_changes_nothing_is_harmless,
-        the_last_voter_stays,
-        a_learner_has_the_log_and_no_vote,
-        a_late_member_joins_by_snapshot,
-        members_survive_a_crash,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
 /// A membership change is a log entry of its own type, and is replicated and committed like any

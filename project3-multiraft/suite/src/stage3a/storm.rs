@@ -5,22 +5,12 @@
 //! monitors check the five properties of the paper's figure 3. They also check that a leader's
 //! members are at most one change behind those of any other node.
 
-use raft_suite::protocol::RaftNode;
-use raft_suite::world::World;
-use raft_suite::world::chaos::{self, Plan};
+use raft_suite::harness::protocol::RaftNode;
+use raft_suite::harness::world::World;
+use raft_suite::harness::world::chaos::{self, Plan};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("storm.rs":
-        members_change_over_an_unreliable_network,
-        members_change_in_a_storm,
-        leaders_hand_over_in_a_storm,
-        members_change_while_leaders_hand_over,
-        members_join_by_snapshot_in_a_storm,
-        changes_with_many_events_per_ready,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3A after 3A.go, seeds 12, chapter-3a.md#storms
 /// Members can change while the network loses, repeats and delays messages.

@@ -1,26 +1,16 @@
 //! Transfers that the leader refuses, without any lasting effect.
 
 use proto::eraftpb::MessageType;
-use raft_suite::members::{add, remove};
-use raft_suite::messages::refused;
-use raft_suite::notation;
-use raft_suite::protocol::{Input, RaftNode};
-use raft_suite::world::{Lab, Setup, World, expect};
+use raft_suite::harness::members::{add, remove};
+use raft_suite::harness::messages::refused;
+use raft_suite::harness::notation;
+use raft_suite::harness::protocol::{Input, RaftNode};
+use raft_suite::harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{expect_open, lead, leader, told};
+use crate::harness::scene::{expect_open, lead, leader, told};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("transfer.rs":
-        a_transfer_to_a_non_member_changes_nothing,
-        a_transfer_to_the_leader_itself_changes_nothing,
-        a_learner_cannot_take_over,
-        a_removed_member_cannot_take_over,
-        a_member_that_waits_for_a_snapshot_cannot_take_over,
-        a_member_that_lacks_the_last_change_cannot_take_over,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over
 /// A leader refuses to hand over to a node that is not a member, and continues to accept proposals.
@@ -106,7 +96,7 @@ fn a_member_that_waits_for_a_snapshot_cannot_take_over(run: &mut World) -> Outco
                     answers.push(refused(3, 1, m.term, m.index, (0, 0)));
                 } else if m.to == 3 && m.msg_type() == MessageType::MsgHeartbeat {
                     let kind = MessageType::MsgHeartbeatResponse;
-                    answers.push(raft_suite::messages::message(kind, 3, 1, m.term));
+                    answers.push(raft_suite::harness::messages::message(kind, 3, 1, m.term));
                 }
             }
             waiting.clear();

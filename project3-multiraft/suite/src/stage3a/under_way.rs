@@ -1,25 +1,15 @@
 //! Transfers that overlap with other events.
 
 use proto::eraftpb::MessageType;
-use raft_suite::members::add_learner;
-use raft_suite::messages::{accepted, refused, vote};
-use raft_suite::protocol::{Input, RaftNode, Role};
-use raft_suite::world::{Lab, Setup, World, expect};
+use raft_suite::harness::members::add_learner;
+use raft_suite::harness::messages::{accepted, refused, vote};
+use raft_suite::harness::protocol::{Input, RaftNode, Role};
+use raft_suite::harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{expect_closed, expect_open, leader};
+use crate::harness::scene::{expect_closed, expect_open, leader};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("under_way.rs":
-        a_member_that_fell_behind_the_log_cannot_take_over,
-        a_transferee_needs_unwritten_entries_too,
-        a_transfer_continues_after_the_order_to_campaign,
-        a_demoted_transferee_ends_the_transfer,
-        a_leader_gives_up_its_lease_with_the_order_to_campaign,
-        a_new_transferee_gets_a_whole_timeout,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over, since 0.1.4
 /// A member that waits for a snapshot cannot take over, even if it has the last change of members.

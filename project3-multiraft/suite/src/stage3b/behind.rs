@@ -5,25 +5,14 @@ use sim::cluster::faults::{Cut, Fault, Who};
 use sim::cluster::protocol::{Channel, Cluster};
 use sim::cluster::setup::SECOND;
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 use sim::world::World;
 
-use super::config::StoreConfig;
-use super::pd::Goal;
-use super::test_cluster::{REGION, TestCluster, broke};
+use crate::harness::store::config::StoreConfig;
+use crate::harness::store::pd::Goal;
+use crate::harness::store::test_cluster::{REGION, TestCluster, broke};
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("behind.rs":
-        a_store_that_lags_behind_a_split_still_votes,
-        a_peer_without_data_votes_before_its_split,
-        a_snapshot_waits_until_its_range_is_free,
-        a_late_split_does_not_create_a_removed_peer,
-        the_halves_of_a_split_are_independent,
-        a_half_that_left_a_store_can_come_back,
-        a_split_and_a_change_overtake_a_snapshot,
-        a_tombstone_without_the_member_list_reports_no_removal,
-    )
-}
+holes::graded_tests!(Cluster);
 
 // graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
 /// A store that has not applied a split yet can vote in the new region, and keeps its vote.

@@ -4,28 +4,17 @@ use proto::eraftpb::ConfChangeType::{AddLearnerNode, AddNode, RemoveNode};
 use proto::metapb::Region;
 use sim::cluster::protocol::Cluster;
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 
-use super::bench::{Bench, Followers, config, ensure};
-use super::member_steps::learner;
-use super::script::{
+use crate::harness::notation;
+use crate::harness::store::bench::{Bench, Followers, config, ensure};
+use crate::harness::store::member_steps::learner;
+use crate::harness::store::script::{
     LEADER, ME, OTHER, PARENT, change, child, header, heartbeat, parent, parent_of, voter,
 };
-use super::test_cluster::{CommandOutcome, epoch, put_command};
-use crate::notation;
+use crate::harness::store::test_cluster::{CommandOutcome, epoch, put_command};
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("changes.rs":
-        an_applied_change_survives_a_restart,
-        a_change_must_match_the_peer_on_its_store,
-        a_change_among_writes_gets_its_own_answer,
-        a_change_is_reported_at_once,
-        the_map_has_the_current_members,
-        a_follower_refuses_a_change,
-        each_change_starts_from_the_one_before,
-        a_repeated_change_in_the_log_has_no_effect,
-    )
-}
+holes::graded_tests!(Cluster);
 
 // graded: 3B after 3B.conf_change, chapter-3b.md#members, since 0.1.4
 /// A restarted store has the members of the last change that it applied.

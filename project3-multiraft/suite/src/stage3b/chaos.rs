@@ -9,27 +9,15 @@ use sim::cluster::plan::Mix;
 use sim::cluster::protocol::Cluster;
 use sim::cluster::setup::SECOND;
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 use sim::scenario::Scenario;
 use sim::world::World;
 
-use super::config::StoreConfig;
-use super::dialect::ManyRegions;
-use super::pd::{Pd, Unrest};
+use crate::harness::store::config::StoreConfig;
+use crate::harness::store::dialect::ManyRegions;
+use crate::harness::store::pd::{Pd, Unrest};
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("chaos.rs":
-        members_change_under_load,
-        regions_split_under_load,
-        members_change_while_stores_crash,
-        regions_split_while_the_network_is_bad,
-        everything_at_once,
-        everything_at_once_with_snapshots,
-        a_power_cut_at_any_point_of_a_move_loses_nothing,
-        the_same_seed_gives_the_same_run,
-        everything_at_once_in_shared_rounds,
-    )
-}
+holes::graded_tests!(Cluster);
 
 fn with(pd: Pd) -> Box<dyn Dialect> {
     Box::new(ManyRegions { pd: Rc::new(RefCell::new(pd)) })

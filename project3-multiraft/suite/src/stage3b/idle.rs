@@ -5,21 +5,13 @@ use sim::cluster::protocol::Cluster;
 use sim::cluster::setup::{MS, SECOND};
 use sim::coverage;
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 
-use super::config::StoreConfig;
-use super::pd::Goal;
-use super::test_cluster::{REGION, TestCluster, broke};
+use crate::harness::store::config::StoreConfig;
+use crate::harness::store::pd::Goal;
+use crate::harness::store::test_cluster::{REGION, TestCluster, broke};
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("idle.rs":
-        idle_regions_are_silent,
-        a_busy_region_does_not_sleep,
-        a_region_waits_for_its_slowest_member,
-        a_sleeping_region_serves_at_once,
-        sleeping_regions_replace_a_dead_leader,
-    )
-}
+holes::graded_tests!(Cluster);
 
 fn asleep<'w, 'a>(run: &'w mut Run<'a, Cluster>) -> Outcome<TestCluster<'w, 'a>> {
     let config = StoreConfig { sleep_ticks: 10, heartbeat_ticks: 20, ..StoreConfig::new(3, 3) };

@@ -4,24 +4,15 @@ use proto::eraftpb::ConfChangeType::RemoveNode;
 use proto::eraftpb::MessageType::MsgHeartbeatResponse;
 use sim::cluster::protocol::Cluster;
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 
-use super::bench::{Bench, ensure};
-use super::script::{
+use crate::harness::store::bench::{Bench, ensure};
+use crate::harness::store::script::{
     LEADER, ME, OTHER, PARENT, at_conf_ver, change, child, heartbeat, parent, tombstone,
     vote_request, voter,
 };
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("late.rs":
-        a_message_for_another_store_is_dropped,
-        only_a_removed_sender_is_turned_away,
-        a_removed_sender_is_told_every_time,
-        a_peer_without_room_only_votes,
-        a_late_message_destroys_no_peer,
-        a_tombstone_reports_only_removals_that_it_knows,
-    )
-}
+holes::graded_tests!(Cluster);
 
 /// Returns true if the store has reacted with a tombstone message.
 fn reports_removal(bench: &Bench<'_, '_>) -> bool {

@@ -16,9 +16,9 @@ use sim::history::{Op, OpResult};
 use sim::scenario::Scenario;
 
 use super::chaos::restless;
-use super::config::StoreConfig;
-use super::pd::Goal;
-use super::test_cluster::{REGION, TestCluster, broke, epoch};
+use crate::harness::store::config::StoreConfig;
+use crate::harness::store::pd::Goal;
+use crate::harness::store::test_cluster::{REGION, TestCluster, broke, epoch};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("leases.rs":

@@ -6,39 +6,18 @@ use sim::cluster::faults::{Cut, Fault, Who};
 use sim::cluster::protocol::Cluster;
 use sim::cluster::setup::{MS, SECOND};
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 use sim::history::{Op, OpResult};
 
-use super::config::StoreConfig;
-use super::member_steps::{caught_up, gone, is_not_recreated, learner, on};
-use super::pd::Goal;
-use super::test_cluster::{CommandOutcome, REGION, TestCluster, broke, change_command, epoch};
-use crate::notation;
+use crate::harness::notation;
+use crate::harness::store::config::StoreConfig;
+use crate::harness::store::member_steps::{caught_up, gone, is_not_recreated, learner, on};
+use crate::harness::store::pd::Goal;
+use crate::harness::store::test_cluster::{
+    CommandOutcome, REGION, TestCluster, broke, change_command, epoch,
+};
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("members.rs":
-        an_applied_change_updates_the_region,
-        a_change_without_effect_does_not_raise_the_epoch,
-        a_change_with_a_stale_conf_ver_is_refused,
-        the_first_message_of_a_leader_creates_a_peer,
-        a_new_peer_is_created_and_gets_all_data,
-        a_learner_is_promoted,
-        leadership_goes_where_the_scheduler_wants_it,
-        leadership_is_not_offered_to_a_silent_member,
-        a_removed_peer_is_gone,
-        a_removed_peer_comes_back_with_a_new_id,
-        a_region_still_serves_after_its_leader_is_removed,
-        the_leader_of_two_members_can_be_removed,
-        a_peer_that_was_removed_while_away_learns_of_it,
-        a_removed_peer_that_campaigns_is_destroyed,
-        a_tombstone_tells_a_peer_of_its_removal,
-        a_destroyed_peer_does_not_vote,
-        a_removed_peer_does_not_vote_after_a_power_cut,
-        a_removed_peer_without_data_is_destroyed,
-        all_peers_move_to_other_stores,
-        a_new_member_with_a_slow_log_survives_crashes,
-    )
-}
+holes::graded_tests!(Cluster);
 
 // graded: 3B after 3B.conf_change, seeds 4, chapter-3b.md#members
 /// An applied membership change is in the region and raises `conf_ver` by one, but not the version.

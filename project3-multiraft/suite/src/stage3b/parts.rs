@@ -7,40 +7,21 @@ use proto::pdpb::{AskBatchSplitResponse, ReportBatchSplitRequest, SplitId};
 use proto::raft_cmdpb::RaftCmdRequest;
 use sim::cluster::protocol::{Channel, Cluster, Event, Lane};
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 
-use super::bench::{Bench, Followers, arrival, config, ensure};
-use super::config::StoreConfig;
-use super::member_steps::learner;
-use super::pd::boundary;
-use super::script::{
+use crate::harness::notation;
+use crate::harness::store::bench::{Bench, Followers, arrival, config, ensure};
+use crate::harness::store::config::StoreConfig;
+use crate::harness::store::member_steps::learner;
+use crate::harness::store::messages::{FromScheduler, SCHEDULER, ToScheduler};
+use crate::harness::store::pd::boundary;
+use crate::harness::store::script::{
     CHILD, LEADER, ME, OTHER, PARENT, at_conf_ver, child, header, heartbeat, parent, parent_of,
     split, tombstone, vote_request, voter,
 };
-use super::talk::{FromScheduler, SCHEDULER, ToScheduler};
-use super::test_cluster::{epoch, put_command, split_command};
-use crate::notation;
+use crate::harness::store::test_cluster::{epoch, put_command, split_command};
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("parts.rs":
-        new_peers_follow_the_order_of_the_old_ones,
-        a_split_changes_only_the_version,
-        without_right_derive_the_first_part_keeps_the_id,
-        each_split_starts_from_the_one_before,
-        all_parts_of_a_split_are_in_the_map,
-        only_the_old_leader_campaigns_after_a_split,
-        a_split_keeps_a_vote_from_before_a_restart,
-        a_split_keeps_a_vote_that_is_being_written,
-        a_vote_request_during_a_split_is_answered,
-        an_interrupted_split_keeps_the_vote,
-        a_split_does_not_revive_a_destroyed_peer,
-        a_split_is_reported_at_once,
-        the_parts_share_the_size_of_the_whole,
-        the_middle_is_found_in_any_span,
-        a_region_is_split_after_a_large_first_key,
-        a_region_can_be_split_again_at_once,
-    )
-}
+holes::graded_tests!(Cluster);
 
 /// Checks the range of a region. The empty key means no bound.
 fn expect_range(

@@ -4,25 +4,18 @@ use proto::eraftpb::{Message, MessageType};
 use proto::metapb::Region;
 use sim::cluster::protocol::{Cluster, Lane};
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 
-use super::bench::{Bench, SentSnapshot, config, ensure};
-use super::member_steps::learner;
-use super::pd::boundary;
-use super::script::{
+use crate::harness::store::bench::{Bench, SentSnapshot, config, ensure};
+use crate::harness::store::member_steps::learner;
+use crate::harness::store::pd::boundary;
+use crate::harness::store::script::{
     CHILD, LEADER, ME, PARENT, at_conf_ver, child, header, heartbeat, parent, parent_of, raft,
     tombstone, voter,
 };
-use super::test_cluster::{epoch, split_command};
+use crate::harness::store::test_cluster::{epoch, split_command};
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("ranges.rs":
-        a_new_peer_claims_only_its_own_range,
-        a_range_that_a_snapshot_takes_away_is_cleared,
-        a_peer_that_was_removed_during_its_installation_is_destroyed,
-        a_claim_ends_with_its_installation,
-    )
-}
+holes::graded_tests!(Cluster);
 
 /// Returns the region from which the child was split off.
 fn right_half(region: Region) -> Region {

@@ -4,17 +4,12 @@ use sim::cluster::faults::{Fault, Who};
 use sim::cluster::protocol::{Cluster, NodeId};
 use sim::cluster::setup::SECOND;
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 
-use super::config::StoreConfig;
-use super::test_cluster::{TestCluster, broke};
+use crate::harness::store::config::StoreConfig;
+use crate::harness::store::test_cluster::{TestCluster, broke};
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("report.rs":
-        a_member_that_needs_a_snapshot_is_pending,
-        a_member_that_stays_silent_is_down,
-    )
-}
+holes::graded_tests!(Cluster);
 
 /// Checks which stores the first region's last report lists as pending.
 fn expect_pending(cluster: &TestCluster<'_, '_>, wanted: &[NodeId], why: &str) -> Outcome {

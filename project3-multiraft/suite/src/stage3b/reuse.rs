@@ -5,24 +5,16 @@ use proto::eraftpb::ConfChangeType::{AddNode, RemoveNode};
 use proto::metapb::Region;
 use sim::cluster::protocol::{Cluster, Event, Lane};
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 
-use super::bench::{Bench, SentSnapshot, arrival, ensure};
-use super::member_steps::learner;
-use super::script::{
+use crate::harness::store::bench::{Bench, SentSnapshot, arrival, ensure};
+use crate::harness::store::member_steps::learner;
+use crate::harness::store::script::{
     CHILD, LEADER, ME, OTHER, PARENT, at_conf_ver, change, child, heartbeat, parent, tombstone,
     vote_request, voter,
 };
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("reuse.rs":
-        no_peer_is_created_until_the_old_one_is_removed,
-        a_destroyed_peer_frees_its_range,
-        a_removal_is_complete_after_any_power_cut,
-        a_removed_peer_applies_no_later_change,
-        a_restart_keeps_new_data_in_the_range_of_a_tombstone,
-    )
-}
+holes::graded_tests!(Cluster);
 
 // graded: 3B after 3B.destroy, chapter-3b.md#members, since 0.1.4
 /// A region gets a new peer on a store only after the log and the data of its old peer are removed.

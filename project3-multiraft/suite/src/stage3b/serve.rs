@@ -5,23 +5,14 @@ use sim::cluster::faults::{Cut, Fault, Who};
 use sim::cluster::protocol::Cluster;
 use sim::cluster::setup::SECOND;
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 use sim::scenario::Scenario;
 
 use super::chaos::quiet;
-use super::config::StoreConfig;
-use super::test_cluster::{CommandOutcome, TestCluster, broke, epoch, put_command};
+use crate::harness::store::config::StoreConfig;
+use crate::harness::store::test_cluster::{CommandOutcome, TestCluster, broke, epoch, put_command};
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("serve.rs":
-        a_store_answers_reads,
-        a_store_serves_its_region,
-        three_stores_serve_their_region,
-        a_restarted_store_finds_its_region,
-        each_wrong_request_has_its_error,
-        a_power_cut_at_any_point_loses_nothing,
-    )
-}
+holes::graded_tests!(Cluster);
 
 // graded: 3B after 3B.propose, seeds 4, chapter-3b.md#serve
 /// A read of a key that was never written finds nothing, also after a write to another key.

@@ -5,42 +5,21 @@ use sim::cluster::faults::{Cut, Fault, Who};
 use sim::cluster::protocol::Cluster;
 use sim::cluster::setup::{MS, SECOND};
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 use sim::history::{Op, OpResult};
 use sim::scenario::Scenario;
 use sim::world::{CallEnd, World};
 
 use super::chaos::cutting;
-use super::config::StoreConfig;
-use super::pd::{Goal, boundary};
-use super::split_steps::{one, overtaken, refused};
-use super::test_cluster::{
+use crate::harness::notation;
+use crate::harness::store::config::StoreConfig;
+use crate::harness::store::pd::{Goal, boundary};
+use crate::harness::store::split_steps::{one, overtaken, refused};
+use crate::harness::store::test_cluster::{
     self, CommandOutcome, REGION, TestCluster, broke, change_command, put_command, split_command,
 };
-use crate::notation;
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("split.rs":
-        an_invalid_split_is_refused,
-        a_split_that_a_change_overtook_is_refused,
-        a_region_is_split_in_two,
-        a_split_at_the_border_is_refused,
-        a_split_with_ids_that_are_in_use_is_refused,
-        the_second_of_two_equal_splits_does_nothing,
-        both_halves_serve,
-        the_right_half_has_a_leader_at_once,
-        an_epoch_from_before_the_split_is_refused,
-        a_write_that_was_overtaken_by_a_split_never_happens,
-        a_write_without_an_epoch_is_overtaken_too,
-        a_read_across_a_split_sees_the_whole_range_or_nothing,
-        halves_are_found_after_a_crash,
-        a_power_cut_at_any_point_of_a_split_loses_nothing,
-        a_growing_region_is_split_repeatedly,
-        a_region_is_split_near_its_middle,
-        a_region_is_split_before_a_large_last_key,
-        only_one_split_commits_during_a_partition,
-    )
-}
+holes::graded_tests!(Cluster);
 
 // graded: 3B after 3B.split_check, seeds 4, chapter-3b.md#split
 /// A split without valid keys and ids is refused.

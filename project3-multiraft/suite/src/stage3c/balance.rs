@@ -6,33 +6,12 @@ use std::collections::BTreeSet;
 use proto::metapb::Store;
 use proto::pdpb::PutStoreRequest;
 use sim::failure::{Failure, Outcome, expect_eq};
-use sim::harness::Test;
 
-use super::fake::obey;
-use super::protocol::{Change, Scheduler, Settings};
-use super::world::{Pd, Shape, World, store, told};
+use crate::harness::scheduler::fake::obey;
+use crate::harness::scheduler::protocol::{Change, Scheduler, Settings};
+use crate::harness::scheduler::world::{Pd, Shape, World, store, told};
 
-pub(super) fn tests() -> Vec<Test<Scheduler>> {
-    sim::tests!("balance.rs":
-        a_peer_moves_from_the_fullest_store_to_the_emptiest,
-        a_target_has_no_peer_of_the_region,
-        of_five_replicas_the_one_on_the_fullest_store_moves,
-        a_pending_peer_is_moved_first,
-        a_region_that_lags_elsewhere_stays,
-        only_regions_with_all_their_replicas_move,
-        if_the_fullest_store_is_stuck_the_next_is_tried,
-        a_store_that_is_lost_or_leaving_is_left_alone,
-        a_move_must_be_worth_it,
-        moves_under_way_count,
-        stores_can_be_compared_by_count,
-        a_leader_moves_to_the_store_with_the_fewest_leaders,
-        a_transfer_must_be_worth_it,
-        leadership_goes_to_a_healthy_voter,
-        if_the_first_leader_cannot_move_the_next_is_tried,
-        the_tail_stays_where_it_is,
-        a_more_urgent_plan_takes_the_place_of_balance,
-    )
-}
+holes::graded_tests!(Scheduler);
 
 pub(super) const GARAGE: u64 = 99;
 
@@ -505,8 +484,10 @@ fn the_tail_stays_where_it_is(run: &mut World) -> Outcome {
     pd.take_orders();
     for _ in 0..5 {
         pd.wait(1000)?;
-        if let Some(order) =
-            pd.take_orders().iter().find(|order| order.region_id == super::world::TAIL)
+        if let Some(order) = pd
+            .take_orders()
+            .iter()
+            .find(|order| order.region_id == crate::harness::scheduler::world::TAIL)
         {
             return Err(Failure::broke(
                 "the tail was ordered to move",

@@ -3,28 +3,12 @@
 
 use proto::pdpb::PutStoreRequest;
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
 use super::balance::{GARAGE, leaders, opened, region, regions};
-use super::protocol::{Change, Scheduler, Settings};
-use super::world::{Pd, Shape, World, store, told};
+use crate::harness::scheduler::protocol::{Change, Scheduler, Settings};
+use crate::harness::scheduler::world::{Pd, Shape, World, store, told};
 
-pub(super) fn tests() -> Vec<Test<Scheduler>> {
-    sim::tests!("choices.rs":
-        an_order_is_not_repeated_at_every_tick,
-        repeated_orders_do_not_extend_the_timeout,
-        removals_have_a_limit_of_their_own,
-        a_repeated_announcement_does_not_renew_the_limits,
-        the_number_of_replicas_is_a_setting,
-        sources_and_targets_have_separate_limits,
-        a_region_without_a_target_does_not_stop_the_search,
-        by_count_a_large_region_weighs_one,
-        only_the_leader_of_a_movable_region_moves,
-        a_transfer_is_judged_by_its_own_target,
-        a_region_without_an_heir_does_not_stop_the_search,
-        a_refused_operator_replaces_nothing,
-    )
-}
+holes::graded_tests!(Scheduler);
 
 const EMPTY: [(u64, u64); 4] = [(1, 0), (2, 0), (3, 0), (4, 0)];
 

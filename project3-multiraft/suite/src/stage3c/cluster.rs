@@ -3,22 +3,12 @@
 use std::collections::BTreeMap;
 
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use super::fake::Fake;
-use super::protocol::{Scheduler, Settings};
-use super::world::{Pd, Shape, TAIL_START, World};
+use crate::harness::scheduler::fake::Fake;
+use crate::harness::scheduler::protocol::{Scheduler, Settings};
+use crate::harness::scheduler::world::{Pd, Shape, TAIL_START, World};
 
-pub(super) fn tests() -> Vec<Test<Scheduler>> {
-    sim::tests!("cluster.rs":
-        an_uneven_cluster_becomes_balanced_and_stable,
-        a_large_cluster_becomes_balanced_and_stable,
-        a_new_store_is_filled,
-        all_replicas_of_a_lost_store_are_replaced,
-        a_restarted_scheduler_finishes_its_moves,
-        a_peer_that_never_catches_up_does_not_block_the_rest,
-    )
-}
+holes::graded_tests!(Scheduler);
 
 fn settings(limit: u64) -> Settings {
     Settings {

@@ -3,33 +3,12 @@
 use proto::metapb::Peer;
 use proto::pdpb::RegionHeartbeatRequest;
 use sim::failure::{Failure, Outcome, expect_eq, show};
-use sim::harness::Test;
 
-use super::protocol::{Scheduler, Settings};
-use super::world::{Pd, Shape, TAIL_START, World};
-use crate::notation;
+use crate::harness::notation;
+use crate::harness::scheduler::protocol::{Scheduler, Settings};
+use crate::harness::scheduler::world::{Pd, Shape, TAIL_START, World};
 
-pub(super) fn tests() -> Vec<Test<Scheduler>> {
-    sim::tests!("heartbeat.rs":
-        a_report_can_be_repeated,
-        a_larger_version_replaces,
-        a_smaller_version_is_refused,
-        a_smaller_conf_ver_is_refused,
-        both_counters_may_grow_at_once,
-        leader_size_and_pending_peers_change_without_the_epoch,
-        peers_come_and_go,
-        the_leader_with_the_higher_term_wins,
-        overlapping_regions_are_replaced,
-        an_older_overlapping_region_is_refused,
-        the_halves_of_a_split_come_in_any_order,
-        splits_and_merges_keep_the_map_whole,
-        reports_in_any_order_end_with_the_newest,
-        the_map_survives_a_crash,
-        a_leader_on_a_silent_store_is_not_named,
-        the_tail_is_ordered_to_be_split_off,
-        an_invalid_report_is_refused,
-    )
-}
+holes::graded_tests!(Scheduler);
 
 fn opened<'w, 'a>(run: &'w mut World<'a>) -> Outcome<Pd<'w, 'a>> {
     let mut pd = Pd::start(run, Settings::default())?;

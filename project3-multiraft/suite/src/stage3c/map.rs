@@ -5,22 +5,12 @@ use std::collections::BTreeMap;
 use prost::Message;
 use proto::pdpb::{GetRegionResponse, ScanRegionsRequest};
 use sim::failure::{Failure, Outcome, show};
-use sim::harness::Test;
 
-use super::protocol::{Scheduler, Settings};
-use super::world::{Pd, Shape, TAIL, TAIL_START, World};
-use crate::notation;
+use crate::harness::notation;
+use crate::harness::scheduler::protocol::{Scheduler, Settings};
+use crate::harness::scheduler::world::{Pd, Shape, TAIL, TAIL_START, World};
 
-pub(super) fn tests() -> Vec<Test<Scheduler>> {
-    sim::tests!("map.rs":
-        a_key_belongs_to_one_region,
-        a_key_in_a_gap_belongs_to_no_region,
-        the_region_before_ends_where_this_one_starts,
-        a_scan_lists_the_regions_of_a_range,
-        a_region_is_found_by_its_id,
-        clients_get_no_regions_before_the_tail_is_split_off,
-    )
-}
+holes::graded_tests!(Scheduler);
 
 // Returns a disk with these regions, in the format of `saved.rs` in `multiraft::scheduler`.
 fn disk(shapes: &[Shape]) -> BTreeMap<Vec<u8>, Vec<u8>> {

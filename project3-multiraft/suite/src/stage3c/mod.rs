@@ -4,14 +4,9 @@
 //! scheduler whose disk was restored from an older copy. Then come operators, replicas and balance.
 //! The last tests run whole clusters of simulated stores.
 
-pub mod protocol;
-pub mod shape;
-pub mod world;
-
 mod balance;
 mod choices;
 mod cluster;
-mod fake;
 mod heartbeat;
 mod map;
 mod numbers;
@@ -22,9 +17,12 @@ mod restore;
 mod split;
 mod stores;
 
+#[allow(deprecated)]
+pub use crate::former::of_stage3c::*;
+
 use sim::harness::Test;
 
-use protocol::Scheduler;
+use crate::harness::scheduler::protocol::Scheduler;
 
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Scheduler>> {

@@ -2,22 +2,11 @@
 
 use proto::pdpb::{AllocIdRequest, TsoRequest};
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use super::protocol::{Scheduler, Settings};
-use super::world::{Pd, World};
+use crate::harness::scheduler::protocol::{Scheduler, Settings};
+use crate::harness::scheduler::world::{Pd, World};
 
-pub(super) fn tests() -> Vec<Test<Scheduler>> {
-    sim::tests!("numbers.rs":
-        an_id_is_given_out_once,
-        ids_stay_unique_across_restarts,
-        many_ids_need_few_saves,
-        timestamps_grow,
-        timestamps_grow_across_restarts_and_clock_steps,
-        a_batch_of_timestamps_is_counted_from_its_end,
-        a_timestamp_is_near_the_clock,
-    )
-}
+holes::graded_tests!(Scheduler);
 
 fn alloc(pd: &mut Pd) -> Outcome<u64> {
     Ok(pd.done(AllocIdRequest::default())?.id)

@@ -7,29 +7,12 @@ use proto::eraftpb::ConfChangeType;
 use proto::metapb::{Peer, PeerRole};
 use proto::pdpb::{GetOperatorRequest, OperatorStatus, RegionHeartbeatResponse};
 use sim::failure::{Failure, Outcome, expect_eq};
-use sim::harness::Test;
 
-use super::fake::obey;
-use super::protocol::{Change, Effect, Input, Scheduler, Settings, Step};
-use super::world::{Pd, Shape, World, nonsense, peer_id, told};
+use crate::harness::scheduler::fake::obey;
+use crate::harness::scheduler::protocol::{Change, Effect, Input, Scheduler, Settings, Step};
+use crate::harness::scheduler::world::{Pd, Shape, World, nonsense, peer_id, told};
 
-pub(super) fn tests() -> Vec<Test<Scheduler>> {
-    sim::tests!("operator.rs":
-        a_step_is_done_when_the_region_shows_it,
-        an_order_names_region_epoch_leader_and_change,
-        an_operator_skips_finished_steps,
-        an_operator_ends_when_it_takes_too_long,
-        an_operator_ends_when_others_change_the_peers,
-        an_operator_ends_when_its_step_is_impossible,
-        a_plan_is_carried_out_step_by_step,
-        an_order_is_given_again_until_it_is_followed,
-        a_region_has_one_operator,
-        an_operator_without_steps_or_leader_is_refused,
-        a_store_is_given_no_more_than_its_limit,
-        regions_are_scattered,
-        another_voter_on_the_store_completes_no_step,
-    )
-}
+holes::graded_tests!(Scheduler);
 
 fn eight() -> Shape {
     Shape::new(8, "c", "f").on(&[1, 2, 3]).at(3, 5)
@@ -469,7 +452,7 @@ fn regions_are_scattered(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;
     let regions = (20..32)
         .map(|id| Shape::new(id, &format!("k{id}"), &format!("k{id}x")).on(&[1, 2, 3]).at(3, 1));
-    let mut fake = super::fake::Fake::new(6, regions);
+    let mut fake = crate::harness::scheduler::fake::Fake::new(6, regions);
     fake.second(&mut pd)?;
     let answer = pd.done(proto::pdpb::ScatterRegionRequest {
         regions_id: fake.regions.keys().copied().collect(),

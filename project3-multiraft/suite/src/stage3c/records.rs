@@ -4,25 +4,12 @@
 use proto::metapb::StoreState;
 use proto::pdpb::{AskBatchSplitRequest, GetStoreRequest, PutStoreRequest, ScanRegionsRequest};
 use sim::failure::{Failure, Outcome, expect_eq};
-use sim::harness::Test;
 
-use super::protocol::{Scheduler, Settings};
-use super::world::{Pd, Shape, World, store};
-use crate::notation;
+use crate::harness::notation;
+use crate::harness::scheduler::protocol::{Scheduler, Settings};
+use crate::harness::scheduler::world::{Pd, Shape, World, store};
 
-pub(super) fn tests() -> Vec<Test<Scheduler>> {
-    sim::tests!("records.rs":
-        a_moved_region_leaves_the_list_of_its_old_store,
-        a_replaced_region_leaves_the_lists_of_its_stores,
-        a_region_gives_up_its_old_start_key,
-        overlapping_regions_are_compared_by_version_only,
-        a_known_region_is_checked_for_overlaps_too,
-        a_report_with_only_a_new_term_is_recorded,
-        every_change_of_a_region_is_saved,
-        a_store_is_saved_with_the_state_that_the_scheduler_gave_it,
-        a_split_gets_ids_for_the_peers_in_its_request,
-    )
-}
+holes::graded_tests!(Scheduler);
 
 fn eight() -> Shape {
     Shape::new(8, "c", "f").on(&[2]).at(3, 5)

@@ -4,26 +4,12 @@
 use std::collections::BTreeSet;
 
 use sim::failure::{Failure, Outcome, expect_eq};
-use sim::harness::Test;
 
-use super::fake::Fake;
-use super::protocol::{Scheduler, Settings};
-use super::world::{Pd, Shape, World, told};
+use crate::harness::scheduler::fake::Fake;
+use crate::harness::scheduler::protocol::{Scheduler, Settings};
+use crate::harness::scheduler::world::{Pd, Shape, World, told};
 
-pub(super) fn tests() -> Vec<Test<Scheduler>> {
-    sim::tests!("replicas.rs":
-        a_missing_replica_is_added,
-        an_extra_replica_is_removed,
-        an_extra_replica_on_a_lost_store_is_not_replaced,
-        a_lost_store_is_replaced,
-        a_store_that_was_silent_for_a_while_is_not_replaced,
-        a_leaving_store_is_drained,
-        a_learner_that_was_left_over_is_not_forgotten,
-        the_replica_checker_leaves_a_balance_move_alone,
-        peers_stay_if_no_store_can_take_a_new_one,
-        a_new_peer_goes_to_the_emptiest_eligible_store,
-    )
-}
+holes::graded_tests!(Scheduler);
 
 fn settings() -> Settings {
     Settings { replica_schedule_limit: 8, ..Settings::default() }
@@ -40,7 +26,7 @@ fn fake(stores: u64, eight: Shape) -> Fake {
     let mut first = Shape::new(1, "", "c").on(&[1, 2, 3]).at(3, 3);
     first.end = b"c".to_vec();
     let mut last = Shape::new(9, "f", "").on(&[1, 2, 3]).at(3, 3);
-    last.end = super::world::TAIL_START.to_vec();
+    last.end = crate::harness::scheduler::world::TAIL_START.to_vec();
     Fake::new(stores, [first, eight, last, Shape::tail(&[1, 2, 3]).at(2, 3)])
 }
 

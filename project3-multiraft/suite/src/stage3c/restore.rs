@@ -9,20 +9,12 @@ use proto::pdpb::{
 };
 use proto::raft_serverpb::{PeerState, RegionLocalState};
 use sim::failure::{Failure, Outcome, expect_eq};
-use sim::harness::Test;
 
 use super::numbers::timestamp;
-use super::protocol::{Scheduler, Settings};
-use super::world::{Pd, Shape, TAIL_START, World};
+use crate::harness::scheduler::protocol::{Scheduler, Settings};
+use crate::harness::scheduler::world::{Pd, Shape, TAIL_START, World};
 
-pub(super) fn tests() -> Vec<Test<Scheduler>> {
-    sim::tests!("restore.rs":
-        ids_in_use_are_not_given_out_after_a_restore,
-        timestamps_grow_after_a_restore,
-        a_made_up_timestamp_does_not_move_the_time,
-        an_old_map_gives_way_to_reports,
-    )
-}
+holes::graded_tests!(Scheduler);
 
 /// The stores in these tests.
 const STORES: [u64; 3] = [1, 2, 3];

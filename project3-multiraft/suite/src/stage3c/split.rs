@@ -4,19 +4,12 @@ use std::collections::BTreeSet;
 
 use proto::pdpb::{AskBatchSplitRequest, AskSplitRequest, ErrorType, ReportBatchSplitRequest};
 use sim::failure::{Failure, Outcome, expect_eq};
-use sim::harness::Test;
 
-use super::protocol::{Scheduler, Settings};
-use super::world::{Pd, Shape, World};
-use crate::notation;
+use crate::harness::notation;
+use crate::harness::scheduler::protocol::{Scheduler, Settings};
+use crate::harness::scheduler::world::{Pd, Shape, World};
 
-pub(super) fn tests() -> Vec<Test<Scheduler>> {
-    sim::tests!("split.rs":
-        each_new_region_gets_ids_for_all_its_peers,
-        a_stale_region_gets_no_ids,
-        a_reported_split_is_on_the_map,
-    )
-}
+holes::graded_tests!(Scheduler);
 
 fn ask(shape: &Shape, split_count: u32) -> AskBatchSplitRequest {
     AskBatchSplitRequest { region: Some(shape.region()), split_count, ..Default::default() }

@@ -7,22 +7,11 @@ use proto::pdpb::{
     UpdateServiceGcSafePointRequest,
 };
 use sim::failure::{Failure, Outcome, expect_eq};
-use sim::harness::Test;
 
-use super::protocol::{Scheduler, Settings};
-use super::world::{Pd, Shape, World, store};
+use crate::harness::scheduler::protocol::{Scheduler, Settings};
+use crate::harness::scheduler::world::{Pd, Shape, World, store};
 
-pub(super) fn tests() -> Vec<Test<Scheduler>> {
-    sim::tests!("stores.rs":
-        a_cluster_is_bootstrapped_once,
-        a_store_is_known_when_it_has_announced_itself,
-        a_store_keeps_its_state_when_it_announces_itself_again,
-        an_address_belongs_to_one_store,
-        an_emptied_store_is_gone_for_good,
-        stores_survive_a_crash,
-        the_safe_point_only_grows,
-    )
-}
+holes::graded_tests!(Scheduler);
 
 fn put(pd: &mut Pd, store: Store) -> Outcome {
     pd.done(PutStoreRequest { store: Some(store), ..Default::default() }).map(drop)

@@ -1,23 +1,16 @@
 //! Applying a change of one member, in either type of entry.
 
 use proto::eraftpb::ConfChangeTransition;
-use raft_suite::members::{self, Change, add, add_learner, joint, remove};
-use raft_suite::messages::{install, snapshot};
-use raft_suite::protocol::RaftNode;
-use raft_suite::world::{Lab, Setup, World, expect};
+use raft_suite::harness::members::{self, Change, add, add_learner, joint, remove};
+use raft_suite::harness::messages::{install, snapshot};
+use raft_suite::harness::protocol::RaftNode;
+use raft_suite::harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::expect_applied;
-use crate::stage3a::scene::{expect_closed, expect_open, leader};
+use crate::harness::joint_scene::expect_applied;
+use crate::harness::scene::{expect_closed, expect_open, leader};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("apply.rs":
-        a_single_change_needs_no_joint_configuration,
-        a_transfer_ends_if_the_transferee_loses_its_vote,
-        an_outgoing_voter_installs_a_snapshot,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3X after 3X.apply, chapter-3a.md#joint-consensus
 /// A change of one member takes effect in one step, in either type of entry.

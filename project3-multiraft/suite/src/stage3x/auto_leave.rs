@@ -1,23 +1,15 @@
 //! Joint configurations that end automatically.
 
 use proto::eraftpb::ConfChangeTransition;
-use raft_suite::members::{Change, add, at_once, is_joint, joint, leave, remove};
-use raft_suite::protocol::{RaftNode, Role};
-use raft_suite::world::{Lab, Net, Setup, World, expect};
+use raft_suite::harness::members::{Change, add, at_once, is_joint, joint, leave, remove};
+use raft_suite::harness::protocol::{RaftNode, Role};
+use raft_suite::harness::world::{Lab, Net, Setup, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{before_the_move, expect_changes, leader_of, the_move};
-use crate::stage3a::scene::{expect_works, led_group, stranger};
+use crate::harness::joint_scene::{before_the_move, expect_changes, leader_of, the_move};
+use crate::harness::scene::{expect_works, led_group, stranger};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("auto_leave.rs":
-        a_joint_configuration_ends_automatically,
-        leaving_waits_until_the_joint_configuration_is_applied,
-        a_new_leader_ends_an_inherited_joint_configuration,
-        a_leader_of_the_old_half_hands_over_before_the_end,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3X after 3X.auto_leave, chapter-3a.md#joint-consensus
 /// A leader leaves the joint configuration automatically, unless the change is of type `Explicit`.
@@ -142,7 +134,7 @@ fn a_leader_of_the_old_half_hands_over_before_the_end(run: &mut World) -> Outcom
         !is_joint(&conf),
         "the old half still counts",
         why,
-        raft_suite::members::show(&conf),
+        raft_suite::harness::members::show(&conf),
     )?;
     net.expect_role(leader, Role::Leader, why)
 }

@@ -1,25 +1,18 @@
 //! Entering a joint configuration.
 
 use proto::eraftpb::ConfChangeTransition;
-use raft_suite::members::{Change, add, add_learner, at_once, at_once_until_told, joint, remove};
-use raft_suite::messages::accepted;
-use raft_suite::protocol::RaftNode;
-use raft_suite::world::{Lab, Setup, World, expect};
+use raft_suite::harness::members::{
+    Change, add, add_learner, at_once, at_once_until_told, joint, remove,
+};
+use raft_suite::harness::messages::accepted;
+use raft_suite::harness::protocol::RaftNode;
+use raft_suite::harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{between, expect_applied, the_move};
-use crate::stage3a::scene::{lead, leader};
+use crate::harness::joint_scene::{between, expect_applied, the_move};
+use crate::harness::scene::{lead, leader};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("enter.rs":
-        several_changes_give_the_specified_configuration,
-        the_old_half_still_counts,
-        a_demoted_voter_keeps_its_vote_in_the_old_half,
-        nothing_else_changes_in_a_joint_configuration,
-        a_new_half_without_voters_changes_nothing,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3X after 3X.enter, chapter-3a.md#joint-consensus
 /// After several changes, the configuration has exactly the specified voters, learners and old

@@ -1,22 +1,15 @@
 //! Leaving a joint configuration.
 
-use raft_suite::members::{add, add_learner, at_once, at_once_until_told, leave};
-use raft_suite::messages::accepted;
-use raft_suite::protocol::RaftNode;
-use raft_suite::world::{Lab, Setup, World, expect};
+use raft_suite::harness::members::{add, add_learner, at_once, at_once_until_told, leave};
+use raft_suite::harness::messages::accepted;
+use raft_suite::harness::protocol::RaftNode;
+use raft_suite::harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{between, lead_between};
-use crate::stage3a::scene::leader;
+use crate::harness::joint_scene::{between, lead_between};
+use crate::harness::scene::leader;
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("leave.rs":
-        the_old_half_no_longer_counts,
-        a_demoted_voter_becomes_a_learner,
-        leaving_without_a_joint_configuration_changes_nothing,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3X after 3X.leave, chapter-3a.md#joint-consensus
 /// When the end of the joint configuration is applied, the new half alone decides, even about

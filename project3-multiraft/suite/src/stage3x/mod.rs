@@ -8,15 +8,14 @@
 mod apply;
 mod auto_leave;
 mod enter;
-mod go;
+mod forwarded;
 mod leave;
 mod propose;
 mod quorum;
-mod scene;
-mod sift;
+mod remove_leader;
 mod storm;
 
-use raft_suite::protocol::RaftNode;
+use raft_suite::harness::protocol::RaftNode;
 use sim::harness::Test;
 
 /// Returns the tests in course order.
@@ -27,8 +26,8 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         enter::tests(),
         leave::tests(),
         propose::tests(),
-        go::tests(),
-        sift::tests(),
+        remove_leader::tests(),
+        forwarded::tests(),
         auto_leave::tests(),
         storm::tests(),
     ]

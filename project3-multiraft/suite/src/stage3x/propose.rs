@@ -1,27 +1,16 @@
 //! Proposing a change of several members.
 
 use proto::eraftpb::MessageType;
-use raft_suite::members::{Change, add, at_once, conf_state, leave, remove};
-use raft_suite::notation;
-use raft_suite::protocol::RaftNode;
-use raft_suite::world::{Lab, World, expect};
+use raft_suite::harness::members::{Change, add, at_once, conf_state, leave, remove};
+use raft_suite::harness::notation;
+use raft_suite::harness::protocol::RaftNode;
+use raft_suite::harness::world::{Lab, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{before_the_move, expect_changes, the_move};
-use crate::stage3a::scene::{expect_works, leader, led_group, stranger};
+use crate::harness::joint_scene::{before_the_move, expect_changes, the_move};
+use crate::harness::scene::{expect_works, leader, led_group, stranger};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("propose.rs":
-        several_changes_share_one_entry,
-        a_group_moves_in_one_change,
-        the_next_change_waits_for_the_end,
-        leaving_is_proposed_only_in_a_joint_configuration,
-        both_halves_survive_a_crash,
-        no_joint_change_is_proposed_during_a_transfer,
-        a_committed_change_is_pending_until_it_is_applied,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3X after 3X.propose, chapter-3a.md#joint-consensus
 /// A change of several members is one log entry of its own type.
@@ -49,7 +38,8 @@ fn a_group_moves_in_one_change(run: &mut World) -> Outcome {
     net.change(1, &the_move())?;
     net.beats(1)?;
     let why = "n1 leads the change from {n1 n2 n3} to {n1 n4 n5}";
-    let both = raft_suite::members::changed_at_once(&conf_state([1, 2, 3], []), &the_move());
+    let both =
+        raft_suite::harness::members::changed_at_once(&conf_state([1, 2, 3], []), &the_move());
     for id in 1..=5 {
         net.expect_conf(id, &both.clone().unwrap_or_default(), why)?;
     }
@@ -137,7 +127,7 @@ fn both_halves_survive_a_crash(run: &mut World) -> Outcome {
     net.campaign(4)?;
     let why =
         "all nodes restarted between {n1 n2 n3} and {n1 n4 n5}; n4 campaigned without n2 and n3";
-    let leads = net.status(4)?.role == raft_suite::protocol::Role::Leader;
+    let leads = net.status(4)?.role == raft_suite::harness::protocol::Role::Leader;
     expect::that(!leads, "the new half alone elects a leader", why, "n4 leads")?;
     net.heal();
     net.campaign(4)?;

@@ -1,24 +1,14 @@
 //! Majorities in a joint configuration: one of each half.
 
 use proto::eraftpb::MessageType;
-use raft_suite::messages::{accepted, of_kind, vote};
-use raft_suite::protocol::{Input, RaftNode, Role};
-use raft_suite::world::{Lab, ScriptedPeers, World, expect};
+use raft_suite::harness::messages::{accepted, of_kind, vote};
+use raft_suite::harness::protocol::{Input, RaftNode, Role};
+use raft_suite::harness::world::{Lab, ScriptedPeers, World, expect};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use super::scene::{between, lead_between, others};
+use crate::harness::joint_scene::{between, lead_between, others};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("quorum.rs":
-        voters_of_both_halves_are_asked,
-        a_candidate_needs_both_halves,
-        one_half_is_enough_to_lose,
-        an_entry_needs_both_halves,
-        a_read_needs_both_halves,
-        a_leader_without_one_half_steps_down,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 /// The same halves in both orders. The result must not depend on which half reaches its majority
 /// first.

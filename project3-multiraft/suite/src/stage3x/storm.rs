@@ -1,19 +1,11 @@
 //! Joint consensus with random faults.
 
-use raft_suite::protocol::RaftNode;
-use raft_suite::world::World;
-use raft_suite::world::chaos::{self, Plan};
+use raft_suite::harness::protocol::RaftNode;
+use raft_suite::harness::world::World;
+use raft_suite::harness::world::chaos::{self, Plan};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("storm.rs":
-        groups_move_over_an_unreliable_network,
-        groups_move_in_a_storm,
-        groups_move_while_leaders_hand_over_and_logs_are_short,
-        groups_move_with_many_events_per_ready,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 3X after 3X.auto_leave, seeds 12, chapter-3a.md#storms
 /// Groups can change several voters at once while the network loses, repeats and delays messages.

@@ -7,8 +7,8 @@ use sim::harness::{judged, run_judges};
 fn main() -> ExitCode {
     run_judges(&[
         judged(txn_suite::tests()),
-        judged(txn_suite::raft4c::tests()),
-        judged(txn_suite::parts4d::tests()),
+        judged(txn_suite::stage4c::replicated::tests()),
+        judged(txn_suite::stage4d::unit::tests()),
         judged(txn_suite::stage4d::tests()),
     ])
 }

@@ -1,20 +1,12 @@
 //! Engine keys. The tests compare every byte, because the files on disk have TiKV's format.
 
 use sim::failure::{Failure, Outcome, show};
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::rows::{self, text};
-use crate::world::{Store, World, wrong};
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{self, text};
+use crate::harness::world::{Store, World, wrong};
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("key.rs":
-        the_key_encoding_matches_tikv_byte_for_byte,
-        versions_sort_by_key_and_then_the_newest_first,
-        no_key_gets_between_the_versions_of_another,
-        an_engine_key_decodes_to_its_key_and_timestamp,
-    )
-}
+holes::graded_tests!(Txn);
 
 // graded: 4A after 4A.key, chapter-4a.md#engine-keys
 /// The encoding of a key is TiKV's, byte for byte.

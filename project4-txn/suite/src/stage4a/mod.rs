@@ -8,7 +8,7 @@ mod txn;
 
 use sim::harness::Test;
 
-use crate::protocol::Txn;
+use crate::harness::protocol::Txn;
 
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Txn>> {

@@ -2,16 +2,13 @@
 
 use serde_bytes::ByteBuf;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
 use super::read::{expect, record};
-use crate::protocol::{Fact, Question, Txn};
-use crate::rows::{Kind, Row, Write};
-use crate::world::{Store, World};
+use crate::harness::protocol::{Fact, Question, Txn};
+use crate::harness::rows::{Kind, Row, Write};
+use crate::harness::world::{Store, World};
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("model.rs": a_reader_matches_the_model)
-}
+holes::graded_tests!(Txn);
 
 // graded: 4A after 4A.find_record, seeds 4, chapter-4a.md#everything-against-a-map
 /// A reader answers every query in the same way as a plain map of versions.

@@ -2,28 +2,12 @@
 
 use serde_bytes::ByteBuf;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::protocol::{Fact, Question, Txn};
-use crate::rows::{Kind, Lock, Row, Write, text};
-use crate::world::{Store, World, committed, deleted, locked, rolled_back, wrong};
+use crate::harness::protocol::{Fact, Question, Txn};
+use crate::harness::rows::{Kind, Lock, Row, Write, text};
+use crate::harness::world::{Store, World, committed, deleted, locked, rolled_back, wrong};
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("read.rs":
-        the_lock_of_a_key_is_found,
-        a_seek_finds_the_newest_record_that_is_not_too_new,
-        a_seek_stays_with_its_key,
-        a_value_is_found_by_the_time_of_its_commit,
-        an_absent_key_has_no_value,
-        a_reader_sees_the_newest_version_before_it,
-        a_deleted_key_has_no_value_until_it_is_written_again,
-        a_rollback_hides_nothing,
-        a_lock_record_hides_nothing,
-        an_empty_value_is_a_value,
-        a_long_value_is_found_under_its_start_timestamp,
-        only_the_kind_of_a_record_decides_what_a_reader_sees,
-    )
-}
+holes::graded_tests!(Txn);
 
 pub(super) fn expect(
     store: &mut Store,
@@ -43,7 +27,7 @@ pub(super) fn expect(
 fn show(fact: &Fact) -> String {
     match fact {
         Fact::Write(ts, bytes) => match Write::parse(bytes) {
-            Some(write) => format!("@{ts} {}", crate::rows::show_write(&write)),
+            Some(write) => format!("@{ts} {}", crate::harness::rows::show_write(&write)),
             None => format!("@{ts} {}", bytes.escape_ascii()),
         },
         Fact::Bytes(bytes) => sim::failure::show(bytes),

@@ -1,23 +1,13 @@
 //! The record of a given transaction, and the newest commit of a key.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
 use super::read::{expect, record};
-use crate::protocol::{Fact, Question, Txn};
-use crate::rows::{Kind, Row, Write};
-use crate::world::{Store, World, committed, deleted, rolled_back};
+use crate::harness::protocol::{Fact, Question, Txn};
+use crate::harness::rows::{Kind, Row, Write};
+use crate::harness::world::{Store, World, committed, deleted, rolled_back};
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("record.rs":
-        a_transactions_commit_is_found_by_its_start,
-        a_transactions_rollback_is_found,
-        an_overlapped_rollback_is_found,
-        the_newest_commit_is_found_from_any_start_timestamp,
-        the_newest_commit_is_not_a_rollback,
-        an_overlapped_rollback_belongs_to_one_transaction,
-    )
-}
+holes::graded_tests!(Txn);
 
 // graded: 4A after 4A.find_record, chapter-4a.md#what-is-on-record
 /// A transaction's commit record is found by its `start_ts`.

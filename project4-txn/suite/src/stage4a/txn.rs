@@ -2,22 +2,12 @@
 
 use serde_bytes::ByteBuf;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::protocol::{Cf, Change, Step, Txn};
-use crate::rows::{Kind, Lock, Row, Write, lock_key, text, version_key};
-use crate::world::{Store, World, wrong};
+use crate::harness::protocol::{Cf, Change, Step, Txn};
+use crate::harness::rows::{Kind, Lock, Row, Write, lock_key, text, version_key};
+use crate::harness::world::{Store, World, wrong};
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("txn.rs":
-        a_lock_is_stored_under_its_key_alone,
-        unlocking_removes_the_lock,
-        a_value_is_stored_under_its_start_timestamp,
-        a_value_can_be_deleted,
-        a_record_is_stored_under_its_commit_timestamp,
-        changes_keep_their_order,
-    )
-}
+holes::graded_tests!(Txn);
 
 fn show_step(step: &Step) -> String {
     match step {

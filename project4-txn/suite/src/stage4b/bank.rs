@@ -2,20 +2,13 @@
 
 use proto::kvrpcpb::{BatchGetRequest, BatchGetResponse, CommitResponse, PrewriteResponse};
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::world::{
     Call, Raced, Responds, Store, World, commit, expect_ok, get, prewrite, put, show_error, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("bank.rs":
-        no_update_is_lost,
-        money_is_neither_made_nor_lost,
-        write_skew_is_allowed,
-    )
-}
+holes::graded_tests!(Txn);
 
 const ACCOUNTS: u8 = 4;
 const MONEY: i64 = 100;

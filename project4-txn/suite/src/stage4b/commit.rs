@@ -2,34 +2,15 @@
 
 use proto::kvrpcpb::{CommitRequest, CommitResponse};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::rows::{Kind, Lock, Row, Write};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Lock, Row, Write};
+use crate::harness::world::{
     Brief, Store, TTL, World, commit, committed, delete, expect_ok, expect_rows, get, locked,
     prewrite, put, rolled_back, show_error, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("commit.rs":
-        an_empty_commit_changes_nothing,
-        a_commit_turns_a_lock_into_a_version,
-        a_commit_changes_only_its_own_locks,
-        a_key_may_be_named_twice,
-        a_commit_that_comes_twice_is_done_once,
-        a_commit_after_the_rollback_fails,
-        a_commit_leaves_the_lock_of_another_transaction,
-        a_commit_without_a_prewrite_fails,
-        a_commit_goes_on_after_a_committed_key,
-        a_commit_of_several_keys_is_atomic,
-        a_commit_below_min_commit_ts_is_refused,
-        a_commit_is_after_its_start,
-        a_commit_preserves_an_overlapped_rollback,
-        a_committed_transaction_is_read,
-        confirmed_changes_survive_a_crash,
-    )
-}
+holes::graded_tests!(Txn);
 
 fn succeed(store: &mut Store, request: &CommitRequest) -> Outcome {
     let response = store.call(request)?;

@@ -4,21 +4,12 @@ use proto::kvrpcpb::{
     GetResponse, PessimisticLockRequest, PessimisticRollbackRequest, PrewriteResponse,
 };
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
 use super::own_commit::asynchronous;
-use crate::protocol::{Fault, Txn};
-use crate::world::{Brief, Responds, Store, World, expect_ok, get, lock, put, wrong};
+use crate::harness::protocol::{Fault, Txn};
+use crate::harness::world::{Brief, Responds, Store, World, expect_ok, get, lock, put, wrong};
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("execute.rs":
-        the_storage_gets_the_context_of_the_request,
-        a_command_without_changes_does_not_write,
-        every_changed_lock_wakes_its_waiters,
-        a_write_with_an_unknown_outcome_keeps_its_memory_locks,
-        a_racing_read_finds_the_lock_of_an_async_prewrite,
-    )
-}
+holes::graded_tests!(Txn);
 
 // graded: 4B after 4B.execute, since 0.1.4, chapter-4b.md#terms-and-errors
 /// A command passes the region, epoch and peer of its request to the storage.

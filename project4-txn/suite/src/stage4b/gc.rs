@@ -5,25 +5,15 @@ use proto::kvrpcpb::{
     UnsafeDestroyRangeRequest,
 };
 use sim::failure::{Failure, Outcome, show};
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::rows::{Kind, Row, Write, text};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Row, Write, text};
+use crate::harness::world::{
     Brief, Store, World, committed, deleted, expect_rows, get, locked, prewrite, put, rolled_back,
     scan, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("gc.rs":
-        gc_removes_exactly_the_invisible_rows,
-        no_visible_version_is_ever_collected,
-        a_transaction_older_than_the_safe_point_is_refused,
-        a_read_below_the_safe_point_is_refused,
-        a_new_leader_reads_after_it_has_caught_up,
-        a_deleted_range_is_gone_with_all_its_versions,
-    )
-}
+holes::graded_tests!(Txn);
 
 fn gc(safe_point: u64) -> GcRequest {
     GcRequest { safe_point, ..Default::default() }
@@ -137,7 +127,7 @@ fn a_transaction_older_than_the_safe_point_is_refused(run: &mut World) -> Outcom
         }
     }
     let response = store.call(&prewrite(51, &[put(b"k", b"v")]))?;
-    crate::world::expect_ok("a prewrite of 51", &response.errors)
+    crate::harness::world::expect_ok("a prewrite of 51", &response.errors)
 }
 
 // graded: 4B after 4B.execute, chapter-4b.md#garbage

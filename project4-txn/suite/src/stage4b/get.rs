@@ -2,27 +2,14 @@
 
 use proto::kvrpcpb::{BatchGetRequest, Context, GetRequest, GetResponse};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::rows::{Kind, Lock, Row, text};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Lock, Row, text};
+use crate::harness::world::{
     Brief, Store, World, committed, deleted, get, locked, rolled_back, show_error, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("get.rs":
-        a_read_sees_earlier_commits,
-        an_absent_key_is_not_found,
-        a_deleted_key_is_not_found,
-        an_empty_value_is_found,
-        an_earlier_lock_blocks_a_read,
-        an_irrelevant_lock_does_not_block_a_read,
-        a_lock_of_a_committed_transaction_has_the_value,
-        a_read_of_the_newest_version_ignores_a_primary_lock,
-        a_batch_get_leaves_absent_keys_out,
-    )
-}
+holes::graded_tests!(Txn);
 
 /// The expected answer to a read.
 enum Right<'v> {
@@ -62,7 +49,7 @@ fn a_read_sees_earlier_commits(run: &mut World) -> Outcome {
         committed(b"k", 50, 54, b"a"),
         committed(b"k", 60, 66, b"b"),
         Row::Value(b"k".to_vec(), 120, long.clone()),
-        Row::Write(b"k".to_vec(), 122, crate::rows::Write::new(Kind::Put, 120)),
+        Row::Write(b"k".to_vec(), 122, crate::harness::rows::Write::new(Kind::Put, 120)),
     ])?;
     for (at, right) in
         [(54, &b"a"[..]), (60, b"a"), (65, b"a"), (66, b"b"), (121, b"b"), (122, &long)]

@@ -16,7 +16,7 @@ mod shared_keys;
 
 use sim::harness::Test;
 
-use crate::protocol::Txn;
+use crate::harness::protocol::Txn;
 
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Txn>> {

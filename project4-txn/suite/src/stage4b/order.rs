@@ -2,26 +2,15 @@
 
 use proto::kvrpcpb::{CommitResponse, PrewriteResponse};
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::protocol::{Fault, Txn};
-use crate::rows::{Row, show_rows};
-use crate::world::{
+use crate::harness::protocol::{Fault, Txn};
+use crate::harness::rows::{Row, show_rows};
+use crate::harness::world::{
     Brief, Responds, Store, World, commit, committed, expect_ok, expect_rows, get, prewrite,
     prewrite_under, put, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("order.rs":
-        only_one_racing_prewrite_wins,
-        only_one_racing_prewrite_of_a_secondary_wins,
-        racing_commands_do_not_deadlock,
-        a_write_carries_the_term_of_its_read,
-        a_region_error_is_passed_on,
-        a_failed_disk_is_never_a_success,
-        a_command_is_one_write,
-    )
-}
+holes::graded_tests!(Txn);
 
 /// The number of races per run. Each race has a different order.
 const RACES: usize = 12;
@@ -51,7 +40,7 @@ fn only_one_racing_prewrite_of_a_secondary_wins(run: &mut World) -> Outcome {
     })
 }
 
-fn race_for(run: &mut World, call: impl Fn(u64) -> crate::world::Call) -> Outcome {
+fn race_for(run: &mut World, call: impl Fn(u64) -> crate::harness::world::Call) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..RACES {
         store.anew()?;

@@ -5,26 +5,15 @@ use proto::kvrpcpb::{
     PrewriteRequest, PrewriteResponse, ScanLockRequest,
 };
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::rows::{Kind, Lock, Row, Write};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Lock, Row, Write};
+use crate::harness::world::{
     Brief, Responds, Store, TTL, World, commit, committed, expect_ok, expect_rows, get, lock,
     locked, mutation, prewrite, put, rolled_back, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("own_commit.rs":
-        an_async_prewrite_promises_a_commit_after_every_read,
-        a_write_that_reveals_a_value_counts_as_a_read,
-        a_one_phase_commit_leaves_no_lock,
-        a_one_phase_commit_is_refused_as_a_whole,
-        a_retry_gets_the_same_timestamp,
-        a_one_phase_commit_never_invalidates_a_racing_read,
-        a_new_leader_waits_for_a_timestamp,
-    )
-}
+holes::graded_tests!(Txn);
 
 pub(super) fn asynchronous(start: u64, mutations: &[Mutation]) -> PrewriteRequest {
     let secondaries = mutations.iter().skip(1).map(|m| m.key.clone()).collect();

@@ -7,29 +7,15 @@ use proto::kvrpcpb::{
     PrewriteRequest, TxnHeartBeatRequest,
 };
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::rows::{Kind, Lock, Row};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Lock, Row};
+use crate::harness::world::{
     Brief, Store, TTL, World, commit, committed, expect_ok, expect_rows, lock, locked, prewrite,
     put, rolled_back, show_error, show_keys, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("pessimistic.rs":
-        a_pessimistic_lock_is_taken_and_returns_the_value,
-        a_lock_request_waits_for_the_holder,
-        a_lock_wait_ends_at_its_timeout,
-        a_deadlock_is_refused,
-        a_commit_after_for_update_ts_is_a_conflict,
-        a_pessimistic_prewrite_replaces_the_lock,
-        a_prewrite_keeps_the_promises_of_its_lock,
-        a_checked_prewrite_replaces_its_own_lock,
-        a_pessimistic_rollback_leaves_no_record,
-        a_heartbeat_extends_the_ttl_of_a_lock,
-    )
-}
+holes::graded_tests!(Txn);
 
 fn errors(response: &PessimisticLockResponse) -> String {
     response.errors.brief()

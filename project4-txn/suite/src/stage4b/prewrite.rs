@@ -3,33 +3,15 @@
 use proto::kvrpcpb::write_conflict::Reason;
 use proto::kvrpcpb::{Assertion, AssertionLevel, Mutation, Op, PrewriteRequest, PrewriteResponse};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::rows::{Kind, Lock, Row, Write, text};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Lock, Row, Write, text};
+use crate::harness::world::{
     Brief, Store, TTL, World, committed, delete, deleted, expect_ok, expect_rows, locked, mutation,
     prewrite, prewrite_under, put, rolled_back, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("prewrite.rs":
-        an_empty_prewrite_changes_nothing,
-        a_prewrite_locks_its_key_and_stores_the_value,
-        a_prewrite_locks_all_its_keys,
-        the_later_mutation_of_a_key_wins,
-        a_prewrite_stops_at_another_lock,
-        a_commit_after_the_start_is_a_conflict,
-        a_commit_before_the_start_is_not_a_conflict,
-        a_record_that_changed_nothing_is_a_conflict_too,
-        one_bad_key_spoils_the_whole_prewrite,
-        a_prewrite_that_comes_twice_is_done_once,
-        a_prewrite_after_its_commit_changes_nothing,
-        a_prewrite_after_its_rollback_fails,
-        an_insert_needs_an_absent_key,
-        a_wrong_assertion_fails,
-    )
-}
+holes::graded_tests!(Txn);
 
 fn errors(response: &PrewriteResponse) -> String {
     response.errors.brief()

@@ -3,29 +3,15 @@
 use proto::kvrpcpb::prewrite_request::PessimisticAction;
 use proto::kvrpcpb::{CommitRequest, PrewriteRequest};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::rows::{Kind, Lock, Row, Ts, Write, show_rows, text};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Lock, Row, Ts, Write, show_rows, text};
+use crate::harness::world::{
     Brief, Store, TTL, World, commit, committed, expect_ok, expect_rows, locked, ms,
     prewrite_under, put, rolled_back, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("shared_keys.rs":
-        a_late_pessimistic_prewrite_changes_nothing,
-        every_lock_of_another_transaction_blocks_a_prewrite,
-        a_lock_is_reported_before_any_record,
-        a_commit_at_the_start_is_not_a_conflict,
-        a_constraint_check_uses_the_start_timestamp,
-        a_conflict_names_its_key_and_the_primary,
-        a_repeated_prewrite_keeps_later_changes_of_its_lock,
-        a_commit_returns_the_timestamp_of_its_record,
-        a_repeated_commit_ignores_later_transactions,
-        only_a_rollback_at_the_commit_timestamp_is_overlapped,
-    )
-}
+holes::graded_tests!(Txn);
 
 /// Returns a prewrite of `k`, whose primary is `p`.
 fn secondary(start: Ts) -> PrewriteRequest {

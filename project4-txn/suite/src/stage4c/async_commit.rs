@@ -5,27 +5,16 @@ use proto::kvrpcpb::{
     PrewriteResponse,
 };
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
 use super::status::{START, expect};
-use crate::protocol::Txn;
-use crate::rows::{Kind, Lock, Row, Ts, show_rows};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Lock, Row, Ts, show_rows};
+use crate::harness::world::{
     Responds, Store, TTL, World, check, committed, expect_ok, expect_rows, locked, ms,
     prewrite_under, put, resolve, rollback, rolled_back, show_error, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("async_commit.rs":
-        an_async_transaction_with_all_its_locks_is_committed,
-        an_async_transaction_that_lacks_a_lock_is_rolled_back,
-        a_partly_committed_async_transaction_keeps_its_timestamp,
-        a_cleanup_finishes_an_async_transaction,
-        an_async_status_agrees_with_the_answer_to_its_client,
-        an_async_transaction_is_rolled_back_from_its_primary,
-        the_answers_of_all_regions_decide_an_async_transaction,
-    )
-}
+holes::graded_tests!(Txn);
 
 /// A time at which every lock of these tests has expired.
 const LATE: Ts = ms(1_001 + TTL);

@@ -7,17 +7,14 @@ use proto::kvrpcpb::{
     ScanResponse,
 };
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::world::{
     Call, Raced, Responds, Store, World, check, commit, expect_ok, prewrite, prewrite_under, put,
     resolve, scan,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("bank.rs": money_survives_clients_that_die)
-}
+holes::graded_tests!(Txn);
 
 const ACCOUNTS: u8 = 5;
 const MONEY: i64 = 100;
@@ -114,7 +111,10 @@ fn money_survives_clients_that_die(run: &mut World) -> Outcome {
     Err(Failure::broke(
         "the locks of dead transactions cannot be resolved",
         "all clients are dead, and one more client resolves every lock that it meets",
-        format!("after 40 requests, there is still {}", crate::rows::show_rows(&store.rows()?)),
+        format!(
+            "after 40 requests, there is still {}",
+            crate::harness::rows::show_rows(&store.rows()?)
+        ),
     ))
 }
 

@@ -3,6 +3,7 @@
 mod async_commit;
 mod bank;
 pub(crate) mod model;
+pub mod replicated;
 mod resolve;
 mod rollback;
 mod scan;
@@ -12,7 +13,7 @@ mod status_fields;
 
 use sim::harness::Test;
 
-use crate::protocol::Txn;
+use crate::harness::protocol::Txn;
 
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Txn>> {

@@ -4,19 +4,16 @@ use std::collections::BTreeMap;
 
 use proto::kvrpcpb::KeyError;
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 use sim::rng::Rng;
 
-use crate::protocol::Txn;
-use crate::rows::{Kind, Lock, Row, Write, text};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Lock, Row, Write, text};
+use crate::harness::world::{
     Answers, Brief, Store, TTL, World, check, commit, delete, expect_rows, get, mutation,
     prewrite_under, put, resolve, rollback, show_error,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("model.rs": commands_in_any_order_match_the_model)
-}
+holes::graded_tests!(Txn);
 
 /// A model of a store with one thread and no disk.
 ///

@@ -2,28 +2,15 @@
 
 use proto::kvrpcpb::{ResolveLockRequest, ResolveLockResponse, ScanLockRequest, TxnInfo};
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::rows::{Kind, Lock, Row, Write, show_rows, text};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Lock, Row, Write, show_rows, text};
+use crate::harness::world::{
     Responds, Store, TTL, World, commit, committed, expect_ok, expect_rows, locked, prewrite, put,
     resolve, rollback, rolled_back, show_keys, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("resolve.rs":
-        a_resolve_of_nothing_changes_nothing,
-        all_locks_of_a_committed_transaction_are_committed,
-        all_locks_of_a_dead_transaction_are_rolled_back,
-        a_resolve_changes_only_locks_of_its_transaction,
-        many_transactions_are_resolved_at_once,
-        a_resolve_skips_keys_that_have_changed,
-        racing_resolvers_and_owners_reach_the_same_outcome,
-        old_locks_are_listed_in_order,
-        every_prewritten_lock_gets_a_commit_record,
-    )
-}
+holes::graded_tests!(Txn);
 
 fn succeed(store: &mut Store, request: &ResolveLockRequest) -> Outcome {
     let response = store.call(request)?;
@@ -193,7 +180,7 @@ fn racing_resolvers_and_owners_reach_the_same_outcome(run: &mut World) -> Outcom
             let own_lock = rows
                 .iter()
                 .any(|row| matches!(row, Row::Lock(k, lock) if k == key && lock.start == 10));
-            if crate::rows::without_marks(&records) != [right.clone()] || own_lock {
+            if crate::harness::rows::without_marks(&records) != [right.clone()] || own_lock {
                 return Err(Failure::broke(
                     format!("{} does not have the outcome of its primary", text(key)),
                     format!("expected: {}", right.show()),

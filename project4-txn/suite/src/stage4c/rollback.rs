@@ -2,33 +2,15 @@
 
 use proto::kvrpcpb::{BatchRollbackResponse, CleanupRequest, CommitResponse, KeyError};
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::rows::{Kind, Lock, Row, Write};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Lock, Row, Write};
+use crate::harness::world::{
     Brief, Responds, Store, TTL, World, commit, committed, deleted, expect_ok, expect_rows, get,
     locked, ms, prewrite, put, rollback, rolled_back, show_error, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("rollback.rs":
-        an_empty_rollback_changes_nothing,
-        a_rollback_removes_lock_and_value_and_leaves_a_record,
-        a_rollback_before_its_prewrite_leaves_a_record,
-        a_rollback_leaves_the_lock_of_another_transaction,
-        a_committed_key_is_not_rolled_back,
-        a_rollback_that_comes_twice_is_done_once,
-        a_rollback_goes_on_after_a_rolled_back_key,
-        a_key_may_be_named_twice,
-        a_late_prewrite_fails_after_the_rollback,
-        a_rollback_hides_no_commit,
-        a_rollback_does_not_overwrite_a_commit,
-        a_rollback_is_recorded_in_an_async_lock_that_may_overlap_it,
-        either_a_commit_or_a_racing_rollback_wins,
-        a_cleanup_leaves_a_live_transaction_alone,
-    )
-}
+holes::graded_tests!(Txn);
 
 fn succeed(store: &mut Store, start: u64, keys: &[&[u8]]) -> Outcome {
     let response = store.call(&rollback(start, keys))?;
@@ -288,7 +270,7 @@ fn either_a_commit_or_a_racing_rollback_wins(run: &mut World) -> Outcome {
             return Err(Failure::broke(
                 "a commit and a rollback of one transaction must not both succeed or both fail",
                 format!("commit succeeded: {committed_ok}; rollback succeeded: {rolled_ok}"),
-                format!("the storage holds {}", crate::rows::show_rows(&rows)),
+                format!("the storage holds {}", crate::harness::rows::show_rows(&rows)),
             ));
         }
     }

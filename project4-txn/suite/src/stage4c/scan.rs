@@ -2,32 +2,14 @@
 
 use proto::kvrpcpb::{Context, ScanRequest, ScanResponse};
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::rows::{Kind, Lock, Row, Write, text};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Lock, Row, Write, text};
+use crate::harness::world::{
     Store, TTL, World, committed, deleted, locked, rolled_back, scan, show_error, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("scan.rs":
-        a_scan_returns_the_visible_keys_in_order,
-        a_scan_respects_its_limit,
-        the_start_is_in_and_the_end_is_out,
-        a_deleted_key_is_left_out,
-        a_scan_skips_rollback_and_lock_records,
-        a_locked_key_is_returned_once,
-        a_scan_continues_after_a_key_without_records,
-        a_scan_reports_the_locks_that_it_meets,
-        a_scan_reads_the_locks_of_committed_transactions,
-        a_reverse_scan_goes_down_from_its_upper_bound,
-        keys_only_leaves_the_values_out,
-        a_scan_does_not_read_skipped_versions,
-        a_scan_matches_the_model,
-        a_scan_ignores_the_same_locks_as_a_read,
-    )
-}
+holes::graded_tests!(Txn);
 
 fn shown(response: &ScanResponse) -> Vec<String> {
     let pair = |pair: &proto::kvrpcpb::KvPair| match &pair.error {

@@ -1,25 +1,15 @@
 //! Rollbacks, status checks and resolves of keys that other transactions use, too.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::rows::{Kind, Lock, Row, Write};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Lock, Row, Write};
+use crate::harness::world::{
     Call, Responds, Store, TTL, World, check, commit, committed, expect_ok, expect_rows, locked,
     ms, resolve, rollback, rolled_back, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("shared_keys.rs":
-        every_rollback_keeps_an_overlapped_commit,
-        a_late_rollback_finds_a_commit_below_newer_records,
-        a_rollback_removes_its_own_async_lock,
-        a_rollback_outlasts_the_async_lock_of_another_transaction,
-        a_status_check_keeps_an_overlapped_commit,
-        a_resolve_keeps_overlapped_records,
-    )
-}
+holes::graded_tests!(Txn);
 
 /// Returns the async-commit lock of transaction 10 on its only key, `k`.
 fn async_lock() -> Row {

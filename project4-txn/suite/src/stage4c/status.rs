@@ -4,32 +4,15 @@ use proto::kvrpcpb::{
     Action, CheckSecondaryLocksRequest, CheckTxnStatusRequest, CheckTxnStatusResponse,
 };
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::protocol::Txn;
-use crate::rows::{Kind, Lock, Row, Write};
-use crate::world::{
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Lock, Row, Write};
+use crate::harness::world::{
     Brief, Store, TTL, World, check, commit, committed, deleted, expect_rows, get, locked, ms,
     prewrite, put, rolled_back, show_error, show_keys, wrong,
 };
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("status.rs":
-        a_committed_transaction_reports_its_commit_timestamp,
-        a_rolled_back_transaction_reports_an_empty_status,
-        a_live_transaction_is_left_alone,
-        an_expired_transaction_is_rolled_back_permanently,
-        a_missing_transaction_is_rolled_back_permanently,
-        a_recent_missing_transaction_counts_as_alive,
-        an_async_transaction_names_its_other_keys,
-        a_pessimistic_lock_is_removed_without_a_record,
-        a_reader_can_push_min_commit_ts,
-        a_reader_learns_that_it_may_ignore_the_lock,
-        a_primary_mismatch_is_reported,
-        an_outdated_pessimistic_lock_decides_nothing,
-        a_check_of_secondaries_finds_locks_or_prevents_the_commit,
-    )
-}
+holes::graded_tests!(Txn);
 
 pub(super) const START: u64 = 1_000 << 18;
 
@@ -400,8 +383,10 @@ fn a_check_of_secondaries_finds_locks_or_prevents_the_commit(run: &mut World) ->
         (vec![held(b"a"), rolled_back(b"b", 10)], 0, 0, vec![held(b"a"), rolled_back(b"b", 10)]),
     ] {
         store.anew()?;
-        let what =
-            format!("KvCheckSecondaryLocks of a and b, with {}", crate::rows::show_rows(&there));
+        let what = format!(
+            "KvCheckSecondaryLocks of a and b, with {}",
+            crate::harness::rows::show_rows(&there)
+        );
         store.load(there)?;
         let response = store.call(&ask)?;
         let seen = (response.locks.len(), response.commit_ts);

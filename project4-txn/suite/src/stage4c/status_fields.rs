@@ -2,25 +2,15 @@
 
 use proto::kvrpcpb::{Action, CheckTxnStatusRequest};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
 use super::status::expect;
-use crate::protocol::Txn;
-use crate::rows::{Lock, Row};
-use crate::world::{Store, TTL, World, check, committed, expect_rows, locked, ms, rolled_back};
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Lock, Row};
+use crate::harness::world::{
+    Store, TTL, World, check, committed, expect_rows, locked, ms, rolled_back,
+};
 
-pub(super) fn tests() -> Vec<Test<Txn>> {
-    sim::tests!("status_fields.rs":
-        a_lock_expires_by_its_ttl_and_the_current_time,
-        a_lock_is_pushed_above_the_start_of_the_caller,
-        an_expired_lock_is_not_pushed,
-        an_async_lock_is_not_pushed,
-        force_sync_commit_leaves_a_live_lock,
-        a_prewritten_primary_always_gets_a_rollback_record,
-        rollback_if_not_exist_does_not_wait,
-        a_record_decides_whatever_the_flags_are,
-    )
-}
+holes::graded_tests!(Txn);
 
 const EXPIRED: (u64, u64, Action) = (0, 0, Action::TtlExpireRollback);
 

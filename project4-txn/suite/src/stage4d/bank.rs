@@ -1,29 +1,24 @@
 //! Transfers of money between accounts in several regions. All accounts begin with 0, so their sum
 //! must always be 0.
 
-use multiraft_suite::stage3b::config::StoreConfig;
-use multiraft_suite::stage3b::pd::{Pd, Unrest};
+use multiraft_suite::harness::store::config::StoreConfig;
+use multiraft_suite::harness::store::pd::{Pd, Unrest};
 use sim::cluster::dialect::Dialect;
 use sim::cluster::faults::Chaos;
 use sim::cluster::plan::Mix;
 use sim::cluster::protocol::Cluster;
 use sim::cluster::setup::SECOND;
 use sim::failure::{Failure, Outcome};
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 use sim::history::{End, Micro, Op, OpResult, at, number, pair};
 use sim::scenario::Scenario;
 use sim::world::World;
 
 use super::chaos::dense;
-use super::config::ClusterConfig;
-use super::oracle::Oracle;
+use crate::harness::cluster::config::ClusterConfig;
+use crate::harness::cluster::oracle::Oracle;
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("bank.rs":
-        every_snapshot_has_all_the_money,
-        money_survives_crashes_and_splits,
-    )
-}
+holes::graded_tests!(Cluster);
 
 fn quiet() -> Box<dyn Dialect> {
     Box::new(Oracle::new(Pd::new()).collecting())

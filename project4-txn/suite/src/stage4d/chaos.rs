@@ -1,31 +1,21 @@
 //! Random transactions, with crashes, network faults, splits and membership changes.
 
-use multiraft_suite::stage3b::config::StoreConfig;
-use multiraft_suite::stage3b::pd::{Pd, Unrest};
+use multiraft_suite::harness::store::config::StoreConfig;
+use multiraft_suite::harness::store::pd::{Pd, Unrest};
 use sim::cluster::dialect::Dialect;
 use sim::cluster::faults::Chaos;
 use sim::cluster::plan::Mix;
 use sim::cluster::protocol::Cluster;
 use sim::cluster::setup::{MS, SECOND};
 use sim::failure::Outcome;
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 use sim::scenario::Scenario;
 use sim::world::World;
 
-use super::config::ClusterConfig;
-use super::oracle::Oracle;
+use crate::harness::cluster::config::ClusterConfig;
+use crate::harness::cluster::oracle::Oracle;
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("chaos.rs":
-        list_appends_without_faults,
-        list_appends_while_regions_split_and_move,
-        list_appends_while_coordinators_and_stores_crash,
-        list_appends_in_one_phase_while_leaders_change,
-        list_appends_while_stores_handle_events_in_batches,
-        a_power_cut_at_any_point_of_a_transaction,
-        the_same_seed_gives_the_same_transactions,
-    )
-}
+holes::graded_tests!(Cluster);
 
 /// The scheduler splits regions, transfers leaders and changes members, on four stores.
 const RESTLESS: Unrest =

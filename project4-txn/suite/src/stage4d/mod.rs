@@ -7,19 +7,15 @@
 //! reports the outcome of the transaction. The tests check these reports: no snapshot is torn, no
 //! update is lost (`sim::isolation`), and no money appears or disappears.
 //!
-//! - [`config`], [`talk`]: the configuration of nodes, and the messages between entry nodes, stores
-//!   and the timestamp oracle.
-//! - `oracle`: the scheduler of project 3 and the timestamp oracle. The world plays both.
-//! - `spans`: the events that a trace reports about transactions.
-//! - the other modules: the tests.
+//! [`unit`](mod@unit) tests the client alone. [`crate::harness::cluster`] has the nodes' messages.
 
 mod bank;
 mod chaos;
-pub mod config;
-pub mod oracle;
 mod scenes;
-mod spans;
-pub mod talk;
+pub mod unit;
+
+#[allow(deprecated)]
+pub use crate::former::of_stage4d::*;
 
 use sim::cluster::protocol::Cluster;
 use sim::harness::Test;

@@ -3,28 +3,20 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use multiraft_suite::stage3b::pd::{Goal, Pd};
+use multiraft_suite::harness::store::pd::{Goal, Pd};
 use sim::cluster::faults::{Cut, Fault, Point, Who};
 use sim::cluster::protocol::{Cluster, NodeId, Role};
 use sim::cluster::setup::{MS, NetworkModel, SECOND, Setup};
 use sim::failure::{Failure, Outcome};
-use sim::harness::{Run, Test};
+use sim::harness::Run;
 use sim::history::{Bytes, Micro, Op, OpResult, number};
 use sim::world::{CallEnd, World};
 
-use super::config::{ClusterConfig, ENTRY_NODE};
-use super::oracle::Oracle;
-use crate::world::wrong;
+use crate::harness::cluster::config::{ClusterConfig, ENTRY_NODE};
+use crate::harness::cluster::oracle::Oracle;
+use crate::harness::world::wrong;
 
-pub(super) fn tests() -> Vec<Test<Cluster>> {
-    sim::tests!("scenes.rs":
-        a_transaction_over_two_regions_is_seen_as_a_whole,
-        a_coordinator_may_die_after_any_message,
-        no_update_is_lost_over_raft,
-        write_skew_is_allowed_over_raft,
-        a_new_leader_commits_nothing_in_the_past,
-    )
-}
+holes::graded_tests!(Cluster);
 
 /// The second entry node.
 const OTHER: NodeId = ENTRY_NODE + 1;

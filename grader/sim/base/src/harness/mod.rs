@@ -27,6 +27,7 @@ pub mod panics;
 mod report;
 mod run;
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use crate::cluster::digest::Hasher;
@@ -57,7 +58,8 @@ impl<P: Protocol> Test<P> {
     }
 }
 
-/// Lists the tests of a file: `tests!("raw_get.rs": name, name, ...)`.
+/// Lists the tests of a file: `tests!("raw_get.rs": name, name, ...)`. For graded tests,
+/// `holes::graded_tests!` writes this list.
 ///
 /// The file name must be that of the file with this call. The doc comments are read from it.
 #[macro_export]
@@ -226,7 +228,7 @@ pub trait Judged {
     ) -> Option<ExitCode>;
     /// Returns true if there are tests of `module`, such as `stage3a`.
     fn has(&self, module: &str) -> bool {
-        self.names().iter().any(|name| suite_of(name) == module)
+        self.names().into_iter().flat_map(former_names::all).any(|name| suite_of(name) == module)
     }
 }
 
@@ -326,7 +328,8 @@ impl<P: Protocol> Judged for Unbound<P> {
         show: &Show,
     ) -> Option<ExitCode> {
         let Program { path, mute } = program?;
-        let launch = Process { program: path.to_owned(), suite: suite_of(test).to_owned(), mute };
+        let suite = suite_of(former_names::current(test)).to_owned();
+        let launch = Process { program: path.to_owned(), suite, mute };
         grade(&self.tests, test, seeds, &launch, show)
     }
 }
@@ -339,9 +342,19 @@ fn rules<P: Protocol>(tests: &[Test<P>]) -> Vec<(&str, String)> {
     tests.iter().map(|test| (test.name.as_str(), test.doc())).collect()
 }
 
-// Returns the suite of a test: `stage3a::transfer::x` belongs to `stage3a`.
+/// The modules of a stage whose tests have a protocol of their own.
+const OWN_PROTOCOL: [&str; 4] = ["hooks", "replicated", "scripted", "unit"];
+
+/// Returns the suite of a test: `stage3a` for `stage3a::transfer::x`, and `stage2b::unit` for
+/// `stage2b::unit::log::x`. A subject learns no more about the test that it answers.
 fn suite_of(test: &str) -> &str {
-    test.split("::").next().unwrap_or_default()
+    let (stage, rest) = test.split_once("::").unwrap_or((test, ""));
+    match rest.split_once("::") {
+        Some((module, _)) if OWN_PROTOCOL.contains(&module) => {
+            &test[..stage.len() + 2 + module.len()]
+        }
+        _ => stage,
+    }
 }
 
 fn grade<P: Protocol>(
@@ -445,7 +458,9 @@ fn trials<P: Protocol, S: Subject<P> + 'static>(
         .map(|test| {
             libtest_mimic::Trial::test(test.name.clone(), move || {
                 for seed in LIBTEST_SEEDS {
-                    let ended = run_to_the_end(&test, seed, &InProcess(make), &Show::default());
+                    // One seed records a trace, because that must not change the verdict.
+                    let show = Show { trace: (seed == 2).then(PathBuf::new), brief: false };
+                    let ended = run_to_the_end(&test, seed, &InProcess(make), &show);
                     if let Err(failure) = &ended.outcome {
                         return Err(report::text(&test, seed, failure, &ended).into());
                     }

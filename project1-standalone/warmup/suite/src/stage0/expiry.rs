@@ -1,19 +1,13 @@
 //! Tests of `Board::tick`.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
 use super::{BoardUnderTest, World, pin, read, to};
-use crate::protocol::{Content, Input, NoticeBoard};
+use crate::harness::protocol::{Content, Input, NoticeBoard};
 
-pub(super) fn tests() -> Vec<Test<NoticeBoard>> {
-    sim::tests!("expiry.rs":
-        a_notice_is_removed_when_it_expires,
-        authors_are_told_in_the_order_of_the_names,
-    )
-}
+holes::graded_tests!(NoticeBoard);
 
-fn expired(client: u64, name: &str) -> crate::protocol::Letter {
+fn expired(client: u64, name: &str) -> crate::harness::protocol::Letter {
     to(client, Content::Expired { name: name.to_owned() })
 }
 

@@ -9,7 +9,7 @@ use sim::failure::{Failure, Outcome};
 use sim::harness::{Run, Test};
 use sim::link::Link;
 
-use crate::protocol::{Content, Input, Letter, NoticeBoard};
+use crate::harness::protocol::{Content, Input, Letter, NoticeBoard};
 
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<NoticeBoard>> {

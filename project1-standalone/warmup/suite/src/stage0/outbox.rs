@@ -1,14 +1,11 @@
 //! Tests of `Board::take_outbox`.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
 use super::{BoardUnderTest, World, to};
-use crate::protocol::{Content, Input, NoticeBoard};
+use crate::harness::protocol::{Content, Input, NoticeBoard};
 
-pub(super) fn tests() -> Vec<Test<NoticeBoard>> {
-    sim::tests!("outbox.rs": letters_leave_in_the_order_of_sending, a_letter_leaves_once)
-}
+holes::graded_tests!(NoticeBoard);
 
 // graded: 0 after 0.outbox, seeds 2, chapter-0.md#the-outbox
 /// Letters leave the outbox in the order in which they were sent.

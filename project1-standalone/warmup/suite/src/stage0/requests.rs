@@ -1,19 +1,11 @@
 //! Tests of `Board::step`.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
 use super::{BoardUnderTest, World, pin, read, remove, to};
-use crate::protocol::{Content, NoticeBoard};
+use crate::harness::protocol::{Content, NoticeBoard};
 
-pub(super) fn tests() -> Vec<Test<NoticeBoard>> {
-    sim::tests!("requests.rs":
-        a_pinned_notice_can_be_read,
-        a_second_pin_takes_the_place_of_the_first,
-        a_removed_notice_is_gone,
-        each_request_gets_one_reply,
-    )
-}
+holes::graded_tests!(NoticeBoard);
 
 fn text(text: &str) -> Content {
     Content::Text(Some(text.to_owned()))

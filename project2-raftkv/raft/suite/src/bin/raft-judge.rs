@@ -5,5 +5,5 @@ use std::process::ExitCode;
 use sim::harness::{judged, run_judges};
 
 fn main() -> ExitCode {
-    run_judges(&[judged(raft_suite::tests()), judged(raft_suite::seams::tests())])
+    run_judges(&[judged(raft_suite::tests()), judged(raft_suite::hook_tests())])
 }

@@ -2,26 +2,13 @@
 //! once, and only votes of the current term count.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{heartbeat, vote};
-use crate::notation;
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Node, Setup, World, expect};
+use crate::harness::messages::{heartbeat, vote};
+use crate::harness::notation;
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, Node, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("campaign.rs":
-        a_lone_node_elects_itself,
-        a_majority_of_votes_makes_a_leader,
-        a_duplicate_vote_counts_once,
-        votes_of_an_earlier_campaign_do_not_count,
-        a_vote_answer_of_an_older_term_does_not_count,
-        votes_of_non_members_do_not_count,
-        a_candidate_yields_to_the_leader_of_its_term,
-        a_refused_candidate_keeps_its_vote,
-        campaigning_again_does_not_depose_a_leader,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // The size of the group, the answers (node, granted), and whether n1 wins.
 type Row = (u64, &'static [(u64, bool)], bool);

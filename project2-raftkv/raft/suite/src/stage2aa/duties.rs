@@ -2,28 +2,13 @@
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{Packet, entry, heartbeat, message, of_kind, request_vote, vote};
-use crate::notation;
-use crate::protocol::{Input, RaftNode, Role};
-use crate::world::{Lab, Node, Setup, World, expect};
+use crate::harness::messages::{Packet, entry, heartbeat, message, of_kind, request_vote, vote};
+use crate::harness::notation;
+use crate::harness::protocol::{Input, RaftNode, Role};
+use crate::harness::world::{Lab, Node, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("duties.rs":
-        a_request_of_an_older_term_is_answered,
-        a_message_without_a_term_is_handled,
-        a_heartbeat_only_raises_the_commit_index,
-        vote_requests_carry_the_context_of_their_campaign,
-        a_refused_vote_does_not_restart_the_election_timer,
-        a_new_term_does_not_restart_the_clock_of_leases,
-        each_leadership_starts_with_fresh_state,
-        a_single_voter_wins_without_its_learners,
-        learners_get_heartbeats,
-        a_heartbeat_commits_nothing_unacknowledged,
-        a_leader_waits_between_heartbeats,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 /// Returns n1 after it has won an election with the vote of n2.
 fn elected<'l>(lab: &'l Lab<'l>, setup: Setup) -> Outcome<Node<'l>> {

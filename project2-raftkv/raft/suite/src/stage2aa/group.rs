@@ -1,23 +1,13 @@
 //! Elections of a whole group, step by step.
 
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::messages::heartbeat;
-use crate::notation;
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Setup, World};
+use crate::harness::messages::heartbeat;
+use crate::harness::notation;
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, Setup, World};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("group.rs":
-        a_leader_needs_a_majority_of_the_group,
-        every_node_can_be_elected_in_turn,
-        a_split_vote_is_resolved_in_a_later_term,
-        a_candidate_of_a_higher_term_deposes_the_leader,
-        an_isolated_candidate_comes_back_as_a_follower,
-        a_group_elects_a_leader_by_itself,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
 /// A leader needs the votes of a majority of the whole group, even if some nodes are down (section

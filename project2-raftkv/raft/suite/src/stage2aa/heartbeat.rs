@@ -5,22 +5,13 @@ use std::collections::BTreeSet;
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::{Outcome, show};
-use sim::harness::Test;
 
-use crate::messages::{Packet, heartbeat, show_all};
-use crate::notation;
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, ScriptedPeers, Setup, World, expect};
+use crate::harness::messages::{Packet, heartbeat, show_all};
+use crate::harness::notation;
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, ScriptedPeers, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("heartbeat.rs":
-        a_leader_contacts_all_followers_in_each_interval,
-        a_new_leader_announces_itself_at_once,
-        only_a_leader_sends_heartbeats_and_appends,
-        a_heartbeat_identifies_the_leader,
-        a_heartbeat_is_answered,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 fn is_a_leaders(m: &Message) -> bool {
     matches!(m.msg_type(), MessageType::MsgHeartbeat | MessageType::MsgAppend)

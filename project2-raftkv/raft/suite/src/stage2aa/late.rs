@@ -2,19 +2,12 @@
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{heartbeat, message, of_kind, show_all, vote};
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Setup, World, expect};
+use crate::harness::messages::{heartbeat, message, of_kind, show_all, vote};
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("late.rs":
-        a_follower_ignores_an_old_order_to_campaign,
-        a_follower_ignores_late_answers_to_its_campaign,
-        a_leader_is_elected_once,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AA after 2AA.follow, chapter-2aa.md#terms
 /// A node ignores the order to campaign (`MsgTimeoutNow`) of an older term.

@@ -4,6 +4,7 @@ mod campaign;
 mod duties;
 mod group;
 mod heartbeat;
+pub(crate) mod hooks;
 mod late;
 mod proposals;
 mod restriction;
@@ -15,7 +16,7 @@ mod vote;
 
 use sim::harness::Test;
 
-use crate::protocol::RaftNode;
+use crate::harness::protocol::RaftNode;
 
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<RaftNode>> {

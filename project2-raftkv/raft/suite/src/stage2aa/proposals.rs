@@ -2,18 +2,13 @@
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages;
-use crate::notation;
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Setup, World, expect};
+use crate::harness::messages;
+use crate::harness::notation;
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("proposals.rs":
-        a_node_that_does_not_lead_appends_nothing,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AA after 2AA.campaign, chapter-2ab.md#the-log
 /// A node that is not the leader never appends a proposal to its own log (section 8).

@@ -3,19 +3,13 @@
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::request_vote;
-use crate::notation;
-use crate::protocol::RaftNode;
-use crate::world::{Lab, Setup, World, expect};
+use crate::harness::messages::request_vote;
+use crate::harness::notation;
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::{Lab, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("restriction.rs":
-        a_voter_refuses_a_log_behind_its_own,
-        a_voter_also_compares_logs_within_its_own_term,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AA after 2AA.request_vote, chapter-2aa.md#votes
 /// A voter refuses a candidate whose log is less up to date than its own (section 5.4.1).

@@ -2,17 +2,12 @@
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::message;
-use crate::protocol::RaftNode;
-use crate::world::{Lab, Setup, World, expect};
+use crate::harness::messages::message;
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::{Lab, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("steps.rs":
-        a_higher_term_in_an_answer_is_adopted,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AA after 2AA.meet_term, chapter-2aa.md#terms
 /// A node adopts a higher term even from an answer that it no longer needs (section 5.1).

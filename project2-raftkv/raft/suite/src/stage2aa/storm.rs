@@ -1,19 +1,12 @@
 //! Elections under random faults.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::protocol::RaftNode;
-use crate::world::World;
-use crate::world::chaos::{self, Plan};
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::World;
+use crate::harness::world::chaos::{self, Plan};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("storm.rs":
-        no_term_has_two_leaders_although_messages_come_late,
-        no_term_has_two_leaders_although_nodes_crash,
-        elections_with_many_events_per_ready,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AA after 2AA.heartbeat, seeds 12, chapter-2aa.md#storms
 /// A term never has two leaders, even if messages are delayed, duplicated and lost (figure 3:

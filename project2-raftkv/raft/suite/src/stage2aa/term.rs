@@ -3,24 +3,13 @@
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{self, append, heartbeat, message, request_vote};
-use crate::notation;
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
+use crate::harness::messages::{self, append, heartbeat, message, request_vote};
+use crate::harness::notation;
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("term.rs":
-        a_node_starts_as_a_follower,
-        a_restarted_node_starts_as_a_follower_of_its_old_term,
-        a_follower_adopts_a_higher_term,
-        a_candidate_steps_down_for_a_higher_term,
-        a_leader_steps_down_for_a_higher_term,
-        a_message_of_an_older_term_changes_nothing,
-        a_term_survives_a_crash,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AA after 2AA.become_follower, chapter-2aa.md#terms
 /// A new node starts as a follower in term 0 without a leader, and sends nothing (section 5.2).

@@ -5,25 +5,12 @@ use std::collections::BTreeSet;
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{self, append, heartbeat, request_vote};
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Node, Setup, World, expect};
+use crate::harness::messages::{self, append, heartbeat, request_vote};
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, Node, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("timeout.rs":
-        a_follower_that_hears_nothing_campaigns,
-        a_candidate_that_times_out_starts_a_new_term,
-        a_message_from_the_leader_resets_the_election_timer,
-        a_granted_vote_resets_the_election_timer,
-        a_message_of_an_older_term_does_not_reset_the_timer,
-        a_follower_randomizes_each_timeout,
-        a_candidate_randomizes_each_timeout,
-        nodes_seldom_time_out_together,
-        a_node_outside_the_configuration_never_campaigns,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 fn et(node: &Node) -> u64 {
     node.config().election_tick
@@ -309,7 +296,7 @@ fn a_node_outside_the_configuration_never_campaigns(run: &mut World) -> Outcome 
             !answer.reject,
             "the vote was refused",
             why,
-            crate::notation::message(answer),
+            crate::harness::notation::message(answer),
         )?;
     }
     Ok(())

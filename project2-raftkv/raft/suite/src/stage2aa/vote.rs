@@ -2,24 +2,13 @@
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{Packet, heartbeat, request_vote};
-use crate::notation;
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
+use crate::harness::messages::{Packet, heartbeat, request_vote};
+use crate::harness::notation;
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("vote.rs":
-        a_node_votes_for_the_first_candidate_that_asks,
-        a_node_votes_once_a_term,
-        the_vote_is_free_again_in_a_new_term,
-        a_node_in_any_role_can_grant_a_vote,
-        a_vote_request_of_an_older_term_gets_no_vote,
-        a_candidate_keeps_its_own_vote,
-        a_vote_survives_a_crash,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 /// Returns whether the only answer in `sent` grants the vote to `to` in `term`.
 fn granted(sent: &[Packet], to: u64, term: u64, why: &str) -> Outcome<bool> {

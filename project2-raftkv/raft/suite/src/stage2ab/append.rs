@@ -3,27 +3,13 @@
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{self, append, heartbeat};
-use crate::notation;
-use crate::protocol::RaftNode;
-use crate::world::{Lab, Node, Setup, World, expect};
+use crate::harness::messages::{self, append, heartbeat};
+use crate::harness::notation;
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::{Lab, Node, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("append.rs":
-        an_append_that_does_not_fit_is_refused,
-        an_append_replaces_only_conflicting_entries,
-        a_late_short_append_removes_nothing,
-        an_acknowledgement_names_the_last_entry_of_the_append,
-        a_follower_applies_committed_entries,
-        a_follower_commits_no_further_than_the_append_reaches,
-        the_commit_index_never_falls,
-        a_refused_append_changes_nothing,
-        a_refusal_names_where_both_logs_may_agree,
-        every_node_steps_down_for_a_leader_but_keeps_its_log,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // An index and its term.
 type Place = (u64, u64);
@@ -339,7 +325,7 @@ fn every_node_steps_down_for_a_leader_but_keeps_its_log(run: &mut World) -> Outc
     let lab = Lab::new(run);
     for role in ["follower", "candidate", "leader"] {
         let setup = Setup::new(1, 3).log(&[1, 1]);
-        let mut peers = crate::world::ScriptedPeers::like(&setup, &[2, 3]);
+        let mut peers = crate::harness::world::ScriptedPeers::like(&setup, &[2, 3]);
         let mut node = lab.node(setup)?;
         let mut log = vec![1, 1];
         match role {
@@ -355,7 +341,7 @@ fn every_node_steps_down_for_a_leader_but_keeps_its_log(run: &mut World) -> Outc
             let why = format!("it was a {role}, and got {}", notation::message(&m));
             let (term, leader) = (m.term, if m.term == 7 { 3 } else { 0 });
             node.tell(m)?;
-            expect::role(&mut node, crate::protocol::Role::Follower, term, &why)?;
+            expect::role(&mut node, crate::harness::protocol::Role::Follower, term, &why)?;
             let follows = format!("following {}", notation::node(leader));
             expect::status(&mut node, &follows, &why, |s| s.leader == leader)?;
             expect::log(&mut node, &log, &why)?;

@@ -1,20 +1,12 @@
 //! Replication and crashes: acknowledged entries are on disk.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{append, entries};
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Setup, World, expect};
+use crate::harness::messages::{append, entries};
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("crash.rs":
-        an_acknowledged_entry_survives_a_crash,
-        a_conflict_leaves_no_old_tail_on_disk,
-        a_leader_comes_back_with_its_log,
-        a_group_that_restarts_goes_on,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#restarts
 /// A follower still has every acknowledged entry after a crash (figure 2: persistent state).
@@ -56,7 +48,7 @@ fn a_conflict_leaves_no_old_tail_on_disk(run: &mut World) -> Outcome {
         let m = append(2, 1, 2, base, entries(base.0 + 1, terms));
         let why = format!(
             "its log was [1..5@1], it got {}, every Ready was durable, and it crashed",
-            crate::notation::message(&m)
+            crate::harness::notation::message(&m)
         );
         node.tell(m)?;
         node.crash()?;

@@ -1,20 +1,12 @@
 //! Figures 7 and 8 of the paper, and similar cases.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::notation;
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Net, Setup, World, expect};
+use crate::harness::notation;
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, Net, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("figures.rs":
-        any_follower_of_figure_7_is_brought_in_line,
-        figure_8_an_old_entry_on_a_majority_is_not_committed,
-        figure_8_an_entry_of_the_current_term_commits_older_ones,
-        a_leader_may_overwrite_newer_entries_that_were_never_committed,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 /// Checks that a node has not won. It may have given up, or wait for its timeout as in the paper.
 fn expect_defeat(net: &mut Net, id: u64, why: &str) -> Outcome {

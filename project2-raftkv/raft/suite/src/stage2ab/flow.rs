@@ -2,21 +2,13 @@
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages;
-use crate::notation;
-use crate::protocol::RaftNode;
-use crate::world::{Lab, ScriptedPeers, Setup, World, expect};
+use crate::harness::messages;
+use crate::harness::notation;
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::{Lab, ScriptedPeers, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("flow.rs":
-        a_single_proposal_is_always_accepted,
-        an_append_carries_no_more_than_its_limit,
-        inflight_appends_are_limited,
-        proposals_beyond_the_limit_are_refused,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AB after 2AB.refused, chapter-2ab.md#replication
 /// An append holds at most `max_size_per_msg` bytes of entries, but always at least one entry if

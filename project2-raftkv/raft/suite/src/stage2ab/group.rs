@@ -2,27 +2,13 @@
 
 use proto::eraftpb::MessageType;
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::messages::{append, entries};
-use crate::notation;
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Net, Setup, World};
+use crate::harness::messages::{append, entries};
+use crate::harness::notation;
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, Net, Setup, World};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("group.rs":
-        proposals_reach_every_log_in_one_order,
-        a_proposal_needs_a_majority,
-        a_lagging_follower_is_found_by_heartbeats,
-        entries_of_earlier_terms_are_committed_with_the_next,
-        candidates_duel_until_the_better_log_wins,
-        a_candidate_concedes_and_catches_up,
-        an_old_leaders_append_changes_nothing,
-        a_heartbeat_commits_only_matching_entries,
-        a_deposed_leader_gives_up_its_tail,
-        progress_follows_the_acknowledgements,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 /// Returns the data of all entries that a node has applied, without empty ones.
 fn data(net: &Net, id: u64) -> Vec<Vec<u8>> {

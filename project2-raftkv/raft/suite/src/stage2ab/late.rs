@@ -2,26 +2,13 @@
 
 use proto::eraftpb::Message;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{Packet, accepted, heartbeat, refused, show_all, vote};
-use crate::notation;
-use crate::protocol::{Input, RaftNode};
-use crate::world::{Lab, Node, Setup, World, expect};
+use crate::harness::messages::{Packet, accepted, heartbeat, refused, show_all, vote};
+use crate::harness::notation;
+use crate::harness::protocol::{Input, RaftNode};
+use crate::harness::world::{Lab, Node, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("late.rs":
-        an_acknowledgement_repeats_no_entries,
-        an_acknowledgement_frees_the_appends_that_it_covers,
-        a_refusal_of_acknowledged_entries_is_ignored,
-        only_the_refusal_of_the_latest_probe_counts,
-        a_compacted_entry_is_not_a_storage_failure,
-        a_heartbeat_commits_no_more_than_the_leader,
-        a_new_leadership_has_room_for_proposals,
-        a_heartbeat_answer_of_an_older_term_confirms_no_read,
-        reads_before_one_ready_each_see_their_commit_index,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 /// Returns the leader of term 5. Its follower has acknowledged 1@5, and `count` more entries
 /// were proposed one by one.

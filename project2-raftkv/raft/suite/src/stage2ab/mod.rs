@@ -5,6 +5,7 @@ mod crash;
 mod figures;
 mod flow;
 mod group;
+pub(crate) mod hooks;
 mod late;
 mod progress;
 mod read;
@@ -16,7 +17,7 @@ mod uptodate;
 
 use sim::harness::Test;
 
-use crate::protocol::RaftNode;
+use crate::harness::protocol::RaftNode;
 
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<RaftNode>> {

@@ -3,29 +3,13 @@
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{accepted, append, message, refused, vote};
-use crate::notation;
-use crate::protocol::{Input, RaftNode, Role};
-use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
+use crate::harness::messages::{accepted, append, message, refused, vote};
+use crate::harness::notation;
+use crate::harness::protocol::{Input, RaftNode, Role};
+use crate::harness::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("progress.rs":
-        the_match_index_never_falls,
-        an_acknowledgement_counts_only_up_to_its_index,
-        a_new_leader_resets_every_match_index,
-        an_answer_of_an_older_term_is_not_counted,
-        answers_of_non_members_are_not_counted,
-        an_append_carries_the_commit_index,
-        a_heartbeat_caps_the_commit_index_at_the_match_index,
-        late_refusals_do_no_harm,
-        a_follower_far_behind_is_brought_in_line,
-        a_long_conflict_is_skipped_in_few_steps,
-        a_refused_leader_skips_entries_that_cannot_match,
-        an_unreachable_follower_is_served_again,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 fn matched(node: &mut Node, follower: u64) -> Outcome<u64> {
     let status = node.status()?;

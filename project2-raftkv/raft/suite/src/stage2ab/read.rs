@@ -7,24 +7,12 @@
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::messages::{Packet, append, message, vote};
-use crate::protocol::{Input, RaftNode, Role};
-use crate::world::{Lab, Net, Node, ScriptedPeers, Setup, World, expect};
+use crate::harness::messages::{Packet, append, message, vote};
+use crate::harness::protocol::{Input, RaftNode, Role};
+use crate::harness::world::{Lab, Net, Node, ScriptedPeers, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("read.rs":
-        a_lone_node_reads_at_its_commit_index,
-        a_read_waits_for_a_majority,
-        an_answer_to_an_earlier_heartbeat_confirms_no_read,
-        answers_of_one_follower_count_once,
-        a_read_needs_an_entry_of_the_leaders_own_term,
-        a_deposed_leader_releases_no_read,
-        a_pending_read_is_dropped_when_leadership_ends,
-        a_follower_asks_its_leader,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 fn ask(node: &mut Node, context: &[u8]) -> Outcome<Vec<Packet>> {
     let _ = node.order(Input::ReadIndex(context.to_vec().into()))?;

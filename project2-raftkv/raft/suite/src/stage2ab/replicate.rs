@@ -2,25 +2,13 @@
 //! their copies.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages;
-use crate::notation;
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, ScriptedPeers, Setup, World, expect};
+use crate::harness::messages;
+use crate::harness::notation;
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, ScriptedPeers, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("replicate.rs":
-        a_new_leader_opens_its_term_with_an_empty_entry,
-        a_proposal_is_appended_and_sent,
-        an_entry_on_a_majority_is_committed,
-        a_lone_node_commits_by_itself,
-        committing_an_entry_commits_all_before_it,
-        the_commit_index_reaches_the_followers,
-        a_leader_commits_by_counting_only_entries_of_its_term,
-        a_leader_knows_its_own_progress,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
 /// A new leader appends an empty entry of its own term and sends it to all followers (section 8).

@@ -3,24 +3,13 @@
 use prost::Message as _;
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{append, entries, vote};
-use crate::notation;
-use crate::protocol::{Input, RaftNode};
-use crate::world::{Lab, Node, Setup, World, expect};
+use crate::harness::messages::{append, entries, vote};
+use crate::harness::notation;
+use crate::harness::protocol::{Input, RaftNode};
+use crate::harness::world::{Lab, Node, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("steps.rs":
-        a_late_append_is_not_refused,
-        an_append_of_existing_entries_changes_nothing,
-        entries_are_in_the_log_before_they_are_written,
-        conflicting_entries_are_replaced_even_if_unwritten,
-        a_leader_has_an_entry_of_its_own_at_once,
-        a_proposal_is_in_the_log_at_once,
-        a_new_leader_sends_its_entry_to_all,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 /// A log, the base of an append, the terms of its entries, and the last entry of the log
 /// afterwards.

@@ -1,23 +1,12 @@
 //! Replication under random faults.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::protocol::RaftNode;
-use crate::world::World;
-use crate::world::chaos::{self, Plan};
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::World;
+use crate::harness::world::chaos::{self, Plan};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("storm.rs":
-        replicas_agree_without_faults,
-        replicas_agree_over_an_unreliable_network,
-        three_replicas_agree_in_a_storm,
-        five_replicas_agree_in_a_storm,
-        replicas_agree_although_leaders_keep_failing,
-        reads_in_a_storm_are_never_stale,
-        replication_with_many_events_per_ready,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AB after 2AB.refused, seeds 12, chapter-2aa.md#storms
 /// Without faults, three nodes commit every proposal and have equal logs.

@@ -3,25 +3,13 @@
 use prost::Message as _;
 use proto::eraftpb::{Entry, EntryType, Message, MessageType};
 use sim::failure::{Outcome, show};
-use sim::harness::Test;
 
-use crate::members::add;
-use crate::messages::{accepted, append, entries, entry, message};
-use crate::protocol::RaftNode;
-use crate::world::{Lab, Setup, World, expect};
+use crate::harness::members::add;
+use crate::harness::messages::{accepted, append, entries, entry, message};
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::{Lab, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("unwritten.rs":
-        a_late_append_acknowledges_no_unchecked_entry,
-        replaced_entries_are_gone_before_the_next_ready,
-        the_entry_before_a_conflict_keeps_its_term,
-        only_a_finished_write_makes_entries_durable,
-        an_entry_that_waits_to_be_written_again_is_not_durable,
-        a_leader_counts_only_its_durable_entries,
-        forwarded_proposals_are_appended_unchanged,
-        a_later_leader_may_shorten_an_unwritten_log,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log, since 0.1.4
 /// The answer to a late append acknowledges only entries that are known to agree with the leader's.

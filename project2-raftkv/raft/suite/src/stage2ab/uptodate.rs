@@ -2,18 +2,13 @@
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{append, entries};
-use crate::notation::{self, at};
-use crate::protocol::RaftNode;
-use crate::world::{Lab, Setup, World, expect};
+use crate::harness::messages::{append, entries};
+use crate::harness::notation::{self, at};
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::{Lab, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("uptodate.rs":
-        a_vote_request_names_the_last_entry,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AB after 2AB.maybe_persist, chapter-2aa.md#votes
 /// A candidate sends the index and term of its last entry in the vote request to every other voter

@@ -3,22 +3,14 @@
 
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{append, entries, install, request_vote, snapshot};
-use crate::notation;
-use crate::protocol::RaftNode;
-use crate::stage2c::install::last_is;
-use crate::world::{Lab, Setup, World, expect};
+use crate::harness::messages::{append, entries, install, request_vote, snapshot};
+use crate::harness::notation;
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::{Lab, Setup, World, expect};
+use crate::stage2ca::install::last_is;
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("compacted.rs":
-        a_restart_resumes_after_its_snapshot,
-        an_empty_log_still_knows_its_last_term,
-        a_late_append_of_compacted_entries_is_acknowledged,
-        a_snapshot_of_an_older_term_is_ignored,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AC after 2AC.on_persist, chapter-2ab.md#restarts
 /// A restarted node hands out the committed entries after its snapshot, and none before.
@@ -125,6 +117,6 @@ fn a_snapshot_of_an_older_term_is_ignored(run: &mut World) -> Outcome {
         ok,
         "a snapshot of an older term was acknowledged",
         why,
-        crate::messages::show_all(&sent),
+        crate::harness::messages::show_all(&sent),
     )
 }

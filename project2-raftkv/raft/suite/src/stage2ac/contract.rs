@@ -2,25 +2,13 @@
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{Packet, accepted, append, entries, request_vote, show_all, vote};
-use crate::notation;
-use crate::protocol::{Input, RaftNode, Role};
-use crate::world::{Lab, Node, ScriptedPeers, Setup, Taken, World, expect};
+use crate::harness::messages::{Packet, accepted, append, entries, request_vote, show_all, vote};
+use crate::harness::notation;
+use crate::harness::protocol::{Input, RaftNode, Role};
+use crate::harness::world::{Lab, Node, ScriptedPeers, Setup, Taken, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("contract.rs":
-        a_vote_leaves_only_when_it_is_durable,
-        a_candidate_asks_only_when_its_own_vote_is_durable,
-        an_acknowledgement_leaves_only_when_it_is_durable,
-        a_leader_sends_before_its_own_write_is_durable,
-        a_leader_counts_itself_only_when_it_is_durable,
-        only_durable_entries_are_applied,
-        a_commit_alone_needs_no_sync,
-        a_crash_discards_an_unwritten_ready,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 /// Takes Readys without making them durable.
 fn take_all(node: &mut Node) -> Outcome<Vec<Taken>> {
@@ -231,7 +219,7 @@ fn a_commit_alone_needs_no_sync(run: &mut World) -> Outcome {
     let mut node = lab.node(Setup::new(1, 3))?;
     node.tell(append(2, 1, 1, (0, 0), entries(1, &[1, 1])))?;
     for commit in 1..=2 {
-        node.deliver(&crate::messages::heartbeat(2, 1, 1, commit).into())?;
+        node.deliver(&crate::harness::messages::heartbeat(2, 1, 1, commit).into())?;
         for taken in take_all(&mut node)? {
             expect::that(
                 !taken.must_sync,

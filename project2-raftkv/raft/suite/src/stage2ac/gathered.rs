@@ -2,25 +2,15 @@
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{append, entries, heartbeat, of_kind, refused, request_vote, show_all, vote};
-use crate::notation;
-use crate::protocol::RaftNode;
-use crate::world::{Lab, Setup, Taken, World, expect};
+use crate::harness::messages::{
+    append, entries, heartbeat, of_kind, refused, request_vote, show_all, vote,
+};
+use crate::harness::notation;
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::{Lab, Setup, Taken, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("gathered.rs":
-        a_vote_waits_in_every_ready_until_it_is_durable,
-        a_finished_write_confirms_no_later_vote,
-        each_confirmed_ready_reports_its_own_last_entry,
-        committed_entries_that_wait_for_the_disk_are_not_skipped,
-        one_ready_answers_all_gathered_messages,
-        an_owed_append_makes_a_ready,
-        a_released_read_makes_a_ready,
-        applied_proposals_make_room_for_new_ones,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 fn expect_vote_waits(taken: &Taken, why: &str) -> Outcome {
     expect::that(

@@ -2,29 +2,13 @@
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{accepted, append, entries, heartbeat, request_vote};
-use crate::notation;
-use crate::protocol::RaftNode;
-use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
+use crate::harness::messages::{accepted, append, entries, heartbeat, request_vote};
+use crate::harness::notation;
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("inflight.rs":
-        entries_that_arrive_before_advance_are_in_the_next_ready,
-        commits_that_arrive_before_advance_are_in_the_next_ready,
-        an_entry_replaced_before_advance_is_written_again,
-        a_term_that_changes_before_advance_is_in_the_next_ready,
-        a_ready_that_was_dropped_comes_again,
-        entries_that_come_after_a_ready_come_with_the_next,
-        commits_that_come_after_a_ready_come_with_the_next,
-        a_confirmation_counts_for_its_own_ready,
-        a_finished_write_of_replaced_entries_confirms_nothing,
-        several_readys_may_be_under_way,
-        one_confirmation_covers_all_before_it,
-        a_follower_acknowledges_entries_as_they_become_durable,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 fn leader<'l>(lab: &'l Lab<'l>, size: u64) -> Outcome<(Node<'l>, ScriptedPeers)> {
     let mut peers = ScriptedPeers::new(&(2..=size).collect::<Vec<_>>());
@@ -352,7 +336,7 @@ fn a_finished_write_of_replaced_entries_confirms_nothing(run: &mut World) -> Out
         early.is_none(),
         "an entry was acknowledged, but its write is not finished",
         why,
-        early.map_or_else(String::new, crate::messages::Packet::show),
+        early.map_or_else(String::new, crate::harness::messages::Packet::show),
     )?;
     let last = nothing_to_apply(&mut node, second, why)?;
     node.persisted(last)?;

@@ -16,7 +16,7 @@ mod storm;
 
 use sim::harness::Test;
 
-use crate::protocol::RaftNode;
+use crate::harness::protocol::RaftNode;
 
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<RaftNode>> {

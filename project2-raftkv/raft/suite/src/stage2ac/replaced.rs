@@ -2,17 +2,12 @@
 
 use proto::eraftpb::Message;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{append, entries};
-use crate::protocol::RaftNode;
-use crate::world::{Lab, Node, Setup, World, expect};
+use crate::harness::messages::{append, entries};
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::{Lab, Node, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("replaced.rs":
-        an_entry_that_a_later_write_removes_is_not_applied,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 /// Delivers an append and stores the Ready that it causes. Returns the Ready's number.
 fn write(node: &mut Node, message: Message) -> Outcome<u64> {

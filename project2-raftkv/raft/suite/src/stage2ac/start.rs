@@ -1,23 +1,13 @@
 //! Start, restart, and idle nodes.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{self, append, entries, heartbeat, request_vote};
-use crate::notation;
-use crate::protocol::{Input, RaftNode, Role};
-use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
+use crate::harness::messages::{self, append, entries, heartbeat, request_vote};
+use crate::harness::notation;
+use crate::harness::protocol::{Input, RaftNode, Role};
+use crate::harness::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("start.rs":
-        a_node_starts_and_commits_through_readys,
-        a_restart_hands_out_committed_entries,
-        a_restart_hands_out_nothing_twice,
-        a_ready_is_taken_once,
-        an_idle_node_is_quiet,
-        every_change_of_the_hard_state_is_in_a_ready,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 fn is_quiet(node: &mut Node, why: &str) -> Outcome {
     let ready = node.ready()?;

@@ -3,18 +3,12 @@
 use prost::Message as _;
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{heartbeat, show_all};
-use crate::protocol::{Input, RaftNode};
-use crate::world::{Lab, Setup, World, expect};
+use crate::harness::messages::{heartbeat, show_all};
+use crate::harness::protocol::{Input, RaftNode};
+use crate::harness::world::{Lab, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("steps.rs":
-        a_newly_started_node_has_no_ready,
-        an_answer_is_in_the_next_ready,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AC after 2AC.has_ready, chapter-2ac.md#ready
 /// A node that has just started has no Ready.

@@ -1,19 +1,12 @@
 //! The Ready contract under random faults.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::protocol::RaftNode;
-use crate::world::World;
-use crate::world::chaos::{self, Plan};
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::World;
+use crate::harness::world::chaos::{self, Plan};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("storm.rs":
-        slow_disks_and_late_drivers_lose_nothing,
-        crashes_between_ready_disk_and_network_lose_nothing,
-        slow_disks_with_many_events_per_ready,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2AC after 2AC.on_persist, seeds 12, chapter-2aa.md#storms
 /// With slow disks and late drivers, every acknowledgement is durable when it leaves, and every

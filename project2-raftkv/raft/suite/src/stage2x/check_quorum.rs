@@ -3,22 +3,13 @@
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::messages::{self, Packet, heartbeat, request_vote};
-use crate::notation;
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, ScriptedPeers, Setup, World, expect};
+use crate::harness::messages::{self, Packet, heartbeat, request_vote};
+use crate::harness::notation;
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, ScriptedPeers, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("check_quorum.rs":
-        a_leader_without_a_quorum_steps_down,
-        a_leader_with_a_quorum_stays_leader,
-        a_follower_in_touch_with_its_leader_ignores_candidates,
-        a_follower_without_a_leader_listens_to_candidates,
-        a_node_with_a_higher_term_is_not_stuck,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 fn with_check_quorum(setup: Setup) -> Setup {
     setup.with(|c| c.check_quorum = true)

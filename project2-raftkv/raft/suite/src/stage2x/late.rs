@@ -2,26 +2,12 @@
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{entry, heartbeat, message, of_kind, request_vote, vote};
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Node, Setup, World, expect};
+use crate::harness::messages::{entry, heartbeat, message, of_kind, request_vote, vote};
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, Node, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("late.rs":
-        each_pre_campaign_counts_from_zero,
-        a_pre_candidate_ignores_late_votes,
-        a_follower_ignores_late_pre_votes,
-        a_granted_pre_vote_does_not_restart_the_election_timer,
-        a_pre_candidate_asks_once_per_timeout,
-        a_refused_pre_vote_carries_the_voters_term,
-        learners_do_not_keep_a_leader_in_office,
-        a_restarted_node_keeps_a_possible_promise,
-        a_late_answer_does_not_extend_a_lease,
-        a_lease_answers_the_node_that_asked,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 fn pre_voter<'l>(lab: &'l Lab<'l>, size: u64) -> Outcome<Node<'l>> {
     lab.node(Setup::new(1, size).term(5).with(|c| c.pre_vote = true))

@@ -3,21 +3,13 @@
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::messages::{self, message, vote};
-use crate::notation;
-use crate::protocol::{Input, RaftNode, Role};
-use crate::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
+use crate::harness::messages::{self, message, vote};
+use crate::harness::notation;
+use crate::harness::protocol::{Input, RaftNode, Role};
+use crate::harness::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("lease.rs":
-        a_lease_read_needs_no_messages,
-        a_lease_needs_an_entry_of_the_leaders_own_term,
-        a_lease_ends_without_a_quorum,
-        a_lease_is_shorter_than_an_election_timeout,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 fn with_lease(setup: Setup) -> Setup {
     setup.with(|c| (c.check_quorum, c.lease_read) = (true, true))

@@ -2,6 +2,7 @@
 //! (thesis 6.4.1). All three are off in every other stage.
 
 mod check_quorum;
+pub(crate) mod hooks;
 mod late;
 mod lease;
 mod pre_vote;
@@ -9,7 +10,7 @@ mod storm;
 
 use sim::harness::Test;
 
-use crate::protocol::RaftNode;
+use crate::harness::protocol::RaftNode;
 
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<RaftNode>> {

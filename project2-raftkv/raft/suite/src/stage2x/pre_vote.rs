@@ -2,27 +2,13 @@
 
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::{Failure, Outcome};
-use sim::harness::Test;
 
-use crate::messages::{append, entries, heartbeat, message, of_kind, vote};
-use crate::notation;
-use crate::protocol::{RaftNode, Role};
-use crate::world::{Lab, Setup, World, expect};
+use crate::harness::messages::{append, entries, heartbeat, message, of_kind, vote};
+use crate::harness::notation;
+use crate::harness::protocol::{RaftNode, Role};
+use crate::harness::world::{Lab, Setup, World, expect};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("pre_vote.rs":
-        a_pre_candidate_changes_no_term,
-        a_majority_of_pre_votes_starts_the_election,
-        granting_a_pre_vote_changes_neither_term_nor_vote,
-        a_pre_vote_is_refused_for_an_outdated_log,
-        a_pre_vote_for_the_current_term_respects_the_vote,
-        a_majority_of_refusals_ends_the_pre_vote,
-        a_late_pre_vote_answer_is_not_a_vote,
-        a_pre_candidate_yields_to_a_leader,
-        a_node_that_returns_does_not_depose_the_leader,
-        a_group_with_pre_vote_elects_a_leader,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 fn with_pre_vote(setup: Setup) -> Setup {
     setup.with(|c| c.pre_vote = true)
@@ -91,7 +77,7 @@ fn a_majority_of_pre_votes_starts_the_election(run: &mut World) -> Outcome {
         of_kind(&sent, MessageType::MsgRequestVote).len() == 4,
         "the real election did not start",
         why,
-        format!("sent: {}", crate::messages::show_all(&sent)),
+        format!("sent: {}", crate::harness::messages::show_all(&sent)),
     )?;
     node.tell(vote(2, 1, 3, true))?;
     node.tell(vote(3, 1, 3, true))?;
@@ -162,7 +148,7 @@ fn a_pre_vote_is_refused_for_an_outdated_log(run: &mut World) -> Outcome {
                 if expected { "granted" } else { "refused" }
             ),
             why,
-            crate::messages::show_all(&sent),
+            crate::harness::messages::show_all(&sent),
         )?;
     }
     // A request for an older term is answered with the current one.
@@ -207,7 +193,7 @@ fn a_pre_vote_for_the_current_term_respects_the_vote(run: &mut World) -> Outcome
             granted == expected,
             format!("the pre-vote should have been {should}"),
             why,
-            crate::messages::show_all(&sent),
+            crate::harness::messages::show_all(&sent),
         )?;
     }
     Ok(())

@@ -1,19 +1,12 @@
 //! The extra features under random faults.
 
 use sim::failure::Outcome;
-use sim::harness::Test;
 
-use crate::protocol::RaftNode;
-use crate::world::World;
-use crate::world::chaos::{self, Plan};
+use crate::harness::protocol::RaftNode;
+use crate::harness::world::World;
+use crate::harness::world::chaos::{self, Plan};
 
-pub(super) fn tests() -> Vec<Test<RaftNode>> {
-    sim::tests!("storm.rs":
-        pre_vote_in_a_storm,
-        pre_vote_and_check_quorum_in_a_storm,
-        pre_votes_with_many_events_per_ready,
-    )
-}
+holes::graded_tests!(RaftNode);
 
 // graded: 2X after 2X.pre_vote, seeds 12, chapter-2aa.md#storms
 /// With PreVote, the properties of figure 3 still hold under random faults, and the group works

@@ -1,0 +1,6 @@
+//! The parts that the tests stand on: a store's inputs and effects, and its world.
+//!
+//! You can skip this folder. The graded tests are in the folders of the stages.
+
+pub mod protocol;
+pub mod world;

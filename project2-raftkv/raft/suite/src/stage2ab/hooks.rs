@@ -1,0 +1,74 @@
+//! Duties of the replication code that only the seams show in this stage.
+
+use sim::failure::Outcome;
+
+use crate::harness::hooks::{Driver, Input, Seams, Setting, Tester};
+use crate::harness::messages::{accepted, show_all};
+use crate::harness::protocol::{self, Level};
+use crate::harness::world::{Setup, expect};
+
+holes::graded_tests!(Seams);
+
+fn proposal(bytes: usize) -> Input {
+    Input::Node(protocol::Input::Propose(vec![b'x'; bytes].into()))
+}
+
+// graded: 2AB after 2AB.maybe_commit, chapter-2ab.md#replication, since 0.1.4
+/// A leader that is not a member of its group accepts no proposal.
+///
+/// In project 3, a leader can apply its own removal.
+///
+/// Hint: `progress` lists the members. See `Error::NotAMember`.
+fn a_leader_outside_its_group_refuses_proposals(run: &mut Tester) -> Outcome {
+    let mut node = Driver::start(run, Level::Log, Setup::new(1, 3), &[])?;
+    node.elect()?;
+    node.call(Input::SetVoters(vec![2, 3]))?;
+    expect::that(
+        node.attempt(proposal(4))?.is_err(),
+        "`append_proposals` does not check that the leader is a member",
+        "n1 was elected; then the members became n2 and n3",
+        "n1 accepted a proposal",
+    )
+}
+
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#commit, since 0.1.4
+/// Members learn at once that an announced entry is committed, even with `skip_bcast_commit`.
+///
+/// Project 3 announces changes of members, which must not wait for the next heartbeat.
+///
+/// Hint: `maybe_commit` moves the commit index first, and then gives `tell_commit` the *old* one.
+fn the_commit_of_an_announced_entry_is_sent_at_once(run: &mut Tester) -> Outcome {
+    let setup = Setup::new(1, 3).term(4);
+    let mut node = Driver::start(run, Level::Log, setup, &[Setting::SkipBcastCommit])?;
+    let term = node.lead()?;
+    node.deliver(accepted(3, 1, term, 1))?;
+    node.call(proposal(4))?;
+    node.call(Input::AnnounceLast)?;
+    node.settle()?;
+    node.deliver(accepted(2, 1, term, 2))?;
+    let why = "n2 acknowledged the announced entry 2; `tell_commit` needs the old commit index, 1";
+    expect::some(&node.settle()?, "commit=2 for n3", why, |m| (m.to, m.commit) == (3, 2)).map(drop)
+}
+
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication, since 0.1.4
+/// A leader sends a member entries until `max_inflight_bytes` bytes are unanswered.
+///
+/// Without this limit, the appends to one slow member can fill the leader's memory.
+///
+/// Hint: `maybe_send_append` gives `Progress::sent` the size of the entries; see `size_of`.
+fn unanswered_bytes_fill_the_window(run: &mut Tester) -> Outcome {
+    let setup = Setup::new(1, 2).term(4);
+    let mut node = Driver::start(run, Level::Log, setup, &[Setting::MaxInflightBytes(1000)])?;
+    node.lead()?;
+    let mut sent = Vec::new();
+    for _ in 0..4 {
+        node.call(proposal(600))?;
+        sent.extend(node.settle()?);
+    }
+    expect::that(
+        sent.iter().flat_map(|packet| &packet.msg.entries).map(|entry| entry.index).eq([2, 3]),
+        "the bytes of exactly the entries 2 and 3 should fill the window",
+        "the window holds 1000 bytes; four proposals of 600 bytes arrived, and n2 did not answer",
+        format!("sent: {}", show_all(&sent)),
+    )
+}

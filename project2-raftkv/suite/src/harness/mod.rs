@@ -1,0 +1,8 @@
+//! The parts that the tests stand on: protocols, benches and settings.
+//!
+//! You can skip this folder. The graded tests are in the folders of the stages.
+
+pub mod config;
+pub mod dialect;
+pub mod scripted;
+pub mod unit;

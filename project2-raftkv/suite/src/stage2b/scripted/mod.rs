@@ -1,0 +1,13 @@
+//! Stage 2B: the work that its parts pass on, and that later stages rely on.
+
+mod peer;
+mod store;
+
+use sim::harness::Test;
+
+use crate::harness::scripted::Handoff;
+
+/// Returns the tests, in course order.
+pub fn tests() -> Vec<Test<Handoff>> {
+    [peer::tests(), store::tests()].into_iter().flatten().collect()
+}

@@ -1,0 +1,213 @@
+//! Tests of applying committed entries to the data.
+
+use prost::Message as _;
+use proto::metapb::RegionEpoch;
+use proto::raft_cmdpb::RaftCmdRequest;
+use sim::failure::Outcome;
+
+use crate::harness::unit::bench::{Bench, INIT, Tester, must, same};
+use crate::harness::unit::messages::{delete, mark, put, put_in};
+use crate::harness::unit::protocol::{ApplyState, Entry, Input, Parts};
+
+holes::graded_tests!(Parts);
+
+// graded: 2B after 2B.apply, chapter-2b.md#apply
+/// Entries are applied in the order of the log.
+///
+/// A later entry overwrites the effect of an earlier one, even if they come in different tasks.
+///
+/// Hint: call `apply_entry` for each entry.
+fn entries_are_applied_in_log_order(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    let outcome = bench.apply(vec![
+        put(6, 6, &[("a", "1"), ("b", "1")]),
+        put(7, 6, &[("a", "2")]),
+        delete(8, 6, "b"),
+    ])?;
+    same("the applied index is wrong", "the task ends with entry", &8, &outcome.applied)?;
+    let results: Vec<_> =
+        outcome.entries.iter().map(|(index, term, no)| (*index, *term, no.is_none())).collect();
+    same(
+        "the results of entries are wrong",
+        "the task has three valid entries; (index, term, applied) is",
+        &vec![(6, 6, true), (7, 6, true), (8, 6, true)],
+        &results,
+    )?;
+    same(
+        "a value is incorrect",
+        "a was set to 1, then 2:",
+        &Some("2".to_owned()),
+        &bench.get("a")?,
+    )?;
+    same("a value is incorrect", "b was set, then removed:", &None, &bench.get("b")?)?;
+    bench.apply(vec![put(9, 7, &[("b", "3")])])?;
+    same("a value is incorrect", "b was set again:", &Some("3".to_owned()), &bench.get("b")?)
+}
+
+// graded: 2B after 2B.apply, chapter-2b.md#apply
+/// An empty entry changes no data, but it counts as applied.
+///
+/// A leader begins its term with an empty entry. It has no command, but reads wait for its index,
+/// and it decides older proposals for that index.
+///
+/// Hint: empty data also decodes as a request. Count the entry like any other.
+fn an_empty_entry_changes_no_data(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    let outcome = bench.apply(vec![
+        mark(6, 6),
+        put(7, 6, &[("a", "1")]),
+        mark(8, 7),
+        put(9, 7, &[("a", "2")]),
+    ])?;
+    let places: Vec<_> = outcome.entries.iter().map(|(index, term, _)| (*index, *term)).collect();
+    same(
+        "the list of applied entries is wrong",
+        "they are",
+        &vec![(6, 6), (7, 6), (8, 7), (9, 7)],
+        &places,
+    )?;
+    same("a value is incorrect", "a was set to 1, then 2:", &Some("2".to_owned()), &bench.get("a")?)
+}
+
+// graded: 2B after 2B.apply, chapter-2b.md#apply
+/// After each task, the apply state in the data names the last applied entry.
+///
+/// It has the applied index, and the commit index with its term (R2). The label of a snapshot needs
+/// that term.
+///
+/// Hint: call `Apply::save` at the end of the task.
+fn the_apply_state_names_the_last_applied_entry(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    bench.apply(vec![mark(6, 6), put(7, 8, &[("a", "1")])])?;
+    let wanted = ApplyState { applied: 7, truncated: INIT, commit: (7, 8) };
+    same(
+        "the apply state in the data is wrong",
+        "after entry 7 of term 8 it must be",
+        &Some(wanted),
+        &bench.dump()?.apply,
+    )
+}
+
+// graded: 2B after 2B.apply, seeds 4, chapter-2b.md#apply
+/// The data of an entry and the applied index are committed together.
+///
+/// The power may fail at any moment of the commit. Afterward, the data must have both or neither.
+/// Otherwise the entry would be applied twice, or never.
+///
+/// Hint: save the apply state into the batch that you were given.
+fn data_and_apply_state_are_one_commit(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    bench.apply(vec![put(6, 6, &[("a", "6")])])?;
+    let before = bench.disks.clone();
+    bench.apply(vec![put(7, 6, &[("a", "7"), ("b", "7")]), put(8, 6, &[("c", "8")])])?;
+    bench.sweep(&before, 8, |bench, done| {
+        let applied = bench.dump()?.apply.map_or(0, |state| state.applied);
+        let (a, b, c) = (bench.get("a")?, bench.get("b")?, bench.get("c")?);
+        let data = (a.as_deref(), b.as_deref(), c.as_deref());
+        let fits = match applied {
+            6 => data == (Some("6"), None, None) && !done,
+            8 => data == (Some("7"), Some("7"), Some("8")),
+            _ => false,
+        };
+        must(
+            fits,
+            "after a power cut, the data and the applied index do not match",
+            "entries 7 and 8 set a, b and c, in one commit with the applied index",
+            format!("after a power cut the applied index is {applied}, and (a, b, c) is {data:?}"),
+        )
+    })
+}
+
+// graded: 2B after 2B.apply, chapter-2b.md#apply
+/// An entry that cannot be applied is refused as a whole, and later entries are still applied.
+///
+/// Here, the entry names an unknown column family. All replicas refuse it in the same way. It
+/// counts as applied.
+///
+/// Hint: check all writes before you make the first. A refusal is the result of the entry, not an
+/// error of the store.
+fn a_bad_entry_is_refused_as_a_whole(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    let bad = put_in(6, 6, &[("default", "a", "1"), ("no such family", "b", "1")]);
+    let outcome = bench.apply(vec![bad, put(7, 6, &[("c", "1")])])?;
+    let refused: Vec<bool> = outcome.entries.iter().map(|(.., no)| no.is_some()).collect();
+    same("the wrong entry was refused", "entries 6 and 7 refused", &vec![true, false], &refused)?;
+    same("a refused entry was applied in part", "a is", &None, &bench.get("a")?)?;
+    same(
+        "an entry after a refused one was not applied",
+        "c is",
+        &Some("1".to_owned()),
+        &bench.get("c")?,
+    )?;
+    same("a refused entry must count as applied", "the applied index is", &7, &outcome.applied)
+}
+
+// graded: 2B after 2B.apply, chapter-2b.md#apply
+/// An entry that cannot be decoded is refused, and later entries are still applied.
+///
+/// Such an entry comes from a peer with a newer or a faulty version. All replicas refuse it in the
+/// same way and continue.
+///
+/// Hint: `apply_entry` returns a refusal, and `apply` goes on.
+fn an_undecodable_entry_does_no_harm(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    let rubbish = Entry { index: 6, term: 6, data: vec![0xff; 20] };
+    let outcome = bench.apply(vec![rubbish, put(7, 6, &[("c", "1")])])?;
+    must(
+        outcome.entries.first().is_some_and(|(.., no)| no.is_some()),
+        "an entry without a valid command was applied",
+        "entry 6 has 20 bytes 0xff, which cannot be decoded",
+        format!("{:?}", outcome.entries),
+    )?;
+    same("a later entry was not applied", "c is", &Some("1".to_owned()), &bench.get("c")?)
+}
+
+// graded: 2B after 2B.apply, chapter-2b.md#apply, since 0.1.11
+/// An entry is refused if its region has another epoch when it is applied.
+///
+/// In project 3, a split can come between a proposal and its entry. The key may then belong to
+/// another region.
+///
+/// Hint: the request's header has the epoch. See `region::check_epoch`.
+fn an_entry_of_another_epoch_is_refused(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    let mut stale = put(6, 6, &[("a", "1")]);
+    let mut request = RaftCmdRequest::decode(&stale.data[..]).unwrap_or_default();
+    request.header.get_or_insert_default().region_epoch = Some(RegionEpoch::default());
+    stale.data = request.encode_to_vec();
+    let outcome = bench.apply(vec![stale, put(7, 6, &[("c", "1")])])?;
+    let refused: Vec<bool> = outcome.entries.iter().map(|(.., no)| no.is_some()).collect();
+    let fact = "entry 6 has an older epoch than its region; entries 6 and 7 refused";
+    same("the epoch is not checked when an entry is applied", fact, &vec![true, false], &refused)?;
+    same("a refused entry has changed the data", "a is", &None, &bench.get("a")?)
+}
+
+// graded: 2B after 2B.apply, chapter-2b.md#apply
+/// A gap between applied entries stops the store.
+///
+/// An entry that does not follow the last applied one means that this store has lost a part of its
+/// state. If it continued, its data would differ from that of the other replicas.
+///
+/// Hint: return `Error::Corrupt`.
+fn a_gap_stops_the_store(run: &mut Tester<'_>) -> Outcome {
+    for next in [8, 6, 5] {
+        let mut bench = Bench::region(run, 3)?;
+        bench.open()?;
+        bench.apply(vec![put(6, 6, &[("a", "1")])])?;
+        let stopped = bench.may_stop(Input::Apply(vec![put(next, 6, &[("a", "2")])]))?;
+        must(
+            stopped.is_err(),
+            "the store continued after a gap between entries",
+            format!("entry 6 is applied; the next one was {next}"),
+            "the store applied it: return `Error::Corrupt`",
+        )?;
+    }
+    Ok(())
+}

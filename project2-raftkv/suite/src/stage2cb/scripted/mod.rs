@@ -1,0 +1,12 @@
+//! Stage 2C: the way of a snapshot from the store to its installation.
+
+mod store;
+
+use sim::harness::Test;
+
+use crate::harness::scripted::Handoff;
+
+/// Returns the tests, in course order.
+pub fn tests() -> Vec<Test<Handoff>> {
+    store::tests()
+}

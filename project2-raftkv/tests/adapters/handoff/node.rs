@@ -1,0 +1,89 @@
+//! A node without consensus. It always leads, hands out the test's Readys, and records its calls.
+
+use bytes::Bytes;
+use proto::eraftpb::Message;
+use raftcore::{Ready, Result, Role};
+use raftkv::node::{NodeStatus, RaftNode};
+use raftkv::peer_storage::PeerStorage;
+use raftkv_suite::harness::scripted::{PEER, Report, TERM};
+
+pub struct ScriptedNode {
+    pub storage: PeerStorage,
+    pub committed: u64,
+    pub last_index: u64,
+    pub ready: Option<Ready>,
+    /// The report of the current input.
+    pub report: Report,
+}
+
+impl RaftNode for ScriptedNode {
+    fn storage(&self) -> &PeerStorage {
+        &self.storage
+    }
+
+    fn storage_mut(&mut self) -> &mut PeerStorage {
+        &mut self.storage
+    }
+
+    fn status(&self) -> NodeStatus {
+        NodeStatus {
+            role: Role::Leader,
+            term: TERM,
+            leader_id: PEER,
+            committed: self.committed,
+            last_index: self.last_index,
+            ..NodeStatus::default()
+        }
+    }
+
+    fn propose(&mut self, data: Bytes) -> Result<()> {
+        self.last_index += 1;
+        self.report.data = data.to_vec().into();
+        Ok(())
+    }
+
+    fn has_ready(&self) -> bool {
+        self.ready.is_some()
+    }
+
+    fn ready(&mut self) -> Result<Ready> {
+        let ready = self.ready.take().unwrap_or_default();
+        self.last_index = ready.entries.last().map_or(self.last_index, |entry| entry.index);
+        self.committed = ready.hard_state.map_or(self.committed, |hard| hard.commit);
+        Ok(ready)
+    }
+
+    fn advance_append_async(&mut self, _: Ready) {
+        self.report.advanced = true;
+    }
+
+    fn advance_apply_to(&mut self, index: u64) {
+        self.report.node_applied = Some(index);
+    }
+
+    fn on_persist_ready(&mut self, _: u64) -> Result<()> {
+        Ok(())
+    }
+
+    fn tick(&mut self) -> Result<()> {
+        Ok(())
+    }
+
+    fn step(&mut self, _: Message) -> Result<()> {
+        Ok(())
+    }
+
+    fn campaign(&mut self) -> Result<()> {
+        Ok(())
+    }
+
+    fn read_index(&mut self, _: Bytes) -> Result<()> {
+        Ok(())
+    }
+
+    fn set_now(&mut self, _: u64) {}
+
+    fn report_unreachable(&mut self, _: u64) {}
+
+    fn report_snapshot(&mut self, _: u64, _: bool) {}
+}

@@ -1,0 +1,12 @@
+//! The adapters between the suite and this crate.
+
+#[allow(dead_code, reason = "only the stores of later projects use all of `Service`")]
+mod calls;
+mod files;
+pub mod handoff;
+mod jobs;
+mod look;
+pub mod parts;
+mod plain;
+pub mod subject;
+mod view;

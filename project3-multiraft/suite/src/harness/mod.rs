@@ -1,0 +1,9 @@
+//! The parts that the tests stand on: scenes, worlds, benches and protocols.
+//!
+//! You can skip this folder. The graded tests are in the folders of the stages.
+
+pub(crate) mod joint_scene;
+pub(crate) mod notation;
+pub(crate) mod scene;
+pub mod scheduler;
+pub mod store;

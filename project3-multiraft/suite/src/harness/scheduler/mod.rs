@@ -1,0 +1,6 @@
+//! For stage 3C: the scheduler's protocol, and stores that only pretend to have data.
+
+pub(crate) mod fake;
+pub mod protocol;
+pub mod shape;
+pub mod world;

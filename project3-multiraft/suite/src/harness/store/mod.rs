@@ -1,0 +1,18 @@
+//! For stage 3B: a whole cluster with a scripted scheduler, and one store on a bench.
+//!
+//! - [`config`]: the settings of a store. The world passes them on without reading them.
+//! - [`messages`] and [`pd`]: the scheduler, which the world simulates.
+//! - [`dialect`]: clients that use the raw API and find regions through the scheduler.
+//! - `test_cluster`: the cluster under test, with its world and scheduler.
+//! - `bench` and `script`: a single store, whose messages and disk the test controls.
+//! - `member_steps` and `split_steps`: steps that several tests share.
+
+pub(crate) mod bench;
+pub mod config;
+pub mod dialect;
+pub(crate) mod member_steps;
+pub mod messages;
+pub mod pd;
+pub(crate) mod script;
+pub(crate) mod split_steps;
+pub(crate) mod test_cluster;

@@ -1,0 +1,5 @@
+//! For stage 4D: a client alone, whose requests the test answers.
+
+pub(crate) mod brief;
+pub(crate) mod client;
+pub mod protocol;

@@ -1,0 +1,34 @@
+//! Stage 4D in parts: tests of the transaction client, one hole at a time. The judge plays all
+//! stores.
+//!
+//! There is one module per hole. `unanswered` tests a lost answer, which concerns several holes.
+
+mod commit;
+mod group;
+mod prewrite;
+mod read;
+mod refused;
+mod resolve;
+mod rollback;
+mod unanswered;
+
+use sim::harness::Test;
+
+use crate::harness::unit::protocol::Coordinator;
+
+/// Returns the tests in course order.
+pub fn tests() -> Vec<Test<Coordinator>> {
+    [
+        group::tests(),
+        refused::tests(),
+        read::tests(),
+        resolve::tests(),
+        prewrite::tests(),
+        commit::tests(),
+        unanswered::tests(),
+        rollback::tests(),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
+}
