@@ -16,8 +16,8 @@ jobs:
         with:
           fetch-depth: 0 # `cargo install --git` cannot read a shallow clone
       - run: rustup update stable && rustup default stable
-      - run: grader/interop/release/make.py "$RUNNER_TEMP/release"
-      - run: grader/interop/release/check.py "$RUNNER_TEMP/release" --install
+      - run: grader/release/make.py "$RUNNER_TEMP/release"
+      - run: grader/release/check.py "$RUNNER_TEMP/release" --install
       - run: gh release create "$GITHUB_REF_NAME" --draft --notes-file CHANGELOG.md "$RUNNER_TEMP"/release/*
         env:
           GH_TOKEN: ${{ github.token }}

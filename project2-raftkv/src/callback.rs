@@ -10,93 +10,47 @@
 //! executor of `sim` does.
 
 use std::future::Future;
+use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll};
 
-enum State<T> {
-    Open(Option<Waker>),
-    /// Contains `None` after the callback was dropped or the answer was taken.
-    Closed(Option<T>),
-}
-
-// The two ends are used by two threads, so there is a lock. It is held while one value is moved,
-// and never during a wake-up.
-type Shared<T> = Arc<Mutex<State<T>>>;
+use futures_channel::oneshot;
 
 /// The end that sends the answer.
 #[derive(Debug)]
-pub struct Callback<T>(Option<Shared<T>>);
+pub struct Callback<T>(AssertUnwindSafe<oneshot::Sender<T>>);
 
 /// The end that waits. It is a future of the answer, or of `None` if the callback was dropped
 /// without one.
 #[derive(Debug)]
-pub struct Waiter<T>(Shared<T>);
-
-impl<T> std::fmt::Debug for State<T> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            State::Open(_) => "open",
-            State::Closed(Some(_)) => "answered",
-            State::Closed(None) => "abandoned or taken",
-        })
-    }
-}
+pub struct Waiter<T>(AssertUnwindSafe<oneshot::Receiver<T>>);
 
 /// Creates a callback and its waiter.
 pub fn callback<T>() -> (Callback<T>, Waiter<T>) {
-    let shared = Arc::new(Mutex::new(State::Open(None)));
-    (Callback(Some(shared.clone())), Waiter(shared))
+    // A panic cannot leave half an answer in the channel.
+    let (sender, receiver) = oneshot::channel();
+    (Callback(AssertUnwindSafe(sender)), Waiter(AssertUnwindSafe(receiver)))
 }
 
 impl<T> Callback<T> {
     /// Sends the answer and consumes the callback.
-    pub fn complete(mut self, answer: T) {
-        if let Some(shared) = self.0.take() {
-            close(&shared, Some(answer));
-        }
-    }
-}
-
-impl<T> Drop for Callback<T> {
-    fn drop(&mut self) {
-        if let Some(shared) = self.0.take() {
-            close(&shared, None);
-        }
-    }
-}
-
-fn close<T>(shared: &Shared<T>, answer: Option<T>) {
-    let before = std::mem::replace(
-        &mut *shared.lock().unwrap_or_else(PoisonError::into_inner),
-        State::Closed(answer),
-    );
-    // Wake without the lock, because `wake` runs foreign code.
-    if let State::Open(Some(waker)) = before {
-        waker.wake();
+    pub fn complete(self, answer: T) {
+        // The caller may have stopped waiting.
+        let _ = self.0.0.send(answer);
     }
 }
 
 impl<T> Waiter<T> {
     /// Returns the answer if it has arrived. Further calls return `Some(None)`.
     pub fn try_take(&mut self) -> Option<Option<T>> {
-        match &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner) {
-            State::Open(_) => None,
-            State::Closed(answer) => Some(answer.take()),
-        }
+        self.0.try_recv().map_or(Some(None), |answer| answer.map(Some))
     }
 }
 
 impl<T> Future for Waiter<T> {
     type Output = Option<T>;
 
-    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<T>> {
-        match &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner) {
-            State::Open(waker) => {
-                *waker = Some(cx.waker().clone());
-                Poll::Pending
-            }
-            State::Closed(answer) => Poll::Ready(answer.take()),
-        }
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<T>> {
+        Pin::new(&mut self.0.0).poll(cx).map(Result::ok)
     }
 }

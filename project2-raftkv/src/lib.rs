@@ -32,27 +32,33 @@
 //! Left out: several regions, membership changes, and a scheduler (project 3); transactions
 //! (project 4).
 
-#![deny(missing_docs)]
+#![forbid(unsafe_code)]
 
 pub mod apply;
 pub mod callback;
 pub mod cmd;
 mod error;
+mod former;
 pub mod keys;
+mod limits;
 pub mod log_store;
 pub mod node;
 pub mod observer;
-pub mod openings;
 pub mod peer;
 pub mod peer_storage;
 pub mod pipeline;
+mod reader;
 pub mod region;
 #[cfg(feature = "server")]
 pub mod server;
 pub mod snapshot;
+pub mod startup_checks;
 pub mod storage;
 pub mod store;
 
 pub use error::{Error, Refusal, Result};
 pub use storage::RaftStorage;
 pub use store::Store;
+
+#[allow(deprecated)]
+pub use former::openings;

@@ -18,9 +18,7 @@ pub type Node = raftcore::RawNode<PeerStorage>;
 /// The state of a node, as its peer needs it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct NodeStatus {
-    /// The role.
     pub role: Role,
-    /// The term.
     pub term: u64,
     /// The node that got this node's vote in this term, or 0.
     pub vote: u64,

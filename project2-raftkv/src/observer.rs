@@ -6,7 +6,6 @@ use proto::metapb::{Peer, Region};
 /// The state of a peer after a round.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PeerView {
-    /// The region.
     pub region: Region,
     /// The peer.
     pub me: Peer,
@@ -14,7 +13,6 @@ pub struct PeerView {
     pub leader: Option<Peer>,
     /// True if this peer is the leader.
     pub is_leader: bool,
-    /// The term.
     pub term: u64,
 }
 

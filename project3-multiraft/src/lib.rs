@@ -11,9 +11,10 @@
 //! | `process` | runs a store or a scheduler as a process |
 //! | `failpoints` | places where tests can crash a real store |
 
-#![deny(missing_docs)]
+#![forbid(unsafe_code)]
 
 mod failpoints;
+mod former;
 pub mod membership;
 #[cfg(feature = "server")]
 mod pages;

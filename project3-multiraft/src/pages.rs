@@ -47,7 +47,7 @@ impl Pages {
         if self.addr().is_ok_and(|addr| addr.ip().is_loopback()) {
             router = router.layer(from_fn_with_state(self.name.clone(), no_foreign_name));
         }
-        if let Err(error) = axum::serve(self, router).with_graceful_shutdown(stop.thrown()).await {
+        if let Err(error) = axum::serve(self, router).with_graceful_shutdown(stop.stopped()).await {
             tracing::error!(%error, "the status pages have stopped");
         }
     }

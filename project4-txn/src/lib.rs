@@ -45,7 +45,7 @@
 //! The handlers use only [`standalone::Storage`]. It can be one disk, one replicated region, or
 //! many regions.
 
-#![deny(missing_docs)]
+#![forbid(unsafe_code)]
 
 pub mod api;
 pub mod client;

@@ -9,26 +9,26 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result};
-use grader::cargo_build;
-use grader::course::{Course, Stage};
-use grader::cut;
-use grader::grade::{Programs, long_forms, wanted};
-use grader::guides;
-use grader::holes::{Holes, Spot};
-use grader::markers;
-use grader::report::progress::Progress;
-use grader::suggest::did_you_mean;
-use grader::suites::{self, Found};
-use grader::track;
-use grader::tree;
-use grader::upgrade::carried;
-use grader::workspace::{COURSE, Workspace};
+use grader::generate::cut;
+use grader::generate::markers;
+use grader::grading::cargo_build;
+use grader::grading::grade::{Programs, long_forms, wanted};
+use grader::grading::report::progress::Progress;
+use grader::model::course::{Course, Stage};
+use grader::model::guides;
+use grader::model::holes::{Holes, Spot};
+use grader::model::suggest::did_you_mean;
+use grader::model::suites::{self, Found};
+use grader::model::track;
+use grader::model::tree;
+use grader::model::workspace::{COURSE, Workspace};
+use grader::student::upgrade::carried;
 use sim_base::harness::former_names;
 
 use crate::anchors::anchors;
 use crate::zoo;
 
-pub use grader::holes::Complaint;
+pub use grader::model::holes::Complaint;
 
 /// Runs all checks that need no build.
 ///
@@ -292,7 +292,7 @@ impl Checker<'_> {
 
     /// Checks that each guide has its function. In a starter, a student may have moved that.
     fn guides(&mut self, stage: &Stage) -> Result<()> {
-        let is_starter = self.workspace.root.join(grader::base::BASE).is_file();
+        let is_starter = self.workspace.root.join(grader::model::base::BASE).is_file();
         if is_starter || self.is_replaced(&stage.id) {
             return Ok(());
         }
@@ -386,7 +386,7 @@ impl Checker<'_> {
                         self.complain(
                             spot,
                             error.what,
-                            "grader/src/derived/cut.rs describes the blocks that are allowed",
+                            "grader/src/generate/cut.rs describes the blocks that are allowed",
                         );
                     }
                     // The blocks that do parse still count as marked.

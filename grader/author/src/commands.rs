@@ -4,12 +4,13 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
+use grader::class;
 use grader::cli::author::{Check, Handout, Similar, Sweep, Tool, Viva, Zoo};
 use grader::cli::{App, say, success};
-use grader::course::Course;
-use grader::grade::Options;
-use grader::list::{self, count};
-use grader::{class, tree};
+use grader::grading::grade::Options;
+use grader::model::course::Course;
+use grader::model::tree;
+use grader::student::list::{self, count};
 
 use crate::handout::Scope;
 use crate::{check, gallery, handout, ladder, similar, sweep, viva, zoo};

@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result};
-use grader::course::Course;
-use grader::report::progress::Progress;
-use grader::verdict::Status;
-use grader::view;
-use grader::viewer::page;
-use grader::workspace::Workspace;
+use grader::grading::report::progress::Progress;
+use grader::grading::verdict::Status;
+use grader::grading::view;
+use grader::grading::viewer::page;
+use grader::model::course::Course;
+use grader::model::workspace::Workspace;
 
-pub use grader::view::planted;
+pub use grader::grading::view::planted;
 
 /// A picture.
 #[derive(Debug, Clone, Copy)]
@@ -23,9 +23,7 @@ pub struct Picture {
     pub name: &'static str,
     /// The planted bug of the zoo, or `None` for the unchanged reference.
     pub bug: Option<&'static str>,
-    /// The test.
     pub test: &'static str,
-    /// The seed.
     pub seed: u64,
     /// A description for readers who do not know the failure.
     pub about: &'static str,

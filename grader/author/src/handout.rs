@@ -3,13 +3,13 @@
 //! The starter is created in memory from the reference, checked, and only then written. The same
 //! input gives the same bytes. These are the rules for each file:
 //!
-//! - Sources of student packages: the solutions are [cut](grader::cut). The crate's root gets the function
+//! - Sources of student packages: the solutions are [cut](grader::generate::cut). The crate's root gets the function
 //!   `hole` and the few `allow`s that cut code needs.
 //! - The [guides] of the first stages, or of all, go into the documentation of their holes.
 //! - Files that only authors need are left out, and so are projects without a graded stage. The
 //!   workspace's manifest, its lock file and the book's summary are changed accordingly.
 //! - `README.md` and `AGENTS.md` are written for the student. `grader/base.json` records the files
-//!   (see [`grader::base`]). All other files are copied byte for byte.
+//!   (see [`grader::model::base`]). All other files are copied byte for byte.
 //!
 //! A [`Scope`] makes smaller starters: with fewer stages, or as a *checkpoint*, whose earlier
 //! stages are already solved. A checkpoint keeps the markers in its solved sources, so that
@@ -25,23 +25,23 @@ use std::path::Path;
 
 use aho_corasick::{AhoCorasick, PatternID};
 use anyhow::{Context, Result, bail};
-use grader::base::{BASE, Base};
-use grader::cargo_build;
-use grader::course::{Course, Stage};
-use grader::cut::Cut;
-use grader::guides;
-use grader::manifest;
-use grader::markers;
-use grader::track;
-use grader::tree::{self, Files};
-use grader::workspace::{COURSE, Workspace};
+use grader::generate::cut::Cut;
+use grader::generate::markers;
+use grader::grading::cargo_build;
+use grader::model::base::{BASE, Base};
+use grader::model::course::{Course, Stage};
+use grader::model::guides;
+use grader::model::manifest;
+use grader::model::track;
+use grader::model::tree::{self, Files};
+use grader::model::workspace::{COURSE, Workspace};
 use toml_edit::{DocumentMut, Item, Table};
 
 use crate::zoo;
 
 pub use grader::cli::author::Assistant;
-pub use grader::packages::{ALLOW, cut_package};
-pub use grader::tree::{leave_out_authors_parts, refuse_occupied};
+pub use grader::generate::packages::{ALLOW, cut_package};
+pub use grader::model::tree::{leave_out_authors_parts, refuse_occupied};
 
 const README: &str = include_str!("templates/README.md");
 
@@ -151,9 +151,6 @@ pub(crate) fn write(
 }
 
 /// Returns the files of a starter.
-///
-/// # Errors
-/// See [`handout`].
 pub fn starter(workspace: &Workspace, course: &Course, scope: &Scope) -> Result<Files> {
     make(workspace, course, scope, false)
 }
@@ -207,7 +204,7 @@ fn make(workspace: &Workspace, course: &Course, scope: &Scope, guided: bool) -> 
     }
     files.extend(zoo_of(workspace, solved)?);
     // The templates have the line ends with which they were compiled.
-    files.values_mut().for_each(|content| *content = grader::given::plain(content));
+    files.values_mut().for_each(|content| *content = grader::model::given::plain(content));
     let base = Base::of(&course.version, &files, &sources);
     files.insert(BASE.into(), base.json().into());
     Ok(files)

@@ -24,18 +24,18 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::{Context, Result};
-use grader::cargo_build;
-use grader::course::{Course, Hole, Stage, Test};
-use grader::cut::Cut;
-use grader::grade::{Options, Programs, runner, seeds, wanted};
-use grader::packages::cut_package;
-use grader::report::paint::Paint;
-use grader::report::progress::Progress;
-use grader::run::{Job, Runner};
-use grader::tree;
-use grader::tree::leave_out_authors_parts;
-use grader::verdict::{Outcome, Status};
-use grader::workspace::Workspace;
+use grader::generate::cut::Cut;
+use grader::generate::packages::cut_package;
+use grader::grading::cargo_build;
+use grader::grading::grade::{Options, Programs, runner, seeds, wanted};
+use grader::grading::report::paint::Paint;
+use grader::grading::report::progress::Progress;
+use grader::grading::run::{Job, Runner};
+use grader::grading::verdict::{Outcome, Status};
+use grader::model::course::{Course, Hole, Stage, Test};
+use grader::model::tree;
+use grader::model::tree::leave_out_authors_parts;
+use grader::model::workspace::Workspace;
 
 /// The number of seeds that each test runs with. The holes that a test needs hardly depend on the
 /// seed. `sweep` checks whether a test always passes.
@@ -44,7 +44,6 @@ const SEEDS: usize = 2;
 /// The result for one hole.
 #[derive(Debug)]
 pub struct Rung {
-    /// The hole.
     pub hole: String,
     /// The number of tests that must pass with the holes filled up to this one.
     pub due: usize,
@@ -75,7 +74,9 @@ pub fn climb(
 ) -> Result<Climbed> {
     let mut stages = course.select(&options.stages)?;
     // A rule of the track is not a function, so no gate can close it.
-    stages.retain(|stage| !(grader::track::is_on(workspace) && grader::track::replaces(&stage.id)));
+    stages.retain(|stage| {
+        !(grader::model::track::is_on(workspace) && grader::model::track::replaces(&stage.id))
+    });
     let mut files = tree::read_course(&workspace.root)?;
     let folders = workspace.student_folders(course)?;
     for folder in folders.values() {

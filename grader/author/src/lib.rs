@@ -14,8 +14,6 @@
 //!
 //! The crate `grader/class` grades whole classes, and uses this one to make starters.
 
-#![deny(missing_docs)]
-
 pub mod anchors;
 pub mod check;
 pub mod commands;

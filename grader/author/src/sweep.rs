@@ -9,16 +9,16 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use anyhow::{Context, Result};
-use grader::cargo_build;
-use grader::course::{Course, Stage};
-use grader::grade::{Options, Programs, runner, wanted};
-use grader::list::count;
-use grader::report::paint::Paint;
-use grader::report::progress::Progress;
-use grader::run::Job;
-use grader::tree;
-use grader::verdict::{Outcome, Status};
-use grader::workspace::Workspace;
+use grader::grading::cargo_build;
+use grader::grading::grade::{Options, Programs, runner, wanted};
+use grader::grading::report::paint::Paint;
+use grader::grading::report::progress::Progress;
+use grader::grading::run::Job;
+use grader::grading::verdict::{Outcome, Status};
+use grader::model::course::{Course, Stage};
+use grader::model::tree;
+use grader::model::workspace::Workspace;
+use grader::student::list::count;
 use serde::{Deserialize, Serialize};
 
 /// The number of seeds that one process runs before the progress is saved.

@@ -19,16 +19,17 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail};
 use author::{handout, zoo};
 use class::run::load;
-use grader::course::Course;
-use grader::cut::{self, Cut};
-use grader::grade::{self, Options};
-use grader::report::progress::Progress;
-use grader::report::{Report, StageReport, TestReport};
-use grader::run::HANGING;
-use grader::tree::{self, Files};
-use grader::verdict::Status;
-use grader::workspace::Workspace;
-use grader::{limits, submission};
+use grader::generate::cut::{self, Cut};
+use grader::generate::submission;
+use grader::grading::grade::{self, Options};
+use grader::grading::limits;
+use grader::grading::report::progress::Progress;
+use grader::grading::report::{Report, StageReport, TestReport};
+use grader::grading::run::HANGING;
+use grader::grading::verdict::Status;
+use grader::model::course::Course;
+use grader::model::tree::{self, Files};
+use grader::model::workspace::Workspace;
 
 /// The stages that are graded. Their packages depend on no other package that students write.
 const STAGES: [&str; 4] = ["1", "2AA", "2AB", "2AC"];

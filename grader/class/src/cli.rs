@@ -14,10 +14,10 @@ use anyhow::{Context, Result, bail};
 use author::handout;
 use author::similar::partners;
 use clap::{Args, Parser, Subcommand};
-use grader::limits::Limits;
-use grader::report::progress::Progress;
-use grader::workspace::Workspace;
-use grader::{given, tree};
+use grader::grading::limits::Limits;
+use grader::grading::report::progress::Progress;
+use grader::model::workspace::Workspace;
+use grader::model::{given, tree};
 
 use crate::gradebook::{self, Gradebook};
 use crate::intake::Intake;
@@ -27,7 +27,7 @@ use crate::run::{self, Plan};
 use crate::sandbox::inner::Inside;
 use crate::sandbox::selftest::SandboxProbe;
 use crate::sandbox::{Kind, NOBODY};
-use crate::{place, seeds, sum};
+use crate::{files, seeds, sum};
 
 /// Grades many submissions. Each is a folder, or a zip or tar file, named after its student.
 #[derive(Debug, Parser)]
@@ -165,7 +165,7 @@ enum Command {
     Inside(Inside),
     #[command(name = crate::sandbox::selftest::COMMAND, hide = true)]
     Probe(SandboxProbe),
-    #[command(name = grader::limits::COMMAND, hide = true)]
+    #[command(name = grader::grading::limits::COMMAND, hide = true)]
     Limited {
         #[arg(long)]
         memory_mib: u64,
@@ -341,11 +341,11 @@ fn one(submission: PathBuf, why: bool, how: How) -> Result<ExitCode> {
     let here = here()?;
     let (workspace, mut plan) = how.plan(&here, submission, PathBuf::new())?;
     (plan.out, plan.single) = (plan.place.join("one"), true);
-    place::remove(&plan.out)?;
+    files::remove(&plan.out)?;
     let progress = Progress::detect(false);
     let done = run::run(workspace, &plan, &progress, &say);
     drop(progress);
-    place::remove(&plan.out)?;
+    files::remove(&plan.out)?;
     let scores = done?.scores;
     for score in &scores {
         say(&format!("\n{}", table::terminal(score)));
@@ -361,7 +361,7 @@ fn one(submission: PathBuf, why: bool, how: How) -> Result<ExitCode> {
 /// Finds the course, with Raft's holes or with the track.
 fn course_at(here: &Path, own_raft: bool) -> Result<Workspace> {
     let workspace = Workspace::find(here)?;
-    if own_raft { grader::track::reference(&workspace) } else { Ok(workspace) }
+    if own_raft { grader::model::track::reference(&workspace) } else { Ok(workspace) }
 }
 
 fn here() -> Result<PathBuf> {

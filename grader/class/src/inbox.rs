@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 use serde::{Deserialize, Serialize};
 
-use crate::intake::printable;
+use crate::text::printable;
 use crate::unpack::{Part, archive_stem, is_clutter};
 
 /// The maximum length of an id before a number is added, in bytes. An id is also a folder name.

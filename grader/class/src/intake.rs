@@ -5,15 +5,16 @@
 //! student's files are merged with our starter, which contains no solutions.
 
 use anyhow::{Context, Result};
-use grader::base::{BASE, Base};
-use grader::course::{Course, Stage};
-use grader::given::{self, Given, some};
-use grader::releases::{self, Moves};
-use grader::tree::{self, Files};
-use grader::workspace::{COURSE, Workspace};
+use grader::model::base::{BASE, Base};
+use grader::model::course::{Course, Stage};
+use grader::model::given::{self, Given, some};
+use grader::model::releases::{self, Moves};
+use grader::model::tree::{self, Files};
+use grader::model::workspace::{COURSE, Workspace};
 
 use crate::inbox::Entry;
 use crate::seeds;
+use crate::text::printable;
 use crate::unpack::{self, Layout, Unpacked};
 
 /// The reason for refusing a student without files.
@@ -82,7 +83,7 @@ impl Intake {
         let mut found = Accepted { sources, notes, flags };
         let record = others.get(BASE).map(|text| given::plain(text));
         let record: Option<Base> = record.and_then(|text| serde_json::from_slice(&text).ok());
-        let is_on_track = |base: &Base| base.others.contains_key(grader::track::FILE);
+        let is_on_track = |base: &Base| base.others.contains_key(grader::model::track::FILE);
         match record.as_ref().map(is_on_track) {
             Some(true) if !is_on_track(&self.base) => found.flags.push(
                 "it is on the track \"Raft from a blank file\", so its Raft was not graded; grade it with --own-raft".into(),
@@ -175,9 +176,4 @@ impl Accepted {
         let all = seeds::hash(all.map(String::as_bytes));
         (code, all)
     }
-}
-
-/// Replaces control characters, so that a name cannot send commands to a terminal.
-pub(crate) fn printable(text: &str) -> String {
-    text.replace(char::is_control, "\u{fffd}")
 }

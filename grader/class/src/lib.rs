@@ -6,7 +6,7 @@
 //! - [`inbox`] finds the submissions, and [`unpack`] reads their sources without trusting the
 //!   archives. [`intake`] completes the sources with the starter's.
 //! - [`sandbox`] isolates the submissions' code. It is tested before each use.
-//! - [`workshop`] builds the programs in the sandbox, and [`place`] manages the files on disk.
+//! - [`builder`] builds the programs in the sandbox, and [`files`] manages the files on disk.
 //! - [`submission`] lets the judge test one student's programs. [`sum`] computes the points, and
 //!   [`record`] stores the result.
 //! - [`run`] grades the whole class. A run can be interrupted, continued, split and merged, always
@@ -27,13 +27,14 @@
 //!   that a time limit, a compile error or a changed given file has affected.
 
 #![cfg(unix)]
-#![deny(missing_docs)]
 
+pub mod builder;
 pub mod cli;
+pub mod files;
+mod former;
 mod gradebook;
 pub mod inbox;
 mod intake;
-pub mod place;
 #[cfg(test)]
 mod properties;
 pub mod record;
@@ -45,5 +46,8 @@ pub mod sandbox;
 pub mod seeds;
 pub mod submission;
 pub mod sum;
+mod text;
 pub mod unpack;
-pub mod workshop;
+
+#[allow(deprecated)]
+pub use former::{place, workshop};

@@ -2,9 +2,9 @@
 
 use std::io::Cursor;
 
-use grader::base::Base;
-use grader::releases::keep_given_code;
-use grader::tree::Files;
+use grader::model::base::Base;
+use grader::model::releases::keep_given_code;
+use grader::model::tree::Files;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
@@ -131,7 +131,7 @@ proptest! {
         match crate::unpack::read(&home.path().join("a.zip"), &["kv/src".into()]) {
             Ok(files) => {
                 prop_assert!(files.keys().all(|p| p.starts_with("kv/src/") && !p.contains("/../")));
-                grader::tree::write(home.path(), &files).unwrap();
+                grader::model::tree::write(home.path(), &files).unwrap();
             }
             Err(why) => prop_assert!(why.contains("please"), "{why}"),
         }

@@ -4,10 +4,11 @@
 //! byte for byte. The times are in a separate file ([`Times`]). All reports are made from records,
 //! so they can be created again.
 
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use grader::verdict::{Outcome, Status};
+use grader::grading::verdict::{Outcome, Status};
 use serde::{Deserialize, Serialize};
 
 /// The version of the format.
@@ -99,7 +100,6 @@ impl Score {
 /// A package that did not compile as submitted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BuildNote {
-    /// The package.
     pub package: String,
     /// The first error of the compiler.
     pub error: String,
@@ -111,9 +111,7 @@ pub struct BuildNote {
 /// The score of a stage.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct StageScore {
-    /// Its id.
     pub id: String,
-    /// Its title.
     pub title: String,
     /// The points that it is worth.
     pub worth: u32,
@@ -130,13 +128,10 @@ pub struct StageScore {
 /// The score of a test.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TestScore {
-    /// Its name.
     pub name: String,
-    /// Its rule.
     pub rule: String,
     /// The chapter to read.
     pub reading: String,
-    /// Its weight.
     pub weight: u32,
     /// The verdict on the reference's earlier projects, with the public seeds.
     pub ours: Verdict,
@@ -218,4 +213,41 @@ pub fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<()> {
     let new = path.with_file_name(name);
     std::fs::write(&new, content).with_context(failed)?;
     std::fs::rename(&new, path).with_context(failed)
+}
+
+/// Returns the path of a submission's record.
+pub fn score_file(out: &Path, id: &str) -> PathBuf {
+    out.join("submissions").join(id).join("score.json")
+}
+
+/// Reads the records in a report folder.
+///
+/// # Errors
+/// A record cannot be read.
+pub fn load(out: &Path, wanted: impl Fn(&str) -> bool) -> Result<Vec<Score>> {
+    let folder = out.join("submissions");
+    let mut scores = Vec::new();
+    let Ok(entries) = fs::read_dir(&folder) else { return Ok(scores) };
+    for entry in entries.flatten() {
+        let Ok(id) = entry.file_name().into_string() else { continue };
+        let path = score_file(out, &id);
+        if !path.is_file() || !wanted(&id) {
+            continue;
+        }
+        let text = fs::read(&path).with_context(|| format!("{} cannot be read", path.display()))?;
+        let score: Score = serde_json::from_slice(&text)
+            .with_context(|| format!("{} is not a record of this version", path.display()))?;
+        scores.push(score);
+    }
+    scores.sort_by(|a, b| a.id.cmp(&b.id));
+    Ok(scores)
+}
+
+/// Reads the times of the submissions in a report folder.
+pub fn load_times(out: &Path, scores: &[Score]) -> Vec<Times> {
+    let of = |score: &Score| {
+        let text = fs::read(score_file(out, &score.id).with_file_name("times.json")).ok()?;
+        serde_json::from_slice(&text).ok()
+    };
+    scores.iter().filter_map(of).collect()
 }

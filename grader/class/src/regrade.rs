@@ -11,8 +11,8 @@ use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
 use crate::record::{self, Conditions, Score};
-use crate::report::table::{BOM, tame};
-use crate::{run, sum};
+use crate::sum;
+use crate::text::{BOM, tame};
 
 /// The name of the file with the scores of the last reports.
 const PUBLISHED: &str = "published.json";
@@ -118,7 +118,7 @@ pub(crate) fn adopt(out: &Path) -> Result<()> {
         return Ok(());
     }
     // A damaged record is graded again, so it must not stop the run here.
-    let scores = run::load(out, |_| true).unwrap_or_default();
+    let scores = record::load(out, |_| true).unwrap_or_default();
     log_changes(out, &scores, &vec![None; scores.len()]).map(drop)
 }
 

@@ -18,17 +18,18 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
-use grader::report::progress::Progress;
-use grader::workspace::Workspace;
+use grader::grading::report::progress::Progress;
+use grader::model::workspace::Workspace;
 
+use crate::builder::Workshop;
 use crate::gradebook::{Gradebook, Options};
 use crate::inbox::{self, Entry};
 use crate::intake::Accepted;
 use crate::record::{self, Conditions, GradingResult, Score, Times};
+pub use crate::record::{load, load_times, score_file};
 use crate::regrade;
 use crate::sandbox::{Kind, Sandbox};
 use crate::submission::Grading;
-use crate::workshop::Workshop;
 
 /// The options of a run.
 #[derive(Debug, Clone)]
@@ -141,13 +142,13 @@ pub(crate) fn run_entries(
         stages: stages.iter().map(|s| s.id.clone()).collect(),
         hidden_seeds: plan.hidden.clone(),
     };
-    let options = grader::grade::Options {
+    let options = grader::grading::grade::Options {
         judge: true,
         jobs: plan.jobs,
         backstop: plan.backstop,
         ..Default::default()
     };
-    let mut runner = grader::grade::runner(&course, &options)?;
+    let mut runner = grader::grading::grade::runner(&course, &options)?;
     // If a submission hangs in many tests, the others are skipped after a few of them.
     runner.give_up = true;
     let mut grading = Grading {
@@ -249,43 +250,6 @@ fn grade_once(
     score.notes.extend(accepted.notes);
     score.flags.extend(accepted.flags);
     Ok((score, times))
-}
-
-/// Returns the path of a submission's record.
-pub fn score_file(out: &Path, id: &str) -> PathBuf {
-    out.join("submissions").join(id).join("score.json")
-}
-
-/// Reads the records in a report folder.
-///
-/// # Errors
-/// A record cannot be read.
-pub fn load(out: &Path, wanted: impl Fn(&str) -> bool) -> Result<Vec<Score>> {
-    let folder = out.join("submissions");
-    let mut scores = Vec::new();
-    let Ok(entries) = fs::read_dir(&folder) else { return Ok(scores) };
-    for entry in entries.flatten() {
-        let Ok(id) = entry.file_name().into_string() else { continue };
-        let path = score_file(out, &id);
-        if !path.is_file() || !wanted(&id) {
-            continue;
-        }
-        let text = fs::read(&path).with_context(|| format!("{} cannot be read", path.display()))?;
-        let score: Score = serde_json::from_slice(&text)
-            .with_context(|| format!("{} is not a record of this version", path.display()))?;
-        scores.push(score);
-    }
-    scores.sort_by(|a, b| a.id.cmp(&b.id));
-    Ok(scores)
-}
-
-/// Reads the times of the submissions in a report folder.
-pub fn load_times(out: &Path, scores: &[Score]) -> Vec<Times> {
-    let of = |score: &Score| {
-        let text = fs::read(score_file(out, &score.id).with_file_name("times.json")).ok()?;
-        serde_json::from_slice(&text).ok()
-    };
-    scores.iter().filter_map(of).collect()
 }
 
 /// Combines the report folders of shards.

@@ -21,17 +21,17 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::Result;
-use grader::course::{Stage, Test};
-use grader::grade::Programs;
-use grader::report::progress::Progress;
-use grader::run::{HANGING, Job, Runner};
-use grader::tree::Files;
-use grader::verdict::{Outcome, Status};
+use grader::grading::grade::Programs;
+use grader::grading::report::progress::Progress;
+use grader::grading::run::{HANGING, Job, Runner};
+use grader::grading::verdict::{Outcome, Status};
+use grader::model::course::{Stage, Test};
+use grader::model::tree::Files;
 
+use crate::builder::{Base, Sources, Workshop};
 use crate::record::{
     BuildNote, Conditions, FORMAT, GradingResult, Score, StageScore, TestScore, Times, Verdict,
 };
-use crate::workshop::{Base, Sources, Workshop};
 use crate::{seeds, sum};
 
 /// The data for grading submissions.
@@ -178,7 +178,8 @@ impl Grading<'_> {
     fn stage(&self, stage: &Stage, ready: &Ready, flags: &mut Vec<String>) -> StageScore {
         let mut found = unrun(stage);
         let tests: Vec<&Test> = stage.tests.iter().collect();
-        let outcomes = self.run(stage, ready, &tests, &|test| grader::grade::seeds(test, None), "");
+        let outcomes =
+            self.run(stage, ready, &tests, &|test| grader::grading::grade::seeds(test, None), "");
         for (test, outcome) in found.tests.iter_mut().zip(&outcomes) {
             test.ours = Verdict::of(outcome);
         }
@@ -318,7 +319,7 @@ impl Grading<'_> {
                     stage,
                     &ready,
                     &written,
-                    &|test| grader::grade::seeds(test, None),
+                    &|test| grader::grading::grade::seeds(test, None),
                     " on their own",
                 );
                 for test in &mut score.stages[at].tests {

@@ -13,7 +13,7 @@
 //! rounded to a hundredth, and the totals are sums of rounded numbers. So adding up the table by
 //! hand gives the same result.
 
-use grader::verdict::Status;
+use grader::grading::verdict::Status;
 
 use crate::record::{Score, StageScore, TestScore};
 

@@ -24,8 +24,8 @@ mod scan;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use grader::given::some;
-use grader::tree::Files;
+use grader::model::given::some;
+use grader::model::tree::Files;
 
 pub(crate) use layout::{Layout, Unpacked};
 use scan::Scan;

@@ -11,7 +11,7 @@ use std::{env, fs, io};
 
 use proc_macro::{Span, TokenStream, TokenTree};
 
-#[path = "../../src/describe/hole_calls.rs"]
+#[path = "../../src/model/hole_calls.rs"]
 mod hole_calls;
 
 /// Expands to the ids of the unwritten holes in these folders and files, as a sorted `&[&str]`.

@@ -7,6 +7,7 @@
 use prost_reflect::{
     DynamicMessage, EnumDescriptor, FieldDescriptor, Kind, MapKey, MessageDescriptor, Value,
 };
+use sim_base::rng::Draw;
 
 /// The maximum nesting depth. Messages at this depth stay empty. No kvproto message needs that many
 /// levels.
@@ -43,7 +44,7 @@ pub fn everything(message: &MessageDescriptor) -> Vec<DynamicMessage> {
 
 /// Returns a message with some fields set. The same seed gives the same message.
 pub fn random(message: &MessageDescriptor, seed: u64) -> DynamicMessage {
-    Random(seed).message(message, 0)
+    Random(Draw::new(seed)).message(message, 0)
 }
 
 fn variants(field: &FieldDescriptor) -> usize {
@@ -128,21 +129,12 @@ impl Filler {
     }
 }
 
-/// Sets random fields to random values. `SplitMix64` generates the numbers; its only state is the
-/// seed.
-struct Random(u64);
+/// Sets random fields to random values.
+struct Random(Draw);
 
 impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
     fn below(&mut self, end: u64) -> usize {
-        usize::try_from(self.next() % end).expect("ends are small")
+        usize::try_from(self.0.number() % end).expect("ends are small")
     }
 
     /// Returns mostly extreme values, because encodings differ there.
@@ -152,7 +144,7 @@ impl Random {
             1 => 1,
             2 => u64::MAX,
             3 => 1 << self.below(64),
-            _ => self.next(),
+            _ => self.0.number(),
         }
     }
 
@@ -191,8 +183,8 @@ impl Random {
     fn value(&mut self, kind: &Kind, depth: u32) -> Value {
         match kind {
             // NaN is left out because it is not equal to itself.
-            Kind::Double => Value::F64(f64::from(self.next() as u32) / 8.0),
-            Kind::Float => Value::F32(f32::from(self.next() as u16) / 8.0),
+            Kind::Double => Value::F64(f64::from(self.0.number() as u32) / 8.0),
+            Kind::Float => Value::F32(f32::from(self.0.number() as u16) / 8.0),
             Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => Value::I32(self.number() as i32),
             Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 => Value::I64(self.number() as i64),
             Kind::Uint32 | Kind::Fixed32 => Value::U32(self.number() as u32),
@@ -200,7 +192,7 @@ impl Random {
             Kind::Bool => Value::Bool(self.below(2) == 0),
             Kind::String => Value::String("\u{e9}".repeat(self.below(20))),
             Kind::Bytes => {
-                let bytes: Vec<u8> = (0..self.below(200)).map(|_| self.next() as u8).collect();
+                let bytes: Vec<u8> = (0..self.below(200)).map(|_| self.0.number() as u8).collect();
                 Value::Bytes(bytes.into())
             }
             Kind::Message(message) => Value::Message(self.message(message, depth + 1)),

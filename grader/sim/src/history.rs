@@ -40,7 +40,6 @@ pub enum Op {
     Delete(Bytes),
     /// Sets a key if it has the expected value, or if it is absent (`None`).
     Cas {
-        /// The key.
         key: Bytes,
         /// The expected value.
         expected: Option<Bytes>,
@@ -144,7 +143,6 @@ pub enum End {
 pub struct Operation {
     /// The index in the history.
     pub id: usize,
-    /// The client.
     pub client: u64,
     /// The store that the client asked.
     pub node: NodeId,

@@ -120,9 +120,6 @@ impl Scenario {
     }
 
     /// Executes a plan.
-    ///
-    /// # Errors
-    /// The same as for [`Scenario::run`].
     pub fn run_plan(&self, run: &mut Run<'_, Cluster>, plan: &Plan) -> Outcome {
         match self.play(run, plan) {
             (Err(failure @ (Failure::Broke { .. } | Failure::Panicked { .. })), ended)
@@ -197,9 +194,6 @@ impl Scenario {
     /// Executes the seed's plan without its faults. Then repeats it with one power cut at a time,
     /// at up to `most` points between two effects of a store. These points are spread evenly over
     /// all the points that the first run passed.
-    ///
-    /// # Errors
-    /// The same as for [`Scenario::run`].
     pub fn sweep(&self, run: &mut Run<'_, Cluster>, most: usize) -> Outcome {
         let calm = Plan { faults: Vec::new(), ..self.plan(run.seed) };
         let mut world = self.world(run)?;

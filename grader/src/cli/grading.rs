@@ -8,13 +8,16 @@ use anyhow::Result;
 use clap::Args;
 
 use super::{App, code, say};
-use crate::course::Course;
-use crate::focus::{self, Focused};
-use crate::grade::{self, Options, Programs};
-use crate::holes::Holes;
-use crate::report::{Standing, explain, json, table};
-use crate::workspace::Workspace;
-use crate::{cargo_build, class, debugger, demo, failures, lint, list, replay, submission, watch};
+use crate::class;
+use crate::generate::submission;
+use crate::grading::focus::{self, Focused};
+use crate::grading::grade::{self, Options, Programs};
+use crate::grading::report::{Standing, explain, json, table};
+use crate::grading::{cargo_build, debugger, demo, failures, lint, replay, watch};
+use crate::model::course::Course;
+use crate::model::holes::Holes;
+use crate::model::workspace::Workspace;
+use crate::student::list;
 
 /// The options of `cargo grade` without a command: grade the workspace.
 #[derive(Debug, Args)]
@@ -97,7 +100,7 @@ impl Grade {
                 copy
             }
             None => {
-                say(&crate::given::notes(&app.workspace, &course));
+                say(&crate::model::given::notes(&app.workspace, &course));
                 app.workspace.clone()
             }
         };

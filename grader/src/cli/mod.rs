@@ -24,15 +24,15 @@ use anyhow::{Context, Result};
 use clap::{Args, CommandFactory, Parser, Subcommand};
 
 use self::author::{RunTool, Tool};
-use crate::cargo_build;
-use crate::limits::{self, Limits};
-use crate::report::Report;
-use crate::report::paint::Paint;
-use crate::report::progress::Progress;
-use crate::track;
-use crate::upgrade;
-use crate::view;
-use crate::workspace::Workspace;
+use crate::grading::cargo_build;
+use crate::grading::limits::{self, Limits};
+use crate::grading::report::Report;
+use crate::grading::report::paint::Paint;
+use crate::grading::report::progress::Progress;
+use crate::grading::view;
+use crate::model::track;
+use crate::model::workspace::Workspace;
+use crate::student::upgrade;
 
 /// Builds your crates, runs each test in its own process, and explains the first failure.
 #[derive(Debug, Parser)]
@@ -115,7 +115,7 @@ impl Limited {
 pub fn main() -> ExitCode {
     #[cfg(feature = "former-paths")]
     #[allow(deprecated)]
-    let run_tool = crate::former::commands::run;
+    let run_tool = crate::former::author::commands::run;
     #[cfg(not(feature = "former-paths"))]
     let run_tool = author::hand_over;
     main_with(run_tool)

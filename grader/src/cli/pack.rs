@@ -19,7 +19,7 @@ impl Pack {
     pub(super) fn run(self, app: &App) -> Result<ExitCode> {
         let default = || app.workspace.target().join("submission.zip");
         let out = self.file.map_or_else(default, |file| app.here.join(file));
-        say(&crate::help::pack::pack(&app.workspace, &app.workspace.course()?, &out)?);
+        say(&crate::student::pack::pack(&app.workspace, &app.workspace.course()?, &out)?);
         Ok(ExitCode::SUCCESS)
     }
 }

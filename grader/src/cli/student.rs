@@ -8,11 +8,12 @@ use anyhow::Result;
 use clap::{Args, Subcommand};
 
 use super::{App, say, success};
-use crate::course::Course;
-use crate::help::{take_raft, tryout};
-use crate::holes::Holes;
-use crate::results::Results;
-use crate::{bughunt, former_holes, hint, list, reset, solution, tidy, upgrade};
+use crate::grading::results::Results;
+use crate::model::course::Course;
+use crate::model::former_holes;
+use crate::model::holes::Holes;
+use crate::student::{bughunt, hint, list, reset, solution, tidy, upgrade};
+use crate::student::{take_raft, tryout};
 
 /// List the stages with their holes, tests and progress
 #[derive(Debug, Args)]

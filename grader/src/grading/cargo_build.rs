@@ -18,11 +18,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use serde::Deserialize;
 
-use crate::process::{self, ProcessTree};
-use crate::report::progress::Progress;
-use crate::workspace::Workspace;
+use crate::grading::process::{self, ProcessTree};
+use crate::grading::report::progress::Progress;
+use crate::model::workspace::Workspace;
 
-pub use crate::describe::cargo::command;
+pub use crate::model::cargo::command;
 
 /// The programs to build.
 #[derive(Debug, Default, Clone)]
@@ -159,9 +159,6 @@ pub fn build(
 
 /// Builds with the given command instead of cargo, for example one that runs in a sandbox. A build
 /// that takes longer than `backstop` is ended, with all its processes.
-///
-/// # Errors
-/// See [`build`].
 pub fn build_with(
     mut command: Command,
     wanted: &Wanted,
@@ -189,9 +186,6 @@ pub fn build_with(
 /// Builds these server programs. The profile `test` does not optimize them, which saves minutes.
 /// No package is named, so the dependencies get the same features for all servers, and are built
 /// once.
-///
-/// # Errors
-/// See [`build`].
 pub(crate) fn servers(
     workspace: &Workspace,
     names: &[&str],

@@ -10,15 +10,15 @@ use std::path::{MAIN_SEPARATOR, Path};
 
 use anyhow::Result;
 
-use crate::base::Base;
-use crate::cargo_build;
-use crate::course::{Course, Hole};
-use crate::cut;
-use crate::grade::{Programs, wanted};
-use crate::holes::{Holes, Spot};
-use crate::report::progress::Progress;
-use crate::run::arguments;
-use crate::workspace::Workspace;
+use crate::generate::cut;
+use crate::grading::cargo_build;
+use crate::grading::grade::{Programs, wanted};
+use crate::grading::report::progress::Progress;
+use crate::grading::run::arguments;
+use crate::model::base::Base;
+use crate::model::course::{Course, Hole};
+use crate::model::holes::{Holes, Spot};
+use crate::model::workspace::Workspace;
 
 /// Builds the test and returns the commands that run it in a debugger.
 ///

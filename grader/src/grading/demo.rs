@@ -6,8 +6,8 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
 
-use crate::cargo_build;
-use crate::workspace::Workspace;
+use crate::grading::cargo_build;
+use crate::model::workspace::Workspace;
 
 /// The path of the demo, relative to the root.
 const DEMO: &str = "grader/sim/examples/figure8/main.rs";

@@ -10,11 +10,11 @@ use std::fs;
 
 use serde::{Deserialize, Serialize};
 
-use crate::course::Course;
-use crate::report::{Report, TestReport};
-use crate::results;
-use crate::verdict::Status;
-use crate::workspace::Workspace;
+use crate::grading::report::{Report, TestReport};
+use crate::grading::results;
+use crate::grading::verdict::Status;
+use crate::model::course::Course;
+use crate::model::workspace::Workspace;
 
 const FILE: &str = "failures.json";
 

@@ -13,19 +13,19 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 
-use crate::course::{Course, Stage, Test};
-use crate::grade::{self, Graded, Options, Programs};
-use crate::help::tryout;
-use crate::holes::{Holes, State};
-use crate::report::explain::Context;
-use crate::report::paint::Paint;
-use crate::report::progress::Progress;
-use crate::report::{Report, StageReport, Standing};
-use crate::run::Runner;
-use crate::upgrade::carried::Carried;
-use crate::verdict::Status;
-use crate::workspace::Workspace;
-use crate::{failures, lint};
+use crate::grading::grade::{self, Graded, Options, Programs};
+use crate::grading::report::explain::Context;
+use crate::grading::report::paint::Paint;
+use crate::grading::report::progress::Progress;
+use crate::grading::report::{Report, StageReport, Standing};
+use crate::grading::run::Runner;
+use crate::grading::verdict::Status;
+use crate::grading::{failures, lint};
+use crate::model::course::{Course, Stage, Test};
+use crate::model::holes::{Holes, State};
+use crate::model::workspace::Workspace;
+use crate::student::tryout;
+use crate::student::upgrade::carried::Carried;
 
 /// A run, with the choice of the stage to explain.
 pub struct Focused {
@@ -36,9 +36,6 @@ pub struct Focused {
 }
 
 /// Runs the selected tests, and chooses the stage to explain.
-///
-/// # Errors
-/// See [`grade::grade`].
 pub fn grade(
     workspace: &Workspace,
     course: &Course,

@@ -18,20 +18,20 @@ use anyhow::Result;
 use serde::Deserialize;
 use sim_base::harness::former_names;
 
-use crate::cargo_build::{self, Built, Wanted};
-use crate::course::{Course, Stage, Test};
-use crate::failures;
-use crate::holes::Holes;
-use crate::limits;
-use crate::process;
-use crate::report::progress::Progress;
-use crate::report::{Report, StageReport, TestReport};
-use crate::results::Results;
-use crate::run::{Job, Runner};
-use crate::suggest::did_you_mean;
-use crate::upgrade::carried::Carried;
-use crate::verdict::{Outcome, Status, World};
-use crate::workspace::Workspace;
+use crate::grading::cargo_build::{self, Built, Wanted};
+use crate::grading::failures;
+use crate::grading::limits;
+use crate::grading::process;
+use crate::grading::report::progress::Progress;
+use crate::grading::report::{Report, StageReport, TestReport};
+use crate::grading::results::Results;
+use crate::grading::run::{Job, Runner};
+use crate::grading::verdict::{Outcome, Status, World};
+use crate::model::course::{Course, Stage, Test};
+use crate::model::holes::Holes;
+use crate::model::suggest::did_you_mean;
+use crate::model::workspace::Workspace;
+use crate::student::upgrade::carried::Carried;
 
 /// The options of a run.
 #[derive(Debug, Clone, Default)]
@@ -61,7 +61,6 @@ pub struct Options {
 /// The result of a run.
 #[derive(Debug)]
 pub struct Graded {
-    /// The report.
     pub report: Report,
     /// The full descriptions of the tests in the first stage that did not pass.
     pub docs: BTreeMap<String, String>,

@@ -1,10 +1,10 @@
 //! Searches the student's sources for lines that may make the code non-deterministic. The search is
 //! a guess by keywords. It only adds to a warning and has no effect on points.
 
-use crate::course::{Course, Stage};
-use crate::report::Report;
-use crate::tree;
-use crate::workspace::Workspace;
+use crate::grading::report::Report;
+use crate::model::course::{Course, Stage};
+use crate::model::tree;
+use crate::model::workspace::Workspace;
 
 /// The keywords, each with an explanation.
 const WORDS: &[(&str, &str)] = &[

@@ -12,16 +12,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 
-use crate::cargo_build;
-use crate::course::{Course, Stage, Test};
-use crate::grade::{Options, Programs, long_forms, runner, wanted};
-use crate::limits::Limits;
-use crate::process::Finished;
-use crate::report::progress::Progress;
-use crate::report::{Report, StageReport};
-use crate::run::arguments;
-use crate::verdict::{self, LINE, RunRequest, Status};
-use crate::workspace::Workspace;
+use crate::grading::cargo_build;
+use crate::grading::grade::{Options, Programs, long_forms, runner, wanted};
+use crate::grading::limits::Limits;
+use crate::grading::process::Finished;
+use crate::grading::report::progress::Progress;
+use crate::grading::report::{Report, StageReport};
+use crate::grading::run::arguments;
+use crate::grading::verdict::{self, LINE, RunRequest, Status};
+use crate::model::course::{Course, Stage, Test};
+use crate::model::workspace::Workspace;
 
 /// Runs one test in the foreground.
 ///

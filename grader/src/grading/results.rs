@@ -12,11 +12,11 @@ use anyhow::Result;
 use serde::{Deserialize, Serialize};
 use sim_base::harness::former_names;
 
-use crate::course::{Course, Hole, Stage};
-use crate::report::Report;
-use crate::tree;
-use crate::verdict::Status;
-use crate::workspace::Workspace;
+use crate::grading::report::Report;
+use crate::grading::verdict::Status;
+use crate::model::course::{Course, Hole, Stage};
+use crate::model::tree;
+use crate::model::workspace::Workspace;
 
 const FILE: &str = "results.json";
 

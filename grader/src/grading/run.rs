@@ -6,11 +6,11 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use crate::course;
-use crate::limits::Limits;
-use crate::process;
-use crate::report::progress::Progress;
-use crate::verdict::{self, Outcome, RunRequest, Status};
+use crate::grading::limits::Limits;
+use crate::grading::process;
+use crate::grading::report::progress::Progress;
+use crate::grading::verdict::{self, Outcome, RunRequest, Status};
+use crate::model::course;
 
 /// A test to run.
 #[derive(Debug, Clone)]
@@ -21,7 +21,6 @@ pub struct Job {
     pub subject: Option<PathBuf>,
     /// The name of the test.
     pub test: String,
-    /// Its seeds.
     pub seeds: Vec<u64>,
     /// Skip the details that only human readers need: the second run of a failed seed, and the
     /// shortest schedule.
@@ -40,7 +39,7 @@ pub struct Job {
 /// The settings for running tests.
 #[derive(Debug, Clone)]
 pub struct Runner {
-    /// The program that sets limits (see [`limits`](crate::limits)).
+    /// The program that sets limits (see [`limits`](crate::grading::limits)).
     pub helper: PathBuf,
     /// The resources that a process may use.
     pub limits: course::Limits,

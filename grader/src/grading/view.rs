@@ -8,16 +8,18 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use clap::Args;
 
-use crate::course::{Course, Stage, Test};
-use crate::grade::{Options, Programs, runner, wanted};
-use crate::replay::programs;
-use crate::report::progress::Progress;
-use crate::run::{Job, Runner};
-use crate::verdict::{Outcome, Status};
-use crate::viewer::text::{Wanted, twin};
-use crate::viewer::{Shown, page};
-use crate::workspace::Workspace;
-use crate::{bugs, cargo_build, process, tree};
+use crate::generate::bugs;
+use crate::grading::grade::{Options, Programs, runner, wanted};
+use crate::grading::replay::programs;
+use crate::grading::report::progress::Progress;
+use crate::grading::run::{Job, Runner};
+use crate::grading::verdict::{Outcome, Status};
+use crate::grading::viewer::text::{Wanted, twin};
+use crate::grading::viewer::{Shown, page};
+use crate::grading::{cargo_build, process};
+use crate::model::course::{Course, Stage, Test};
+use crate::model::tree;
+use crate::model::workspace::Workspace;
 
 /// Show a run in the browser: messages, logs, and what went wrong
 #[derive(Debug, Args)]

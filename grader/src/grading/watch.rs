@@ -19,16 +19,16 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use notify::{RecursiveMode, Watcher};
 
-use crate::course::Course;
-use crate::focus::{self, Focused};
-use crate::grade::Options;
-use crate::hint;
-use crate::holes::{Holes, State};
-use crate::report::paint::Paint;
-use crate::report::progress::Progress;
-use crate::report::table;
-use crate::verdict::Status;
-use crate::workspace::Workspace;
+use crate::grading::focus::{self, Focused};
+use crate::grading::grade::Options;
+use crate::grading::report::paint::Paint;
+use crate::grading::report::progress::Progress;
+use crate::grading::report::table;
+use crate::grading::verdict::Status;
+use crate::model::course::Course;
+use crate::model::holes::{Holes, State};
+use crate::model::workspace::Workspace;
+use crate::student::hint;
 
 /// The debounce interval: a change counts as complete after this long without events.
 const QUIET: Duration = Duration::from_millis(300);
@@ -206,7 +206,7 @@ fn round(
             return None;
         }
     };
-    let notes = crate::given::notes(workspace, course);
+    let notes = crate::model::given::notes(workspace, course);
     say(&format!("{clear}{notes}{}\n", table::render(&focused.graded.report, paint)));
     say(&failure(workspace, course, Some(&focused), 0, paint));
     say(&paint.dim("\nWaiting for a change. Keys, then Enter: h hint, n next failure, q quit\n"));

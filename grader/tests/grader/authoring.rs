@@ -1,7 +1,7 @@
 //! Tests for the authors' commands: the check, the handout and the ladder.
 
-use grader::tree;
-use grader::workspace::Workspace;
+use grader::model::tree;
+use grader::model::workspace::Workspace;
 
 use crate::support::{Course, scratch};
 
@@ -204,7 +204,7 @@ fn a_solution_that_is_quoted_elsewhere_is_a_leak() {
 #[test]
 fn a_starter_builds_locked_and_without_a_warning() {
     let starter = Course::toy_starter("locked");
-    let mut command = grader::cargo_build::command(&starter.root);
+    let mut command = grader::grading::cargo_build::command(&starter.root);
     command.args(["build", "--locked", "--offline", "--tests", "--color", "never"]);
     starter.build_folders().set(&mut command);
     let output = command.output().unwrap();

@@ -11,9 +11,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use author::anchors::anchors;
-use grader::course::Course;
-use grader::tree;
-use grader::workspace::Workspace;
+use grader::model::course::Course;
+use grader::model::tree;
+use grader::model::workspace::Workspace;
 
 /// The crates that the book mentions, with the folders of their sources.
 const CRATES: [(&str, &str); 15] = [
@@ -277,7 +277,7 @@ impl Names {
             && let Some(archive) = target.strip_prefix("../../releases/latest/download/")
         {
             let name = format!("\"{}\"", archive.trim_end_matches(".tar.gz"));
-            return (!read("grader/interop/release/make.py").contains(&name))
+            return (!read("grader/release/make.py").contains(&name))
                 .then(|| (format!("a release has no file {archive}"), "correct the link"));
         }
         let (file, anchor) = target.split_once('#').unwrap_or((target, ""));

@@ -1,6 +1,6 @@
 //! Tests the bug hunt: the bug is not marked, the seed selects it, and the answer is checked.
 
-use grader::tree;
+use grader::model::tree;
 
 use crate::support::{Course, patch, scratch};
 

@@ -36,7 +36,7 @@ fn cargo_settings_apply_to_the_grader_and_its_copies() {
 fn a_workspace_that_cargo_cannot_read_still_has_a_place_for_files() {
     let course = Course::toy("build-folders-broken");
     course.append("kv/Cargo.toml", "\nnonsense\n");
-    let folders = grader::build_folders::BuildFolders::of(&course.root);
+    let folders = grader::model::build_folders::BuildFolders::of(&course.root);
     assert_eq!(folders.build, folders.target);
     assert!(folders.target.is_absolute());
 }

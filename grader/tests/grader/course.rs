@@ -1,7 +1,7 @@
 //! Tests the parser of `course.toml`, and the search for stages, tests and holes by typed names.
 
-use grader::course::Course;
-use grader::suggest::nearest;
+use grader::model::course::Course;
+use grader::model::suggest::nearest;
 
 const TOML: &str = r#"
 version = "1"

@@ -1,7 +1,7 @@
 //! Tests the choice of the failure that is explained, within a stage and across stages.
 
-use grader::report::StageReport;
-use grader::verdict::{Outcome, Status};
+use grader::grading::report::StageReport;
+use grader::grading::verdict::{Outcome, Status};
 
 use crate::support::Course;
 
@@ -9,7 +9,8 @@ const LIB: &str = "kv/src/lib.rs";
 
 #[test]
 fn the_smallest_directed_test_of_the_earliest_hole_comes_first() {
-    let course = grader::course::Course::parse(include_str!("../toy/grader/course.toml")).unwrap();
+    let course =
+        grader::model::course::Course::parse(include_str!("../toy/grader/course.toml")).unwrap();
     let stage = &course.stages[0];
     let tests = [
         ("undecided", "b", 1),

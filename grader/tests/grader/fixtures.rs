@@ -7,8 +7,8 @@
 use std::path::{Path, PathBuf};
 
 use author::handout::{Scope, starter};
-use grader::tree::{self, Files};
-use grader::workspace::Workspace;
+use grader::model::tree::{self, Files};
+use grader::model::workspace::Workspace;
 
 use crate::support::{Course, Ran, inject, scratch};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use grader::workspace::Workspace;
+use grader::model::workspace::Workspace;
 use sim_base::cluster::protocol::Cluster;
 use sim_base::harness::{Run, former_names};
 use sim_base::link::Process;

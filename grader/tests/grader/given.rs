@@ -1,7 +1,7 @@
 //! Tests the notes about changed course files, and the list of fixed files.
 
-use grader::given::Given;
-use grader::workspace::Workspace;
+use grader::model::given::Given;
+use grader::model::workspace::Workspace;
 
 use crate::support::{Course, manifest_dir};
 

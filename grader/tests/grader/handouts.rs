@@ -1,6 +1,6 @@
 //! Tests starters with some of the stages, and checkpoints, whose earlier stages are solved.
 
-use grader::tree;
+use grader::model::tree;
 
 use crate::support::{Course, patch, scratch};
 

@@ -1,6 +1,6 @@
 //! Tests how manifests are read and edited.
 
-use grader::manifest::{
+use grader::model::manifest::{
     members, needs, package_name, with_mark, with_own_mark, without_members, without_profiles,
 };
 

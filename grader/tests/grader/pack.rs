@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use grader::describe::included;
+use grader::model::included;
 
 use crate::support::Course;
 

@@ -8,8 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use grader::workspace::Workspace;
-use grader::{cut, tree};
+use grader::generate::cut;
+use grader::model::tree;
+use grader::model::workspace::Workspace;
 
 const PAGE: &str = "docs/src/paper-index.md";
 

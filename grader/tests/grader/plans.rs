@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use grader::course::Course;
+use grader::model::course::Course;
 
 /// The allowed difference in hours between a plan and the sum. Plans are written in half hours, and
 /// the estimates are rough.

@@ -5,7 +5,7 @@ use std::process::Stdio;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use grader::tree;
+use grader::model::tree;
 use sim_base::link::windows_crash;
 
 use crate::student::write_stage_1;

@@ -1,9 +1,9 @@
 //! Tests `reset` in files that do not parse.
 
-use grader::base::CutBody;
-use grader::cut::{self, Place};
-use grader::reset::body::restore;
-use grader::workspace::Workspace;
+use grader::generate::cut::{self, Place};
+use grader::model::base::CutBody;
+use grader::model::workspace::Workspace;
+use grader::student::reset::body::restore;
 use sim_base::rng::Rng;
 
 use crate::support::{Course, manifest_dir};

@@ -6,11 +6,11 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use grader::course::Limits;
-use grader::grade::Programs;
-use grader::report::progress::Progress;
-use grader::run::{Job, Runner};
-use grader::verdict::Status;
+use grader::grading::grade::Programs;
+use grader::grading::report::progress::Progress;
+use grader::grading::run::{Job, Runner};
+use grader::grading::verdict::Status;
+use grader::model::course::Limits;
 
 /// Creates a program that hangs in its first `times` runs and then passes every test.
 fn hanging_at_first(name: &str, times: usize) -> (Runner, Vec<Job>) {
@@ -67,7 +67,7 @@ fn a_worker_stays_on_its_core() {
     let after = |worker, workers| {
         // Use a separate thread, because the binding stays.
         let there = move || {
-            grader::process::stay_on_core(worker, workers);
+            grader::grading::process::stay_on_core(worker, workers);
             cores()
         };
         std::thread::spawn(there).join().unwrap()

@@ -1,6 +1,6 @@
 //! Tests the descriptions of tests in the suites' sources.
 
-use grader::suites::parse;
+use grader::model::suites::parse;
 
 use crate::support::Course;
 
@@ -16,7 +16,6 @@ const MORE: &str = "\
 /// Hint: the map has it.
 fn a_get_finds_it(run: &mut World) -> Outcome {}
 
-/// A helper.
 fn helper() {}
 
 // graded: 1 after 1.put

@@ -3,9 +3,9 @@
 use std::sync::OnceLock;
 
 use author::handout::{Scope, starter};
-use grader::tree::{self, Files};
-use grader::workspace::Workspace;
-use grader::{holes, track};
+use grader::model::tree::{self, Files};
+use grader::model::workspace::Workspace;
+use grader::model::{holes, track};
 
 use crate::support::{Course, manifest_dir, scratch};
 
@@ -29,7 +29,7 @@ fn trees() -> &'static Trees {
         let clone = written("reference", &tree::read_course(&manifest_dir().join("..")).unwrap());
         let mut files = tree::read_course(&clone.root).unwrap();
         let root = tree::text(&files, "Cargo.toml").unwrap();
-        let root = grader::manifest::without_members(root, tree::authors_only).unwrap();
+        let root = grader::model::manifest::without_members(root, tree::authors_only).unwrap();
         files.insert("Cargo.toml".into(), root.into());
         tree::sync(&clone.root, &files).unwrap();
         let reference = Workspace::find(&clone.root).unwrap();
@@ -58,7 +58,7 @@ fn no_starter_has_the_small_raft() {
 #[test]
 fn the_track_has_the_same_points_and_names_no_internals() {
     let [holes, track] = [&trees().holes, &trees().track].map(|(at, _)| at.course().unwrap());
-    let points = |course: &grader::course::Course| -> Vec<(String, u32)> {
+    let points = |course: &grader::model::course::Course| -> Vec<(String, u32)> {
         course.select(&[]).unwrap().iter().map(|stage| (stage.id.clone(), stage.points)).collect()
     };
     assert_eq!(points(&holes), points(&track));

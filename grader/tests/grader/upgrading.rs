@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use author::handout::{Scope, starter};
-use grader::tree;
-use grader::upgrade;
-use grader::workspace::Workspace;
+use grader::model::tree;
+use grader::model::workspace::Workspace;
+use grader::student::upgrade;
 
 use crate::support::{Course, scratch};
 
@@ -148,13 +148,13 @@ fn given_code_that_became_a_hole_stays_where_it_is_needed() {
     // Stage 1 is begun, and stage 2 is not. `get` was given, with a skipped copy for a solution.
     let (get, scan) = ("crate::hole(\"1.get\", (self, key))", "crate::hole(\"2.scan\", (self,))");
     let signature = "pub fn get(&self, key: &str) -> Option<String> {";
-    let skipped = grader::former_holes::SKIPPED;
+    let skipped = grader::model::former_holes::SKIPPED;
     let given = format!(
         "{signature} // given\n        self.pairs.get(key).cloned()\n    }}\n\n    {skipped}\n    {signature}"
     );
     let older = |text: &str| text.replace(signature, &given).replace(scan, "vec![]");
     let mine = older(&old.read(LIB)).replace(get, "my_unfinished_attempt(key)");
-    let base = grader::base::Base::read(&Workspace::find(&old.root).unwrap()).unwrap();
+    let base = grader::model::base::Base::read(&Workspace::find(&old.root).unwrap()).unwrap();
     hand_out(&old, LIB, &older(&base.sources[LIB]));
     old.write(LIB, &mine);
 

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use grader::viewer::text::{Wanted, twin};
-use grader::viewer::{MODULES, Points, Shown, cause, page};
+use grader::grading::viewer::text::{Wanted, twin};
+use grader::grading::viewer::{MODULES, Points, Shown, cause, page};
 use sim_base::cluster::protocol::{Channel, Role};
 use sim_base::trace::{Event, Line};
 
@@ -135,7 +135,7 @@ fn a_page_is_one_file_and_makes_no_requests() {
     for outside in ["http:", "https:", "src=", "<link", "@import", "url(", "import {"] {
         assert!(!page.contains(outside), "the page must not load anything: {outside}");
     }
-    assert!(page.contains("<title>a &lt;b> &amp; c</title>"));
+    assert!(page.contains("<title>a &lt;b&gt; &amp; c</title>"));
     assert!(!page.contains("alert(1)</script>"), "trace text must not close the script tag");
     assert_eq!(page.matches("</script>").count(), 2, "the data and the modules");
     assert!(page.contains("openPage(JSON.parse("));

@@ -4,7 +4,7 @@
 use std::fs;
 use std::time::Duration;
 
-use grader::viewer::{Shown, page};
+use grader::grading::viewer::{Shown, page};
 use serde_json::json;
 use sim_base::cluster::protocol::{Channel, Role};
 use sim_base::trace::{Event, Line};

@@ -1,7 +1,7 @@
 //! Tests bugs written as find-and-replace edits: when they apply, and the messages for authors.
 
 use author::zoo::{Patch, parse_stage};
-use grader::tree::Files;
+use grader::model::tree::Files;
 
 use crate::support::{Course, bug, patch, scratch};
 

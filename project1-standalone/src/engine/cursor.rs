@@ -67,9 +67,6 @@ impl Cursor {
     /// smallest key `>= key`, in reverse to the largest key `<= key`. It may move back. A `key`
     /// outside the range counts as the nearest end of the range. Returns false if there is no such
     /// pair.
-    ///
-    /// # Errors
-    /// See [`Cursor::advance`].
     pub fn seek(&mut self, key: &[u8]) -> Result<bool> {
         let (table, KeyRange { start, end }) = (&self.table, &self.range);
         self.current = None;

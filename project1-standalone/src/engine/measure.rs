@@ -22,9 +22,6 @@ impl Snapshot {
     /// This is a scan, because redb has no statistics per range. (RocksDB keeps approximate ones in
     /// the properties of its tables.) The limit bounds the cost. Callers that often need a size
     /// keep a running total of their writes, and correct it with this method.
-    ///
-    /// # Errors
-    /// See [`Snapshot::get`].
     pub fn measure(&self, cf: CfName, range: KeyRange, max_keys: u64) -> Result<RangeSize> {
         let mut cursor = self.cursor(cf, range, Direction::Forward)?;
         let mut size = RangeSize::default();

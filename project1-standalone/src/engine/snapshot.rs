@@ -47,9 +47,6 @@ impl Snapshot {
     }
 
     /// Returns a cursor over `range`. It starts before the first pair in its `direction`.
-    ///
-    /// # Errors
-    /// See [`Snapshot::get`].
     pub fn cursor(&self, cf: CfName, range: KeyRange, direction: Direction) -> Result<Cursor> {
         Cursor::new(self.table(cf)?.clone(), range, direction, self.reader.clone())
     }

@@ -39,7 +39,6 @@ impl Topology for Arc<Cluster> {
 /// A region and its leader.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Placed {
-    /// The region.
     pub region: metapb::Region,
     /// The leader, or `None` if it is not known, as during an election.
     pub leader: Option<Peer>,

@@ -25,7 +25,7 @@ use proto::pdpb::pd_server::{Pd, PdServer};
 use proto::pdpb::{self, GetGcStateRequest, GetMembersRequest, RequestHeader};
 use tonic::{Request, Response, Status};
 
-use crate::server::{Fork, GrpcService, MAX_REQUEST_LEN};
+use crate::server::{GrpcService, MAX_REQUEST_LEN, ServiceRouter};
 
 /// The key under which client-go expects the safe point of garbage collection.
 pub const SAFE_POINT_KEY: &[u8] = b"/tidb/store/gcworker/saved_safe_point";
@@ -34,13 +34,13 @@ pub const SAFE_POINT_KEY: &[u8] = b"/tidb/store/gcworker/saved_safe_point";
 pub fn with_etcd<P: Pd>(pd: P) -> impl GrpcService {
     let pd = Arc::new(pd);
     let etcd = Arc::new(Etcd { pd: pd.clone() });
-    Fork {
+    ServiceRouter {
         takes: |path| path.starts_with("/etcdserverpb.KV/"),
         first: KvServer::from_arc(etcd.clone()),
-        second: Fork {
+        second: ServiceRouter {
             takes: |path| path.starts_with("/etcdserverpb.Cluster/"),
             first: ClusterServer::from_arc(etcd.clone()),
-            second: Fork {
+            second: ServiceRouter {
                 takes: |path| path.starts_with("/meta_storagepb."),
                 first: MetaStorageServer::from_arc(etcd),
                 second: PdServer::from_arc(pd).max_decoding_message_size(MAX_REQUEST_LEN),

@@ -67,9 +67,6 @@ impl Gc {
 impl<T: Topology, S: Storage> PdService<T, S> {
     /// Creates the service, which continues with the numbers in the ledger. Timestamp streams end
     /// with `stop`.
-    ///
-    /// # Errors
-    /// See [`Ledger::load`].
     pub async fn new(topology: T, ledger: Ledger<S>, stop: Stop) -> Result<Self> {
         let tso = Mutex::new(Tso::new(ledger.load(Entry::TsoBound).await?));
         let safe_point = ledger.load(Entry::GcSafePoint).await?;
@@ -194,7 +191,7 @@ pub fn answer_queries<F: Future<Output = Result<QueryRegionResponse, Status>> + 
     stop: Stop,
     answer: impl FnMut(QueryRegionRequest) -> F + Send + 'static,
 ) -> BoxStream<QueryRegionResponse> {
-    Box::pin(queries.and_then(answer).take_until(stop.thrown()))
+    Box::pin(queries.and_then(answer).take_until(stop.stopped()))
 }
 
 #[tonic::async_trait]
@@ -208,7 +205,7 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
             let Some(request) = requests.message().await? else { return Ok(None) };
             Ok(Some((inner.answer_tso(request).await?, (requests, inner))))
         });
-        Ok(Response::new(Box::pin(answers.take_until(self.stop.clone().thrown()))))
+        Ok(Response::new(Box::pin(answers.take_until(self.stop.clone().stopped()))))
     }
 
     async fn get_members(&self, _: Request<GetMembersRequest>) -> Answered<GetMembersResponse> {

@@ -63,9 +63,6 @@ impl<S: Storage> RawApi<S> {
     }
 
     /// Removes all keys, or none.
-    ///
-    /// # Errors
-    /// See [`RawApi::raw_delete`].
     pub async fn raw_batch_delete(
         &self,
         request: RawBatchDeleteRequest,

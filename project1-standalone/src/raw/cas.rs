@@ -20,9 +20,6 @@ impl<S: Storage> RawApi<S> {
     /// has the expected state. The expected state is "absent" if `previous_not_exist`, and
     /// otherwise the value `previous_value`. The `previous_*` fields of the answer describe the
     /// state that was found, whether or not the swap happened.
-    ///
-    /// # Errors
-    /// See [`RawApi::raw_put`].
     pub async fn raw_compare_and_swap(&self, request: RawCasRequest) -> Result<RawCasResponse> {
         let cf = parse_cf(&request.cf)?;
         check_key(&request.key)?;

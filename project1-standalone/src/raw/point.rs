@@ -68,9 +68,6 @@ impl<S: Storage> RawApi<S> {
     }
 
     /// Returns the remaining time to live of a key in seconds. 0 means that it never expires.
-    ///
-    /// # Errors
-    /// See [`RawApi::raw_get`].
     pub async fn raw_get_key_ttl(
         &self,
         request: RawGetKeyTtlRequest,

@@ -12,9 +12,6 @@ impl<S: Storage> RawApi<S> {
     ///
     /// The call takes no latches, because it does not know its keys. So it is not linearizable with
     /// a compare-and-swap inside the range. TiKV has the same limitation.
-    ///
-    /// # Errors
-    /// See [`RawApi::raw_delete`].
     pub async fn raw_delete_range(
         &self,
         request: RawDeleteRangeRequest,

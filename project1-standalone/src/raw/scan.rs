@@ -51,9 +51,6 @@ impl<S: Storage> RawApi<S> {
 
     /// Runs several scans through one reader. Returns their pairs one scan after the other. The
     /// limit applies to each scan.
-    ///
-    /// # Errors
-    /// See [`RawApi::raw_scan`].
     pub async fn raw_batch_scan(
         &self,
         request: RawBatchScanRequest,

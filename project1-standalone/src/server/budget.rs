@@ -33,7 +33,7 @@ use tokio::sync::{OwnedSemaphorePermit as Permit, Semaphore};
 use tonic::{Request, Status};
 
 use super::MAX_REQUEST_LEN;
-use super::apart::{apart, few_at_once, is_apart};
+use super::blocking::{few_at_once, is_blocking_thread, on_blocking_thread};
 use super::weight::{MAX_WEIGHT, Weight};
 use crate::Error;
 use crate::raw::MAX_ANSWER_LEN;
@@ -191,7 +191,7 @@ impl Admitted {
                 Ok(if fits { parts } else { Vec::new() })
             };
             let parts: Result<Vec<Bytes>, Status> = if self.0.is_long {
-                let done = apart(few_at_once(Box::pin(parts))).await;
+                let done = on_blocking_thread(few_at_once(Box::pin(parts))).await;
                 done.unwrap_or_else(|panic| Err(Status::unavailable(panic.to_string())))
             } else {
                 parts.await
@@ -247,7 +247,7 @@ impl Call {
     {
         let write = Box::pin(async move { self.fit(write.await?) });
         // A separate thread already runs to its end, and a task would return to Raft's thread.
-        if is_apart() {
+        if is_blocking_thread() {
             return write.await;
         }
         tokio::spawn(write).await.unwrap_or_else(|panic| {
@@ -257,9 +257,6 @@ impl Call {
     }
 
     /// Runs a read whose answer may be large on a separate thread.
-    ///
-    /// # Errors
-    /// See [`Call::to_the_end`].
     pub async fn scan<R, E>(
         self,
         read: impl Future<Output = Result<R, E>> + Send + 'static,
@@ -270,7 +267,11 @@ impl Call {
     {
         let read = Box::pin(async move { self.fit(read.await?) });
         // A long request is already one of the few, and must not wait for a second place.
-        if is_apart() { read.await } else { apart(few_at_once(read)).await? }
+        if is_blocking_thread() {
+            read.await
+        } else {
+            on_blocking_thread(few_at_once(read)).await?
+        }
     }
 
     /// Drops an answer that does not fit, before it waits anywhere.

@@ -29,7 +29,7 @@ impl HealthService {
     }
 
     fn status(&self) -> ServingStatus {
-        if self.stop.is_thrown() { ServingStatus::NotServing } else { ServingStatus::Serving }
+        if self.stop.is_stopped() { ServingStatus::NotServing } else { ServingStatus::Serving }
     }
 }
 
@@ -67,7 +67,7 @@ impl Health for HealthService {
             (ServingStatus::ServiceUnknown, ServingStatus::ServiceUnknown)
         };
         // The stream ends with the server, because the server waits for open calls.
-        let stopped = self.stop.clone().thrown().map(move |()| Ok(answer(last)));
+        let stopped = self.stop.clone().stopped().map(move |()| Ok(answer(last)));
         let states = stream::iter([Ok(answer(first))]).chain(stopped.into_stream());
         Ok(Response::new(Box::pin(states)))
     }

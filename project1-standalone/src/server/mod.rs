@@ -10,7 +10,7 @@
 //! ```
 //!
 //! - [`net`]: listens on an address and serves gRPC, with the settings that all our servers share.
-//! - [`Fork`]: several gRPC services on one address. Every address serves `health`, and `unserved`
+//! - [`ServiceRouter`]: several gRPC services on one address. Every address serves `health`, and `unserved`
 //!   names the calls that no service handles.
 //! - [`TimeLimit`]: ends a call when the client's time limit expires.
 //! - [`TikvService`]: the store's service over any [`Storage`](crate::Storage). It knows neither
@@ -19,7 +19,7 @@
 //! - `admission`: checks each request before it is decoded. `wire` reads its bytes, `weight` counts
 //!   its items, and `budget` bounds the memory of its connection. A handler sees this as a [`Call`].
 //! - [`Pairs`]: keeps large answers in their encoded form.
-//! - [`apart`]: runs scans and calls with many keys on separate threads.
+//! - [`on_blocking_thread`]: runs scans and calls with many keys on separate threads.
 //! - [`DataDir`]: locks the data directory for one process, and checks that its files are complete
 //!   and their format is known.
 //! - [`GroupCommit`]: one fsync for many waiting writes.
@@ -41,20 +41,20 @@
 //! The stores and the scheduler of later projects can use [`Security`].
 
 mod admission;
-mod apart;
 mod batch;
+mod blocking;
 mod budget;
 #[cfg(feature = "tls")]
 mod certificate;
 mod clock;
 mod data_dir;
 mod failures;
-mod fork;
 mod group_commit;
 mod health;
 mod holes;
 pub mod net;
 mod pairs;
+mod router;
 mod security;
 mod service;
 mod signal;
@@ -66,19 +66,22 @@ mod unserved;
 mod weight;
 mod wire;
 
-pub use apart::apart;
 pub use batch::{Commands, answer_commands, unserved, with_commands};
+pub use blocking::on_blocking_thread;
 pub use budget::Call;
 pub use clock::SystemClock;
 pub use data_dir::{DataDir, Layout, lost_file};
 pub use failures::{damage_of, exit_on_panic, with_causes};
-pub use fork::{Fork, GrpcService};
 pub use group_commit::{GROUP_BYTES, GROUP_WRITES, GroupCommit, QUEUE};
 pub use holes::Holes;
 pub use pairs::Pairs;
+pub use router::{GrpcService, ServiceRouter};
 pub use security::{Security, SecurityFlags};
 pub use service::{MAX_REQUEST_LEN, TikvService};
 pub use signal::interrupted;
 pub use standalone::{Config, Standalone, open};
 pub use stop::{Beats, Stop};
 pub use time_limit::TimeLimit;
+
+#[allow(deprecated)]
+pub use crate::former::server::*;

@@ -16,7 +16,7 @@ use super::security::protect;
 use super::socket::SILENCE;
 pub use super::socket::Socket;
 use super::unserved::Named;
-use super::{Fork, GrpcService, Security, Stop, TimeLimit};
+use super::{GrpcService, Security, ServiceRouter, Stop, TimeLimit};
 use crate::{Error, Result};
 
 /// The time that accepted calls have to finish after the [`Stop`]. Clients wait for 2 s at most, so
@@ -116,7 +116,7 @@ impl Listener {
     pub async fn serve<S: GrpcService>(self, service: S, stop: Stop) {
         let addr = self.addr;
         let health = HealthServer::new(HealthService::new(stop.clone()));
-        let service = Fork { takes: about_health, first: health, second: service };
+        let service = ServiceRouter { takes: about_health, first: health, second: service };
         let service = TimeLimit::new(Named::new(Admission(service), addr));
         let incoming = TcpIncoming::from(self.socket).with_nodelay(Some(true)).then(pause_on_error);
         let incoming = incoming.map_ok(Socket::new);
@@ -131,9 +131,9 @@ impl Listener {
             .initial_connection_window_size(CONNECTION_WINDOW)
             .max_concurrent_streams(MAX_CALLS)
             .http2_keepalive_interval(Some(KEEPALIVE))
-            .serve_with_incoming_shutdown(service, incoming, stop.clone().thrown());
+            .serve_with_incoming_shutdown(service, incoming, stop.clone().stopped());
         let too_late = async {
-            stop.thrown().await;
+            stop.stopped().await;
             tokio::time::sleep(GRACE).await;
         };
         tokio::select! {

@@ -36,7 +36,8 @@ use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{
-    Call, Commands, GrpcService, Pairs, Stop, answer_commands, apart, unserved, with_commands,
+    Call, Commands, GrpcService, Pairs, Stop, answer_commands, on_blocking_thread, unserved,
+    with_commands,
 };
 use crate::keys::TAIL_START;
 use crate::raw::{self, MAX_KEY_LEN, RawApi, respond};
@@ -204,7 +205,11 @@ impl<S: Storage> Tikv for TikvService<S> {
         request: Request<RawChecksumRequest>,
     ) -> Answer<RawChecksumResponse> {
         let raw = self.raw.clone();
-        answer(apart(async move { raw.raw_checksum(request.into_inner()).await }).await.flatten())
+        answer(
+            on_blocking_thread(async move { raw.raw_checksum(request.into_inner()).await })
+                .await
+                .flatten(),
+        )
     }
 
     async fn raw_put(&self, request: Request<RawPutRequest>) -> Answer<RawPutResponse> {

@@ -58,7 +58,7 @@ async fn remove_expired(engine: Engine, stop: Stop) {
         let (engine, stop) = (engine.clone(), stop.clone());
         let pause = move || {
             std::thread::sleep(Duration::from_millis(5));
-            !stop.is_thrown()
+            !stop.is_stopped()
         };
         let removing = spawn_blocking(move || {
             if let Err(error) = check.run(&engine, SystemClock.now(), pause) {

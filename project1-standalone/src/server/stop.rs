@@ -22,12 +22,12 @@ impl Stop {
     }
 
     /// Returns true if the switch is thrown.
-    pub fn is_thrown(&self) -> bool {
+    pub fn is_stopped(&self) -> bool {
         *self.0.borrow()
     }
 
     /// Completes when the switch is thrown.
-    pub async fn thrown(self) {
+    pub async fn stopped(self) {
         // An error would mean that all senders are gone, but `self` has one.
         let _ = self.0.subscribe().wait_for(|&stopped| stopped).await;
     }
@@ -54,7 +54,7 @@ impl Beats {
     pub async fn wait(&mut self) -> bool {
         tokio::select! {
             biased;
-            () = self.stop.clone().thrown() => false,
+            () = self.stop.clone().stopped() => false,
             _ = self.ticks.tick() => true,
         }
     }

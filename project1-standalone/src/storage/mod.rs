@@ -55,7 +55,6 @@ pub enum Modify {
     Put {
         /// The column family.
         cf: CfName,
-        /// The key.
         key: Vec<u8>,
         /// The value. It may be empty, and an empty value differs from an absent key.
         value: Vec<u8>,
@@ -64,7 +63,6 @@ pub enum Modify {
     Delete {
         /// The column family.
         cf: CfName,
-        /// The key.
         key: Vec<u8>,
     },
     /// Removes every key in `range`.
@@ -110,9 +108,6 @@ pub trait StorageReader: Send + 'static {
     /// valid after the reader is dropped.
     ///
     /// The reader of a region limits the range to that region, at both ends.
-    ///
-    /// # Errors
-    /// See [`StorageReader::get_cf`].
     fn iter_cf(&self, cf: CfName, range: KeyRange, direction: Direction) -> Result<DynCursor>;
 
     /// Checks that a scan of `range` starts in this reader's region. Without regions, every scan

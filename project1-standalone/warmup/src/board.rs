@@ -55,7 +55,6 @@ pub enum Reply {
 pub struct Letter {
     /// The recipient.
     pub to: ClientId,
-    /// The reply.
     pub reply: Reply,
 }
 

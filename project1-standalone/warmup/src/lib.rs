@@ -20,7 +20,7 @@
 //!
 //! The chapter is `docs/src/chapter-0.md`. If you write Rust every day, you can skip this project.
 
-#![deny(missing_docs)]
+#![forbid(unsafe_code)]
 
 mod board;
 

@@ -144,9 +144,6 @@ impl<S: Storage> RawNode<S> {
     }
 
     /// *Seam.* Proposes an entry of any type.
-    ///
-    /// # Errors
-    /// See [`Raft::propose_entry`].
     pub fn propose_entry(&mut self, kind: EntryType, context: Bytes, data: Bytes) -> Result<()> {
         self.raft.propose_entry(kind, context, data)
     }
@@ -377,9 +374,6 @@ impl<S: Storage> RawNode<S> {
     }
 
     /// *Seam.* Sets the members of the group; see [`Raft::set_conf`].
-    ///
-    /// # Errors
-    /// See [`Raft::set_conf`].
     pub fn set_conf(&mut self, conf: &ConfState) -> Result<()> {
         self.raft.set_conf(conf)
     }

@@ -12,7 +12,6 @@ use crate::error::Refusal;
 
 /// The state that an admin command can read and change.
 pub struct AdminScope<'a> {
-    /// The region.
     pub region: &'a mut Region,
     /// The apply state. It covers all entries before this one.
     pub state: &'a mut RaftApplyState,
@@ -47,9 +46,6 @@ pub trait AdminExec: Send {
     ) -> Result<(AdminResponse, Option<Self::Outcome>), Refusal>;
 
     /// Executes a committed membership change. No peer of this project proposes one.
-    ///
-    /// # Errors
-    /// See [`AdminExec::execute`].
     fn conf_change(
         &mut self,
         scope: &mut AdminScope<'_>,

@@ -44,7 +44,6 @@ use crate::{Result, cmd, keys, region};
 /// Committed entries of one peer, to be applied in order.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ApplyTask {
-    /// The region.
     pub region: u64,
     /// The entries. All of them are durable in this store's log (R1).
     pub entries: Vec<Entry>,
@@ -56,7 +55,6 @@ pub type Applied = Result<Box<RaftCmdResponse>, Refusal>;
 /// The result of a task.
 #[derive(Debug)]
 pub struct ApplyResult<O> {
-    /// The region.
     pub region: u64,
     /// The last applied index. It is valid once the batch is committed.
     pub applied_index: u64,

@@ -39,32 +39,18 @@ use crate::Result;
 pub enum LogOp {
     /// Replaces all entries from the first new index on. The entries are consecutive, and there is
     /// at least one.
-    Append {
-        /// The region.
-        region: u64,
-        /// The entries.
-        entries: Vec<Entry>,
-    },
+    Append { region: u64, entries: Vec<Entry> },
     /// Sets the term, vote, commit index and last index.
-    State {
-        /// The region.
-        region: u64,
-        /// Its state.
-        state: RaftLocalState,
-    },
+    State { region: u64, state: RaftLocalState },
     /// Allows the removal of entries up to this index. Some of them may stay for a while, but no
     /// peer reads them.
     Compact {
-        /// The region.
         region: u64,
         /// The last index that is no longer needed.
         index: u64,
     },
     /// Removes all entries and the state.
-    Clear {
-        /// The region.
-        region: u64,
-    },
+    Clear { region: u64 },
 }
 
 /// Changes that become durable together.

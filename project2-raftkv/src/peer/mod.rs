@@ -56,7 +56,7 @@ use crate::callback::Callback;
 use crate::error::Refusal;
 use crate::node::{NodeStatus, RaftNode};
 use crate::observer::PeerView;
-use crate::storage::RegionReader;
+use crate::reader::RegionReader;
 
 /// The maximum number of remembered non-members. They are only hints: if there are too many, all
 /// are forgotten.
@@ -176,7 +176,6 @@ impl<N: RaftNode> Peer<N> {
         self.node.status()
     }
 
-    /// Returns the node.
     pub fn node(&self) -> &N {
         &self.node
     }

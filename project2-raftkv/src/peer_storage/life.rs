@@ -37,9 +37,7 @@ pub const INIT_TERM: u64 = 5;
 
 /// The storage of a peer, with the state of its data.
 pub struct Opened {
-    /// The storage.
     pub storage: PeerStorage,
-    /// The apply state.
     pub apply_state: RaftApplyState,
 }
 
@@ -101,12 +99,6 @@ pub fn create_from_split(
         cache: EntryCache::default(),
         snapshots: SnapshotSlot::default().into(),
     }
-}
-
-/// The former name of [`create_from_split`].
-#[deprecated(since = "0.1.1", note = "renamed to `create_from_split`")]
-pub fn born(log: Arc<dyn LogStore>, region: Region, promised: HardState) -> PeerStorage {
-    create_from_split(log, region, promised)
 }
 
 /// Writes a region and the state of its peer.
@@ -204,15 +196,6 @@ pub fn create_uninitialized(log: Arc<dyn LogStore>, region: u64) -> Result<PeerS
         cache: EntryCache::default(),
         snapshots: SnapshotSlot::default().into(),
     })
-}
-
-/// The former name of [`create_uninitialized`].
-///
-/// # Errors
-/// Any error of the disk.
-#[deprecated(since = "0.1.1", note = "renamed to `create_uninitialized`")]
-pub fn blank(log: Arc<dyn LogStore>, region: u64) -> Result<PeerStorage> {
-    create_uninitialized(log, region)
 }
 
 fn commit(state: &RaftLocalState) -> u64 {

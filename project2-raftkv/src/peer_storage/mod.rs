@@ -43,12 +43,13 @@ pub use life::{
     INIT_INDEX, INIT_TERM, Opened, create, create_from_split, create_uninitialized, destroy,
     first_apply_state, load_region, open, put_first, put_region,
 };
-#[allow(deprecated, reason = "the former names stay available")]
-pub use life::{blank, born};
 pub use snapshots::SnapshotSlot;
 
+#[allow(deprecated)]
+pub use crate::former::peer_storage::*;
+
+use crate::limits::ENTRY_CACHE_BYTES;
 use crate::log_store::{LogBatch, LogOp, LogStore};
-use crate::store::limits::ENTRY_CACHE_BYTES;
 
 /// The log of one peer. The module's documentation explains it.
 pub struct PeerStorage {

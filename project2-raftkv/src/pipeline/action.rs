@@ -14,8 +14,8 @@ use standalone::engine::{Durability, Engine, WriteBatch};
 
 use crate::log_store::LogBatch;
 use crate::peer::Answer;
+use crate::reader::RegionReader;
 use crate::snapshot::SnapSource;
-use crate::storage::RegionReader;
 use crate::{Refusal, Result};
 
 /// Work for the driver of any store. `J` is a job of the store's region worker.

@@ -17,7 +17,7 @@
 //!   7. one record and one fsync                                     log_store/wal.rs
 //!   8. `log_written`: this store's copy counts for the majority     this file
 //!   9. is committed, and applied into `data`                        apply/mod.rs
-//!  10. `Resting::add`: the writer gets its answer now               resting.rs
+//!  10. `PendingCommit::add`: the writer gets its answer now         pending_commit.rs
 //!  11. `commit`: one WriteKv for all peers, usually without fsync   this file
 //!  12. the commit is done: waiting readers see the value            peer/done.rs
 //! ```
@@ -42,8 +42,8 @@
 //! - Jobs start in the order of their requests, after the commits that they depend on.
 
 mod action;
-mod laziness;
-mod resting;
+mod commit_batching;
+mod pending_commit;
 mod unsynced;
 mod watchdog;
 
@@ -53,9 +53,12 @@ use std::mem;
 use standalone::engine::{Durability, WriteBatch};
 
 pub use action::{Action, KvWrite, LogWrite, SnapStream, answer};
-pub use resting::{Resting, is_behind};
+pub use pending_commit::{PendingCommit, is_behind};
 pub use unsynced::Unsynced;
 pub use watchdog::Watchdog;
+
+#[allow(deprecated)]
+pub use crate::former::pipeline::*;
 
 use crate::log_store::LogBatch;
 use crate::peer::Micros;
@@ -96,9 +99,9 @@ pub struct Pipeline<'s, O, J, E> {
     /// The changes for the next commit of the data.
     pub data: &'s mut WriteBatch,
     /// The work that waits for the next commit.
-    pub resting: &'s mut Resting<O, J>,
+    pub resting: &'s mut PendingCommit<O, J>,
     /// The work that waits for the commit in progress.
-    pub committing: &'s mut Option<Resting<O, J>>,
+    pub committing: &'s mut Option<PendingCommit<O, J>>,
     /// The amount of data that is not synced yet (R5).
     pub unsynced: &'s mut Unsynced,
     /// The effects of this round.

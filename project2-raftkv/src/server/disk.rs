@@ -3,7 +3,7 @@
 //! All three are created together, in a directory that is renamed to `store` when they are
 //! complete. If a file is missing in `store`, it was lost, and the store must not start. With an
 //! empty new file, it would have forgotten its votes. The same is true for an older copy of one
-//! file; see [`openings`], and the journal's documentation in `log_store`.
+//! file; see [`startup_checks`], and the journal's documentation in `log_store`.
 
 use std::fs::{self, File};
 use std::io;
@@ -17,7 +17,7 @@ use standalone::server::lost_file;
 use crate::Result;
 use crate::error::Error;
 use crate::log_store::{LogStore, RedbLog, WalLog};
-use crate::openings::{self, DATA, JOURNAL, LOG};
+use crate::startup_checks::{self, DATA, JOURNAL, LOG};
 
 /// The folder with the files below, in the data directory.
 pub const STORE: &str = "store";
@@ -29,7 +29,6 @@ const JOURNAL_BYTES: usize = 16 << 20;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MemoryBudget {
-    /// Pages of the data.
     pub data_pages: usize,
     /// Pages of the log, which are read only for followers that are far behind.
     pub log_pages: usize,
@@ -54,7 +53,6 @@ const PORTION_BYTES: usize = 1 << 20;
 pub struct Opened<S> {
     /// The data.
     pub kv: Engine,
-    /// The log.
     pub log: Arc<dyn LogStore>,
     /// The store that uses these files.
     pub store: S,
@@ -88,7 +86,7 @@ pub fn open<S>(
         fs::rename(&making, &whole).map_err(failed)?;
         sync_dir(data).map_err(failed)?;
     }
-    if let Some(name) = openings::missing(|name| database_exists(&whole.join(name))) {
+    if let Some(name) = startup_checks::missing(|name| database_exists(&whole.join(name))) {
         return Err(lost_file(&whole.join(name)).into());
     }
     open_in(&whole, cache_bytes, &store)
@@ -115,7 +113,7 @@ fn open_in<S>(
         Error::Corrupt(what) => Error::Corrupt(format!("{}: {what}", dir.display())),
         other => other,
     };
-    openings::count(&kv, &table).map_err(named)?;
+    startup_checks::count(&kv, &table).map_err(named)?;
     let failed = |what: String| Error::System { doing: "open the log's journal", what };
     let journal = File::options()
         .read(true)
@@ -129,7 +127,7 @@ fn open_in<S>(
     let _ = rustix::fs::fadvise(&journal, 0, None, rustix::fs::Advice::Random);
     let journal = redb::backends::FileBackend::new(journal).map_err(|e| failed(e.to_string()))?;
     let log = WalLog::open(RedbLog::new(table.clone()), journal, JOURNAL_BYTES).map_err(named)?;
-    openings::check_regions(&kv, &table).map_err(named)?;
+    startup_checks::check_regions(&kv, &table).map_err(named)?;
     let log: Arc<dyn LogStore> = Arc::new(log);
     let store = store(&kv, &log).map_err(named)?;
     Ok(Opened { kv, log, store })

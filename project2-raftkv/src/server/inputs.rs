@@ -78,7 +78,7 @@ impl<W: Send + 'static> Inputs<W> {
     pub async fn tick(self, stop: Stop) {
         let mut interval = interval(Duration::from_micros(TICK));
         interval.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        let stopped = stop.thrown();
+        let stopped = stop.stopped();
         tokio::pin!(stopped);
         loop {
             tokio::select! {

@@ -9,7 +9,7 @@ use standalone::latches::Latches;
 use standalone::pd::{for_pd, with_etcd};
 use standalone::raw::RawApi;
 use standalone::server::net::{GRACE, Listener};
-use standalone::server::{DataDir, Fork, Layout, Stop, SystemClock, TikvService};
+use standalone::server::{DataDir, Layout, ServiceRouter, Stop, SystemClock, TikvService};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -159,8 +159,9 @@ impl Member {
         let raw = RawApi::new(storage, Latches::new(), Arc::new(SystemClock));
         let raw = TikvService::new(raw).with_stop(stop.clone());
         let stores = StoreService::new(neighbours, inputs.clone(), stop.clone()).into_server();
-        let clients = Fork { takes: for_pd, first: pd.clone(), second: raw.into_service() };
-        let all = Fork { takes: between_stores, first: stores, second: clients };
+        let clients =
+            ServiceRouter { takes: for_pd, first: pd.clone(), second: raw.into_service() };
+        let all = ServiceRouter { takes: between_stores, first: stores, second: clients };
 
         let mut serving = JoinSet::new();
         serving.spawn(listener.serve(all, stop.clone()));

@@ -26,7 +26,7 @@
 //! - `service`: the calls from other stores.
 //! - [`endpoint`]: connections to other servers, encrypted or not.
 //! - `disk`: the files `kv.redb` (data), `raft.redb` (log) and `raft.wal` (the log's journal).
-//!   [`openings`](crate::openings) checks that they belong together.
+//!   [`openings`](crate::startup_checks) checks that they belong together.
 //! - `stages`: fits the server to the stages that are written; see [`Extras`].
 //! - `pd`: the solo PD of each member. The region's leader is also PD's leader.
 //!
@@ -91,11 +91,10 @@ pub use service::{StoreService, between_stores, check_receiver, number};
 pub use shrinker::Shrinker;
 // Later projects use the type under this name.
 pub use stages::Extras;
-pub use standalone::server::Fork;
+pub use standalone::server::ServiceRouter;
 pub use sync_pace::FLUSH_EVERY;
 pub use transport::{Neighbours, Transport};
 pub use workers::{Done, KvWriter, REGION_QUEUE, log_writer, worker};
 
-/// The former name of [`TIMEOUT`].
-#[deprecated(since = "0.1.1", note = "renamed to `TIMEOUT`")]
-pub const PATIENCE: crate::peer::Micros = TIMEOUT;
+#[allow(deprecated)]
+pub use crate::former::server::*;

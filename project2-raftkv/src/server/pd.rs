@@ -161,7 +161,7 @@ async fn follow(
         }
         let changed = views.wait_for(|view| term(view) != now);
         let over = tokio::select! {
-            () = stop.clone().thrown() => true,
+            () = stop.clone().stopped() => true,
             changed = changed => changed.is_err(),
         };
         leading.send_replace(None);

@@ -72,7 +72,7 @@ impl<N: Neighbours> StoreService<N> {
     async fn next<T>(&self, stream: &mut Streaming<T>) -> Result<Option<T>, Status> {
         tokio::select! {
             biased;
-            () = self.stop.clone().thrown() => Err(Status::unavailable("the store is going down")),
+            () = self.stop.clone().stopped() => Err(Status::unavailable("the store is going down")),
             next = stream.message() => next,
         }
     }

@@ -40,15 +40,11 @@ pub use incoming::{Incoming, Received};
 pub use install::{Install, resume};
 pub use source::{Parts, SnapSource};
 
+#[allow(deprecated)]
+pub use crate::former::snapshot::*;
+
 /// The format of our snapshots. A receiver refuses other formats.
 pub const VERSION: u64 = 1;
-
-/// Decides whether a snapshot can be received and installed now. No store uses this trait.
-#[deprecated(since = "0.1.2", note = "each store decides this itself")]
-pub trait SnapGate: Send {
-    /// Decides whether the snapshot's region can be placed on this store.
-    fn admit(&mut self, region: &Region, label: &eraftpb::SnapshotMetadata) -> Admission;
-}
 
 /// A store's decision about a snapshot that arrives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,17 +53,6 @@ pub enum Admission {
     Now,
     /// Drop the snapshot. The sender will try again, and it may be accepted then.
     Later,
-}
-
-/// Accepts every snapshot of this region.
-#[derive(Debug, Clone, Copy)]
-pub struct OneRegion(pub u64);
-
-#[allow(deprecated, reason = "the trait stays available")]
-impl SnapGate for OneRegion {
-    fn admit(&mut self, region: &Region, _: &eraftpb::SnapshotMetadata) -> Admission {
-        if region.id == self.0 { Admission::Now } else { Admission::Later }
-    }
 }
 
 /// Returns the label of a snapshot, or `None` if it has no valid one.

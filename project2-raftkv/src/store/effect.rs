@@ -69,7 +69,6 @@ impl From<KvWrite> for Effect {
 pub enum RegionJob {
     /// Build a snapshot.
     Build {
-        /// The region.
         region: u64,
         /// The approximate size of a part in bytes.
         part_bytes: usize,

@@ -2,15 +2,9 @@
 
 use crate::peer::{GcLimits, Micros};
 
-/// The size of the durable entries that a peer keeps in memory for its followers, in bytes.
-pub const ENTRY_CACHE_BYTES: usize = 8 << 20;
-
-/// The limit for data that waits to be written to one of the two files, in bytes. Once it is
-/// reached, the server delays new entries.
-pub const BEHIND_BYTES: u64 = 256 << 10;
-
-/// The same limit as a number of writes to the data. Even a small write may change a whole page.
-pub const BEHIND_WRITES: usize = 16 << 10;
+#[allow(deprecated)]
+pub use crate::former::limits::*;
+pub use crate::limits::{BEHIND_BYTES, BEHIND_WRITES, ENTRY_CACHE_BYTES};
 
 /// The amount of data that can wait for the next commit, in bytes, while another commit is running.
 /// Above this, the store takes no Ready until its disk has caught up. Other stores then see a slow
@@ -20,14 +14,9 @@ pub const GATHERED_BYTES: u64 = 64 << 20;
 /// The maximum number of held requests. Further ones are refused at once.
 pub const HELD_REQUESTS: usize = 4096;
 
-/// The former name of [`HELD_REQUESTS`].
-#[deprecated(since = "0.1.1", note = "renamed to `HELD_REQUESTS`")]
-pub const DESK: usize = HELD_REQUESTS;
-
 /// The configuration of a store.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The id of this store.
     pub store_id: u64,
     /// The ids of all stores, including this one. They are fixed before the first start.
     pub members: Vec<u64>,

@@ -51,6 +51,9 @@ pub use limits::Config;
 pub use open::group_id;
 pub use retry_queue::Request;
 
+#[allow(deprecated)]
+pub use crate::former::store::*;
+
 use crate::apply::{AdminExec, Applied, Apply, CompactLog, Compacted};
 use crate::callback::{Callback, Waiter};
 use crate::node::Node;
@@ -62,7 +65,7 @@ use crate::{Refusal, Result, keys, region};
 use retry_queue::{Held, RetryQueue};
 
 /// Work that waits for a commit of the data. Its jobs are the effects that must wait.
-type Resting = pipeline::Resting<Compacted, Effect>;
+type PendingCommit = pipeline::PendingCommit<Compacted, Effect>;
 
 /// A store. The module's documentation explains it.
 pub struct Store {
@@ -76,9 +79,9 @@ pub struct Store {
     round: Round,
     /// The changes for the next commit of the data, and the work that depends on it.
     data: WriteBatch,
-    resting: Resting,
+    resting: PendingCommit,
     /// The work that depends on the running commit.
-    committing: Option<Resting>,
+    committing: Option<PendingCommit>,
     outbox: Vec<Effect>,
     began: Micros,
     now: Micros,
@@ -161,11 +164,7 @@ impl Store {
         let held = match request {
             Request::Write(request, callback) => Held::Write(Write { request, callback, deadline }),
             Request::Read(header, callback) => Held::Read(Read { header, callback, deadline }),
-            #[allow(deprecated, reason = "older drivers still send it")]
-            Request::Meet { store, disk, callback } => {
-                self.meet(store, disk, callback);
-                return Ok(());
-            }
+            other => return self.former_request(other),
         };
         let until = deadline.min(self.now.saturating_add(self.config.hold));
         if let Some((why, held)) = self.serve(held) {
@@ -300,10 +299,4 @@ impl Store {
         effects.extend(self.round.answers.drain(..).map(Effect::Answer));
         effects
     }
-}
-
-/// The former name of [`retry_queue`].
-#[deprecated(since = "0.1.1", note = "renamed to `retry_queue`")]
-pub mod desk {
-    pub use super::retry_queue::{Held, Request, RetryQueue as Desk, at_last, may_pass};
 }

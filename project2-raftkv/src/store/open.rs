@@ -56,7 +56,7 @@ impl Store {
         let me = *region.peers.iter().find(own).ok_or_else(lost)?;
         let applied = apply_state.applied_index;
         let truncated = apply_state.truncated_state.unwrap_or_default().index;
-        crate::openings::check_log_start(&*log, FIRST_REGION, truncated)?;
+        crate::startup_checks::check_log_start(&*log, FIRST_REGION, truncated)?;
         let raft = raftcore::Config { id: me.id, applied, ..config.raft.clone() };
         let hint_ticks = 3 * raft.heartbeat_tick;
         let node = Node::new(raft, storage)?;
@@ -70,7 +70,7 @@ impl Store {
             retries: RetryQueue::default(),
             round: Round::default(),
             data: WriteBatch::new(),
-            resting: super::Resting::default(),
+            resting: super::PendingCommit::default(),
             committing: None,
             outbox: Vec::new(),
             began: now,

@@ -31,7 +31,6 @@ pub enum Request {
     Meet {
         /// The other store.
         store: u64,
-        /// Its disk.
         disk: u64,
         /// Completed with true if the disk is known, or is the first one of that store.
         callback: Callback<bool>,
@@ -41,9 +40,7 @@ pub enum Request {
 /// A request that is held.
 #[derive(Debug)]
 pub enum Held {
-    /// A write.
     Write(Write),
-    /// A read.
     Read(Read),
 }
 

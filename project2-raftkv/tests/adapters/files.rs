@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use raftkv::log_store::{LogStore, RedbLog, WalLog};
-use raftkv::openings::{self, DATA, FILES, JOURNAL, LOG};
+use raftkv::startup_checks::{self, DATA, FILES, JOURNAL, LOG};
 use raftkv::{Error, Result};
 use redb::StorageBackend as _;
 use sim::cluster::recorder::Recorder;
@@ -36,7 +36,7 @@ pub fn open(recorder: &Recorder, with_journal: bool) -> Result<(Engine, Arc<dyn 
         for name in FILES {
             recorder.remove(name);
         }
-    } else if checked && let Some(name) = openings::missing(exists) {
+    } else if checked && let Some(name) = startup_checks::missing(exists) {
         return Err(Error::Corrupt(format!("{name} is missing")));
     }
     let options = Options { cache_bytes: 4 << 20, verify: checked, ..Options::default() };
@@ -44,14 +44,14 @@ pub fn open(recorder: &Recorder, with_journal: bool) -> Result<(Engine, Arc<dyn 
     let options = Options { cfs: vec![CF_DEFAULT], ..options };
     let table = Engine::with_backend(recorder.disk(LOG), &options)?;
     if checked {
-        openings::count(&kv, &table)?;
+        startup_checks::count(&kv, &table)?;
     }
     if !with_journal && !checked {
         return Ok((kv, Arc::new(RedbLog::new(table))));
     }
     let log = WalLog::open(RedbLog::new(table.clone()), recorder.disk(JOURNAL), JOURNAL_BYTES)?;
     if checked {
-        openings::check_regions(&kv, &table)?;
+        startup_checks::check_regions(&kv, &table)?;
     }
     Ok((kv, Arc::new(log)))
 }

@@ -205,8 +205,8 @@ impl<N: MembershipNode> MultiStore<N> {
         let limit = self.config.max_blanks;
         let crowded = all >= limit || theirs >= limit.div_ceil(4);
         // A sender that causes this does it often, so limit the warnings.
-        if crowded && self.ticks >= self.complains_at {
-            self.complains_at = self.ticks + COMPLAINS;
+        if crowded && self.ticks >= self.creation.complains_at {
+            self.creation.complains_at = self.ticks + COMPLAINS;
             tracing::warn!(
                 region = message.region_id,
                 from,
@@ -221,7 +221,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Creates an uninitialized peer. Its log is empty, and it keeps the term and vote of an
     /// earlier uninitialized peer.
-    pub(super) fn create_uninitialized(&mut self, region: u64, me: Member) -> Result<()> {
+    pub(crate) fn create_uninitialized(&mut self, region: u64, me: Member) -> Result<()> {
         let storage = peer_storage::create_uninitialized(self.log.clone(), region)?;
         let node = self.node(me.id, 0, storage)?;
         let peer = Peer::new(node, me, 0, self.hint_ticks());
@@ -253,7 +253,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Handles a tombstone message, which says that our peer was removed. It is ignored unless its
     /// `conf_ver` is newer than ours.
-    pub(super) fn destroy_if_told(&mut self, message: &RaftMessage) {
+    pub(crate) fn destroy_if_told(&mut self, message: &RaftMessage) {
         let Some(replica) = self.replicas.get(&message.region_id) else { return };
         let ours = message.to_peer.is_some_and(|to| to.id == replica.me.id);
         if ours && conf_ver(message) > replica.conf_ver() {

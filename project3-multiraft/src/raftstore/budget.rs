@@ -42,11 +42,11 @@ pub struct Budget {
 impl<N: MembershipNode> MultiStore<N> {
     /// Sets the limits for all regions together. Without this call, only per-region limits apply.
     pub fn set_budget(&mut self, budget: Budget) {
-        self.budget = Some(budget);
+        self.upkeep.budget = Some(budget);
     }
 
     pub(super) fn tick_budget(&mut self) {
-        let Some(budget) = self.budget else { return };
+        let Some(budget) = self.upkeep.budget else { return };
         self.tick_patrol();
         self.trim_caches(budget.cache_bytes);
         if self.ticks.is_multiple_of(LOG_TICKS) {

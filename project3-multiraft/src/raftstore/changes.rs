@@ -1,23 +1,13 @@
 //! Proposing changes of members, and the effects of an applied change on its peer.
 //!
-//! An entry is *applied* in two steps:
-//!
-//! 1. It is executed into the batch for the data's next commit. From then on, [`Apply`] holds the
-//!    updated region. Clients that only wrote get their answer now, unless an earlier write in the
-//!    log still waits for its answer.
-//! 2. The batch is committed, and synced if a region has changed (R3). Now the peer learns of the
-//!    change: the new region, its members, the parts of a split. Reads that waited for the entry
-//!    can continue.
-//!
-//! Between the two steps, the peer still has the old region, like a peer with a slow disk. Its
-//! proposals from that time are checked again when they are applied.
+//! `apply.rs` calls this file when an entry has changed a region.
 
 use bytes::Bytes;
 use proto::eraftpb::{ConfChange, HardState};
 use proto::metapb::{Peer as Member, Region};
 use proto::raft_cmdpb::RaftRequestHeader;
 use proto::raft_serverpb::PeerState;
-use raftkv::apply::{Apply, ApplyResult, Compacted};
+use raftkv::apply::{Apply, Compacted};
 use raftkv::log_store::LogOp;
 use raftkv::peer::{Peer, Write};
 use raftkv::peer_storage::{self, INIT_INDEX, first_apply_state, put_region};
@@ -31,36 +21,9 @@ use crate::failpoints;
 use crate::membership::MembershipNode;
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Executes committed entries into the batch for the data's next commit.
-    pub(super) fn apply_committed(&mut self, region: u64) -> Result<()> {
-        for task in std::mem::take(&mut self.round.apply) {
-            let here = self.replicas.get_mut(&region).filter(|replica| !replica.removed);
-            let Some(replica) = here else { break };
-            let mut result = replica.apply.apply(task, &mut self.data)?;
-            self.unsynced.add(result.written, self.now);
-            self.unsynced_regions.insert(region);
-            let life = replica.life;
-            let changes = |outcome: &Changed| !matches!(outcome, Changed::Compacted(_));
-            if result.outcomes.iter().any(changes) {
-                // R3: nothing may act on the change before it is durable.
-                self.resting.synced = true;
-                replica.changing += 1;
-                // On other stores, the parts of a split may have leaders earlier than here.
-                replica.peer.node_mut().suspend_lease();
-            }
-            self.leave_out_taken(region, &mut result.outcomes);
-            for outcome in &result.outcomes {
-                self.foresee(region, outcome);
-            }
-            let answers = self.resting.add(self.committing.as_ref(), life, result);
-            self.answer_writers(region, life, answers);
-        }
-        Ok(())
-    }
-
     /// Records the removal of peers before the change is committed: in `removed`, or as a tombstone
     /// in the batch.
-    fn foresee(&mut self, region: u64, outcome: &Changed) {
+    pub(super) fn foresee(&mut self, region: u64, outcome: &Changed) {
         let own = |peer: &&Member| peer.store_id == self.config.store_id;
         match outcome {
             Changed::Compacted(_) => {}
@@ -85,59 +48,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Tells a peer that the data of its applied entries is committed.
-    pub(super) fn applied(
-        &mut self,
-        region: u64,
-        life: u64,
-        mut result: ApplyResult<Changed>,
-    ) -> Result<()> {
-        // Skip this result if another peer has replaced the one that applied the entries.
-        let here = self.replicas.get_mut(&region).filter(|replica| replica.life == life);
-        let Some(replica) = here else { return Ok(()) };
-        replica.grown += result.written;
-        replica.written += result.written;
-        replica.size += result.written;
-        for observer in &mut self.observers {
-            observer.applied(region, result.applied_index, result.written);
-        }
-        let outcomes = std::mem::take(&mut result.outcomes);
-        // Consensus must learn of new members before it learns that the change is applied. A read
-        // that waits for this index was meant for the old region. The peer must refuse it instead
-        // of reading from the smaller region.
-        let mut changed = false;
-        for outcome in &outcomes {
-            match outcome {
-                Changed::Compacted(_) => continue,
-                Changed::Members { change, region: after } => {
-                    Self::tell_node(replica, change)?;
-                    replica.peer.set_region(after.clone(), &mut self.round);
-                }
-                Changed::Split { regions } => {
-                    if let Some(kept) = regions.iter().find(|part| part.id == region) {
-                        replica.peer.set_region(kept.clone(), &mut self.round);
-                    }
-                }
-            }
-            changed = true;
-        }
-        replica.changing -= u32::from(changed);
-        if changed && replica.changing == 0 {
-            replica.peer.node_mut().resume_lease();
-        }
-        replica.peer.on_applied(result, &mut self.round);
-        let doomed = replica.doomed && replica.changing == 0;
-        for outcome in outcomes {
-            self.on_changed(region, outcome)?;
-        }
-        if doomed {
-            self.destroy(region, None);
-        }
-        self.busy.insert(region);
-        Ok(())
-    }
-
-    fn tell_node(replica: &mut Replica<N>, change: &ConfChange) -> Result<()> {
+    pub(super) fn tell_node(replica: &mut Replica<N>, change: &ConfChange) -> Result<()> {
         let plain = ConfChange { context: Bytes::new(), ..change.clone() };
         match replica.peer.node_mut().apply_conf_change(&plain) {
             Ok(_) => Ok(()),
@@ -149,14 +60,14 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    fn on_changed(&mut self, region: u64, outcome: Changed) -> Result<()> {
+    pub(super) fn on_changed(&mut self, region: u64, outcome: Changed) -> Result<()> {
         match outcome {
             Changed::Compacted(Compacted(truncated)) => {
                 if let Some(replica) = self.replicas.get_mut(&region) {
                     replica.peer.on_compacted(truncated);
                     replica.gc_waits = Some(truncated.index);
                     // R4: the entries are removed after the next sync, unless this commit was synced.
-                    self.resting.synced |= self.syncing.is_empty();
+                    self.resting.synced |= self.writes.syncing.is_empty();
                 }
                 Ok(())
             }
@@ -303,7 +214,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Returns true if the peer that a split would create here was removed before this store
     /// applied the split. In that case, the peer has been destroyed or replaced by a newer one.
-    pub(super) fn was_removed_before_split(&self, region: u64, peer: u64) -> bool {
+    pub(crate) fn was_removed_before_split(&self, region: u64, peer: u64) -> bool {
         match self.replicas.get(&region) {
             Some(present) => present.me.id > peer,
             None => self.died_here(region, peer),
@@ -319,7 +230,7 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     /// Removes the data that the split would have given to a destroyed peer.
-    pub(super) fn discard_split_data(&mut self, region: &Region, peer: u64) -> bool {
+    pub(crate) fn discard_split_data(&mut self, region: &Region, peer: u64) -> bool {
         let remembered = self.remembers(region);
         put_region(&mut self.data, &remembered, PeerState::Tombstone);
         self.resting.synced = true;

@@ -94,7 +94,6 @@ pub enum ToScheduler {
 pub enum Job {
     /// Build a snapshot.
     Build {
-        /// The region.
         region: u64,
         /// The approximate size of a part, in bytes.
         part_bytes: usize,

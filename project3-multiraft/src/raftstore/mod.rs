@@ -11,6 +11,7 @@
 //! | [`open`](MultiStore::open) | starting a store, and recovery after a crash |
 //! | `route` | routing a request to its peer, or refusing it |
 //! | [`admin`] | commands that change a region: checked when proposed and again when applied |
+//! | `apply` | applying committed entries, and answering their writers |
 //! | `changes` | the effects of an applied change on its peer: new members, new regions |
 //! | `birth`, `death` | creating peers for messages, and destroying peers |
 //! | `snapshots` | sending, receiving and installing snapshots |
@@ -86,6 +87,7 @@
 //!   transaction. TiKV's engine has many writers, and TiKV applies on several threads.
 
 pub mod admin;
+mod apply;
 mod birth;
 mod budget;
 mod changes;
@@ -93,7 +95,6 @@ pub mod cleanup;
 mod config;
 mod death;
 pub mod effect;
-mod former_names;
 mod handover;
 mod heartbeats;
 mod ids;
@@ -121,7 +122,7 @@ use raftkv::log_store::{LogBatch, LogStore};
 use raftkv::observer::PeerObserver;
 use raftkv::peer::{Micros, Peer, Round};
 use raftkv::peer_storage::PeerStorage;
-use raftkv::pipeline::{self, LogWrites, Pipeline, ReadyId, Unsynced};
+use raftkv::pipeline::{self, Pipeline, ReadyId};
 use standalone::engine::WriteBatch;
 
 pub use budget::Budget;
@@ -141,13 +142,16 @@ pub type Store = MultiStore<membership::Node>;
 pub type MakeNode<N> = fn(raftcore::Config, PeerStorage) -> raftcore::Result<N>;
 
 /// Work that waits for a commit of the data.
-type Resting = pipeline::Resting<Changed, Job>;
+type PendingCommit = pipeline::PendingCommit<Changed, Job>;
 
 /// A store with a peer in each of many regions. See the module.
 pub struct MultiStore<N: MembershipNode> {
     config: Config,
-    make: MakeNode<N>,
     log: Arc<dyn LogStore>,
+    now: Micros,
+    ticks: u64,
+
+    // The regions.
     replicas: BTreeMap<u64, Replica<N>>,
     map: RegionMap,
     /// Regions whose peer was destroyed here; the members include that peer.
@@ -157,39 +161,48 @@ pub struct MultiStore<N: MembershipNode> {
     burying: BTreeSet<u64>,
     /// Ranges reserved for accepted snapshots that are not installed yet, by region.
     claims: BTreeMap<u64, (Vec<u8>, Vec<u8>)>,
+
+    // The next round.
     /// Regions with events since they were last asked for a Ready.
     busy: BTreeSet<u64>,
-    observers: Vec<Box<dyn PeerObserver>>,
-    /// The output that the peers have collected for the next round.
+    /// The output that the peers have collected.
     round: Round,
-    readys: Vec<ReadyId>,
-    /// The next commit of the data, and the work that waits for it.
-    data: WriteBatch,
-    resting: Resting,
-    /// The work that waits for the commit under way.
-    committing: Option<Resting>,
-    /// Log operations whose commit of the data is done.
-    after_data: LogBatch,
-    /// New regions whose first raft state is in `after_data`, as Readys with the number 0.
-    born: Vec<ReadyId>,
     to_scheduler: Vec<ToScheduler>,
     outbox: Vec<Effect>,
     /// Messages that must leave after all others of the round.
     final_messages: Vec<Effect>,
-    now: Micros,
-    ticks: u64,
+    observers: Vec<Box<dyn PeerObserver>>,
+
+    // The next commit of the data.
+    data: WriteBatch,
+    /// The work that waits for it.
+    resting: PendingCommit,
+    /// The regions with applied entries that are not synced.
+    unsynced_regions: BTreeSet<u64>,
+    /// Log operations whose commit of the data is done.
+    after_data: LogBatch,
+    /// New regions whose first raft state is in `after_data`, as Readys with the number 0.
+    born: Vec<ReadyId>,
+
+    writes: round::Writes,
+    creation: Creation<N>,
+    upkeep: Upkeep,
+}
+
+/// What the store needs to create peers.
+struct Creation<N> {
+    make: MakeNode<N>,
+    /// The number of peers so far. Each has its number, so that a late result of a destroyed peer
+    /// never reaches its successor.
+    lives: u64,
     /// The first tick at which a warning about too many uninitialized peers may be logged again.
     complains_at: u64,
-    writing: LogWrites<Job>,
-    lazy: bool,
+}
+
+/// The work that ticks drive for all regions together. No write depends on it.
+#[derive(Default)]
+struct Upkeep {
     budget: Option<Budget>,
-    lives: u64,
-    /// Bytes that were committed to the data but not synced, and their regions.
-    unsynced: Unsynced,
-    unsynced_regions: BTreeSet<u64>,
-    /// The region, life (unique number) and applied index of each peer that the commit under way
-    /// makes durable.
-    syncing: Vec<(u64, u64, u64)>,
     liveness: sleep::Liveness,
     patrol: sizes::Patrol,
 }
@@ -373,7 +386,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Postpones small commits of the data, unless some work needs them.
     pub fn commit_lazily(&mut self) {
-        self.lazy = true;
+        self.writes.lazy = true;
     }
 
     /// Returns true if the driver should delay new entries until the next commit of the data.
@@ -382,12 +395,13 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     fn pipeline(&mut self) -> Pipeline<'_, Changed, Job, Effect> {
-        let Self { writing, data, resting, committing, unsynced, outbox, lazy, now, .. } = self;
+        let Self { writes, data, resting, outbox, now, .. } = self;
+        let round::Writes { writing, committing, unsynced, lazy, .. } = writes;
         Pipeline { writing, data, resting, committing, unsynced, outbox, lazy: *lazy, now: *now }
     }
 
     fn new_life(&mut self) -> u64 {
-        self.lives += 1;
-        self.lives
+        self.creation.lives += 1;
+        self.creation.lives
     }
 }

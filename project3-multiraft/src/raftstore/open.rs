@@ -24,14 +24,14 @@ use raftkv::apply::Apply;
 use raftkv::log_store::{LogBatch, LogOp, LogStore};
 use raftkv::peer::{Micros, Peer, Round};
 use raftkv::peer_storage::{self, INIT_INDEX, Opened, load};
-use raftkv::pipeline::{LogWrites, Unsynced};
 use raftkv::{Error, Result, keys, snapshot};
 use standalone::engine::{CF_DEFAULT, Direction, Durability, Engine, WriteBatch};
 use standalone::keys::KeyRange;
 
 use super::admin::RegionAdmin;
 use super::replica::Replica;
-use super::{Config, MakeNode, MultiStore, RegionMap, Resting, cleanup, sizes, sleep};
+use super::round::Writes;
+use super::{Config, Creation, MakeNode, MultiStore, PendingCommit, RegionMap, Upkeep, cleanup};
 use crate::membership::MembershipNode;
 
 /// Returns the key range of all region states.
@@ -56,10 +56,9 @@ impl<N: MembershipNode> MultiStore<N> {
             return Err(Error::Config("the store has no id: get one from the scheduler".into()));
         }
         identify(kv, &*log, &config)?;
-        let unsynced = Unsynced::new(config.store_id, config.flush_every, config.flush_bytes);
+        let writes = Writes::new(&config);
         let mut store = MultiStore {
             config,
-            make,
             log,
             replicas: BTreeMap::new(),
             map: RegionMap::default(),
@@ -69,10 +68,8 @@ impl<N: MembershipNode> MultiStore<N> {
             busy: BTreeSet::new(),
             observers: Vec::new(),
             round: Round::default(),
-            readys: Vec::new(),
             data: WriteBatch::new(),
-            resting: Resting::default(),
-            committing: None,
+            resting: PendingCommit::default(),
             after_data: LogBatch::default(),
             born: Vec::new(),
             to_scheduler: Vec::new(),
@@ -80,16 +77,10 @@ impl<N: MembershipNode> MultiStore<N> {
             final_messages: Vec::new(),
             now,
             ticks: 0,
-            complains_at: 0,
-            writing: LogWrites::default(),
-            lazy: false,
-            budget: None,
-            lives: 0,
-            unsynced,
             unsynced_regions: BTreeSet::new(),
-            syncing: Vec::new(),
-            liveness: sleep::Liveness::default(),
-            patrol: sizes::Patrol::default(),
+            writes,
+            creation: Creation { make, lives: 0, complains_at: 0 },
+            upkeep: Upkeep::default(),
         };
         let mut states = Vec::new();
         let view = kv.snapshot()?;
@@ -170,7 +161,7 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Finishes destroying a peer after a crash, in the log and in the data. A raft state without
     /// entries does not belong to the destroyed peer: it is the term and vote of a newer,
     /// uninitialized one.
-    pub(super) fn finish_destroying(&self, kv: &Engine, region: &Region) -> Result<()> {
+    pub(crate) fn finish_destroying(&self, kv: &Engine, region: &Region) -> Result<()> {
         let found = self.log.state(region.id)?.unwrap_or_default();
         if found.last_index >= INIT_INDEX {
             self.log
@@ -190,7 +181,7 @@ impl<N: MembershipNode> MultiStore<N> {
             peer_storage::open(&view, self.log.clone(), region.clone())?;
         drop(view);
         let truncated = apply_state.truncated_state.unwrap_or_default().index;
-        raftkv::openings::check_log_start(&*self.log, id, truncated)?;
+        raftkv::startup_checks::check_log_start(&*self.log, id, truncated)?;
         let life = self.new_life();
         let node = self.node(me.id, apply_state.applied_index, storage)?;
         let peer = Peer::new(node, me, apply_state.applied_index, self.hint_ticks());
@@ -224,7 +215,7 @@ impl<N: MembershipNode> MultiStore<N> {
         let promised = before.is_some_and(|before| before.peer.status().leader_id != NOBODY);
         let age = if promised { 0 } else { self.ticks };
         let config = raftcore::Config { id, applied, seed, age, ..self.config.raft.clone() };
-        Ok((self.make)(config, storage)?)
+        Ok((self.creation.make)(config, storage)?)
     }
 
     pub(super) fn hint_ticks(&self) -> u64 {

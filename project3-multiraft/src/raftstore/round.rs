@@ -22,15 +22,44 @@ use std::mem;
 use proto::eraftpb::MessageType;
 use proto::raft_serverpb::RaftMessage;
 use raftkv::Result;
-use raftkv::apply::Applied;
 use raftkv::log_store::{LogBatch, LogOp};
 use raftkv::observer::PeerView;
 use raftkv::peer::GcLimits;
-use raftkv::pipeline::ReadyId;
+use raftkv::pipeline::{LogWrites, ReadyId, Unsynced};
 use raftkv::store::limits::GATHERED_BYTES;
 
-use super::{Effect, MultiStore};
+use super::{Config, Effect, Job, MultiStore, PendingCommit};
 use crate::membership::MembershipNode;
+
+/// The writes that are on their way to the two files, and the work that waits for them.
+pub(super) struct Writes {
+    /// The Readys that the next write of the log makes durable.
+    readys: Vec<ReadyId>,
+    /// The unfinished writes of the log.
+    pub writing: LogWrites<Job>,
+    /// The work that waits for the commit of the data that is under way. redb has one writer, so
+    /// there is at most one.
+    pub committing: Option<PendingCommit>,
+    /// The region, life and applied index of each peer that this commit makes durable.
+    pub syncing: Vec<(u64, u64, u64)>,
+    /// The bytes that were committed to the data but not synced (R5).
+    pub unsynced: Unsynced,
+    /// Whether a small commit waits for the next tick, unless a reader needs it.
+    pub lazy: bool,
+}
+
+impl Writes {
+    pub fn new(config: &Config) -> Self {
+        Writes {
+            readys: Vec::new(),
+            writing: LogWrites::default(),
+            committing: None,
+            syncing: Vec::new(),
+            unsynced: Unsynced::new(config.store_id, config.flush_every, config.flush_bytes),
+            lazy: false,
+        }
+    }
+}
 
 impl<N: MembershipNode> MultiStore<N> {
     /// Runs a round and returns its effects. Call this after each event until it returns no
@@ -61,7 +90,7 @@ impl<N: MembershipNode> MultiStore<N> {
             let more = replica.peer.handle_ready(&mut self.round)?;
             self.resting.needed |= replica.peer.has_readers();
             if let Some(ready) = self.round.ready.take() {
-                self.readys.push((region, replica.life, ready));
+                self.writes.readys.push((region, replica.life, ready));
             }
             let (restore, build) = (self.round.restore.take(), mem::take(&mut self.round.build));
             self.begin_transfers(region, restore, build);
@@ -76,7 +105,7 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Returns true if too much data waits for the disk. The store then takes no Ready, and its
     /// peers are silent until the disk has caught up.
     pub(super) fn is_full(&self) -> bool {
-        self.committing.is_some() && self.data.bytes() >= GATHERED_BYTES
+        self.writes.committing.is_some() && self.data.bytes() >= GATHERED_BYTES
     }
 
     /// Turns the output of a round into effects, in the order of this module's diagram.
@@ -91,7 +120,7 @@ impl<N: MembershipNode> MultiStore<N> {
         for message in mem::take(&mut self.round.messages) {
             self.send(message);
         }
-        let (batch, readys) = (mem::take(&mut self.round.log), mem::take(&mut self.readys));
+        let (batch, readys) = (mem::take(&mut self.round.log), mem::take(&mut self.writes.readys));
         self.write_log(batch, readys);
     }
 
@@ -121,8 +150,8 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Commits the collected data, unless a commit is under way. Syncs it if a region or the state
     /// of a peer has changed (R3), or if a sync is due (R5).
     fn commit_data(&mut self) {
-        if self.committing.is_none() {
-            if self.resting.synced || self.unsynced.is_due(self.now) {
+        if self.writes.committing.is_none() {
+            if self.resting.synced || self.writes.unsynced.is_due(self.now) {
                 self.prepare_sync();
             }
             self.pipeline().commit();
@@ -144,10 +173,14 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Records the applied indexes that the commit under way makes durable.
     fn record_syncing(&mut self) {
-        if self.committing.as_ref().is_some_and(|commit| commit.synced) {
+        if self.writes.committing.as_ref().is_some_and(|commit| commit.synced) {
             for region in mem::take(&mut self.unsynced_regions) {
                 let Some(replica) = self.replicas.get(&region) else { continue };
-                self.syncing.push((region, replica.life, replica.apply.state().applied_index));
+                self.writes.syncing.push((
+                    region,
+                    replica.life,
+                    replica.apply.state().applied_index,
+                ));
             }
         }
     }
@@ -157,7 +190,7 @@ impl<N: MembershipNode> MultiStore<N> {
     /// # Errors
     /// The store is broken.
     pub fn kv_written(&mut self) -> Result<()> {
-        let Some(done) = self.committing.take() else { return Ok(()) };
+        let Some(done) = self.writes.committing.take() else { return Ok(()) };
         for (region, life, result) in done.applied {
             self.applied(region, life, result)?;
         }
@@ -166,7 +199,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
         let cleared = !done.log.is_empty();
         self.after_data.merge(done.log);
-        for (region, life, upto) in mem::take(&mut self.syncing) {
+        for (region, life, upto) in mem::take(&mut self.writes.syncing) {
             self.durable(region, life, upto);
         }
         let (after, born) = (mem::take(&mut self.after_data), mem::take(&mut self.born));
@@ -179,19 +212,6 @@ impl<N: MembershipNode> MultiStore<N> {
             self.pipeline().start(done.jobs);
         }
         Ok(())
-    }
-
-    /// Answers the writers of these entries, unless their peer was replaced.
-    pub(super) fn answer_writers(
-        &mut self,
-        region: u64,
-        life: u64,
-        answers: Vec<(u64, u64, Applied)>,
-    ) {
-        if let Some(replica) = self.replicas.get_mut(&region).filter(|replica| replica.life == life)
-        {
-            replica.peer.answer(answers, &mut self.round);
-        }
     }
 
     /// Reports that a region's data is durable up to this applied index. Its log may be truncated

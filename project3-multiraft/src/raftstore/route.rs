@@ -44,13 +44,7 @@ impl<N: MembershipNode> MultiStore<N> {
             Request::Read(header, callback) => {
                 (header.region_id, Held::Read(Read { header, callback, deadline }))
             }
-            // The scheduler assigns each store id once, to one disk. So there is no disk to
-            // compare.
-            #[allow(deprecated, reason = "older drivers still send it")]
-            Request::Meet { callback, .. } => {
-                callback.complete(true);
-                return Ok(());
-            }
+            other => return crate::former::request(other),
         };
         self.wake(region);
         self.busy.insert(region);

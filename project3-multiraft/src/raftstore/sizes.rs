@@ -91,7 +91,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Measures the next region whose size may be outdated, if it is time.
     pub(super) fn tick_patrol(&mut self) {
-        if self.ticks < self.patrol.resumes_at {
+        if self.ticks < self.upkeep.patrol.resumes_at {
             return;
         }
         let is_outdated = |replica: &Replica<N>| {
@@ -99,14 +99,15 @@ impl<N: MembershipNode> MultiStore<N> {
             let is_stale = applied != replica.peer.applied() || self.ticks - tick > FRESH_TICKS;
             replica.leads() && !is_running && replica.splitting.is_none() && is_stale
         };
-        let mut rest = self.replicas.range(self.patrol.next..);
+        let mut rest = self.replicas.range(self.upkeep.patrol.next..);
         match rest.find(|(_, replica)| is_outdated(replica)) {
             Some((&region, _)) => {
                 // The result of the scan sets the time.
-                self.patrol = Patrol { next: region.saturating_add(1), resumes_at: u64::MAX };
+                self.upkeep.patrol =
+                    Patrol { next: region.saturating_add(1), resumes_at: u64::MAX };
                 self.measure(region, self.config.split_bytes);
             }
-            None => self.patrol = Patrol { next: 0, resumes_at: self.ticks + ROUND_TICKS },
+            None => self.upkeep.patrol = Patrol { next: 0, resumes_at: self.ticks + ROUND_TICKS },
         }
     }
 
@@ -126,7 +127,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Handles the measured size of a region, and prepares a split if the region is too large.
     pub(super) fn measured(&mut self, region: &Region, measured: Measured) {
-        self.patrol.resumes_at = self.ticks + measured.size / BYTES_PER_TICK;
+        self.upkeep.patrol.resumes_at = self.ticks + measured.size / BYTES_PER_TICK;
         let Some(replica) = self.replicas.get_mut(&region.id) else { return };
         (replica.splitting, replica.scan.is_running) = (None, false);
         let version = replica.version();

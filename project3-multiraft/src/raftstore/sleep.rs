@@ -247,7 +247,7 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     pub(super) fn heard_store(&mut self, store: u64) {
-        self.liveness.heard.insert(store, self.ticks);
+        self.upkeep.liveness.heard.insert(store, self.ticks);
     }
 
     /// Exchanges liveness messages with the stores that share sleeping regions with this one. If a
@@ -275,7 +275,8 @@ impl<N: MembershipNode> MultiStore<N> {
                     if self.ticks.is_multiple_of(absent::ABSENT_TICKS / 2) {
                         tell.insert(member.store_id);
                     }
-                    let heard = self.liveness.heard.entry(member.store_id).or_insert(self.ticks);
+                    let heard =
+                        self.upkeep.liveness.heard.entry(member.store_id).or_insert(self.ticks);
                     if self.ticks - *heard > patience {
                         missed.push(*region);
                     }

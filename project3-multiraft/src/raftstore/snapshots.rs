@@ -21,10 +21,10 @@ use raftkv::{Result, keys};
 use standalone::engine::CF_DEFAULT;
 
 use super::effect::{Job, JobDone};
-#[allow(deprecated, unused_imports, reason = "older solutions of `gate` call it")]
-use super::former_names::replica_is_member;
 use super::map::overlaps;
 use super::{Effect, MultiStore};
+#[allow(deprecated, unused_imports, reason = "older solutions of `gate` call it")]
+use crate::former::replica_is_member;
 use crate::membership::MembershipNode;
 
 impl<N: MembershipNode> MultiStore<N> {
@@ -110,7 +110,7 @@ impl<N: MembershipNode> MultiStore<N> {
                 replica.peer.step_snapshot(*message)?;
             }
         }
-        self.unsynced.add(part.len() as u64, self.now);
+        self.writes.unsynced.add(part.len() as u64, self.now);
         Ok(())
     }
 

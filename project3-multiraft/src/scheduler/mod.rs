@@ -90,13 +90,14 @@ pub use operators::{Ended, HISTORY, Operators};
 pub use outbox::{Outbox, Write};
 pub use proposal::{Change, Kind, Proposal};
 pub use region::{RegionInfo, is_voter};
-#[allow(deprecated, reason = "the former name stays available here, too")]
-pub use region_map::Shelf;
 pub use region_map::{RegionMap, StoreRegions};
 pub use replica_checker::check_replicas;
 pub use saved::Corrupt;
 pub use step::Step;
 pub use store::{Health, StoreInfo};
+
+#[allow(deprecated)]
+pub use crate::former::scheduler::*;
 
 /// A time or a duration, in milliseconds.
 pub type Millis = u64;

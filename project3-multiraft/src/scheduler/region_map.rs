@@ -37,10 +37,6 @@ impl StoreRegions {
     }
 }
 
-/// The former name of [`StoreRegions`].
-#[deprecated(since = "0.1.1", note = "renamed to `StoreRegions`")]
-pub type Shelf = StoreRegions;
-
 /// The map of regions. See the module's documentation.
 #[derive(Debug, Default)]
 pub struct RegionMap {
@@ -78,12 +74,6 @@ impl RegionMap {
     /// Returns the regions of one store.
     pub fn on_store(&self, store: u64) -> Option<&StoreRegions> {
         self.on_stores.get(&store)
-    }
-
-    /// The former name of [`on_store`](Self::on_store).
-    #[deprecated(since = "0.1.1", note = "renamed to `on_store`")]
-    pub fn shelf(&self, store: u64) -> Option<&StoreRegions> {
-        self.on_store(store)
     }
 
     /// Returns the region that contains `key`, or `None` if the key lies in a hole.
@@ -156,7 +146,7 @@ impl RegionMap {
     }
 
     /// Adds a region to the sets of its stores.
-    fn add_to_stores(&mut self, info: &RegionInfo) {
+    pub(crate) fn add_to_stores(&mut self, info: &RegionInfo) {
         for peer in &info.region.peers {
             let regions = self.on_stores.entry(peer.store_id).or_default();
             if info.leader_store() == peer.store_id {
@@ -169,11 +159,5 @@ impl RegionMap {
             }
             regions.size += info.size;
         }
-    }
-
-    #[allow(dead_code, reason = "solutions for 0.1.0 call it")]
-    #[deprecated(since = "0.1.1", note = "renamed to `add_to_stores`")]
-    fn shelve(&mut self, info: &RegionInfo) {
-        self.add_to_stores(info);
     }
 }

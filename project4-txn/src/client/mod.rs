@@ -126,7 +126,6 @@ pub enum Effect {
 /// The answer to a request of the client.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Answer {
-    /// A timestamp.
     Timestamp(TimeStamp),
     /// A region and its leader, if one is known.
     Region(Box<Region>, Option<Peer>),

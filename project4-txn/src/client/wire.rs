@@ -8,14 +8,12 @@ macro_rules! calls {
     ($($name:ident $method:literal $request:ident $response:ident;)+) => {
         /// A request to a store.
         #[derive(Debug, Clone, PartialEq)]
-        #[expect(missing_docs, reason = "the names are those of the RPCs")]
         pub enum Request {
             $($name(kvrpcpb::$request),)+
         }
 
         /// A response of a store.
         #[derive(Debug, Clone, PartialEq)]
-        #[expect(missing_docs, reason = "the names are those of the RPCs")]
         pub enum Response {
             $($name(kvrpcpb::$response),)+
         }

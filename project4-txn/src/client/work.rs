@@ -27,7 +27,6 @@ pub(super) enum Job {
     Prewrite,
     /// Get the commit timestamp.
     TimeToCommit,
-    /// Commit the primary.
     CommitPrimary(TimeStamp),
     /// Commit the other keys of a committed transaction, in the background. Contains its start and
     /// commit timestamps.

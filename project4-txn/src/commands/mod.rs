@@ -89,7 +89,6 @@ pub use status::{
 pub struct Decided<R> {
     /// One batch of changes, in order. If it is empty, there is nothing to write.
     pub modifies: Vec<Modify>,
-    /// The response.
     pub response: R,
 }
 

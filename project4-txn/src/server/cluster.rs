@@ -9,11 +9,11 @@ use standalone::latches::Latches;
 use standalone::raw::RawApi;
 use standalone::server::{SystemClock, TikvService};
 
-use super::elsewhere::AllRegions;
+use super::last_timestamp::Seen;
 use super::leaderships::Leaderships;
 use super::measured::{self, Measured};
 use super::regions::Regions;
-use super::seen::Seen;
+use super::remote_regions::AllRegions;
 use super::tracked::Tracker;
 use super::{TokioTimer, TxnService, Watch, deadlocks, gc, horizon};
 use crate::{Concurrency, TimeStamp, TxnApi};

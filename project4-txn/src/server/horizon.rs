@@ -20,8 +20,8 @@ use std::time::{Duration, Instant};
 use multiraft::raftstore::server::Pd;
 use standalone::server::{Stop, SystemClock};
 
+use super::last_timestamp::Seen;
 use super::leaderships::timestamp;
-use super::seen::Seen;
 use crate::{Concurrency, TimeStamp};
 
 /// The interval between two requests for the oracle's time.

@@ -96,7 +96,7 @@ impl Leaderships {
             }
         };
         tokio::select! {
-            () = stop.thrown() => {}
+            () = stop.stopped() => {}
             () = forever => {}
         }
     }

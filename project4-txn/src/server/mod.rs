@@ -29,15 +29,15 @@
 
 mod cluster;
 mod deadlocks;
-mod elsewhere;
 mod gc;
 mod horizon;
+mod last_timestamp;
 mod leaderships;
 pub mod measured;
 mod playground;
 mod portions;
 mod regions;
-mod seen;
+mod remote_regions;
 mod service;
 mod solo;
 mod stages;

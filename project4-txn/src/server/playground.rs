@@ -97,9 +97,6 @@ impl Playground {
 
     /// Works like [`Playground::start`], with the addresses of the stores' status pages. Stores
     /// without an address get a free port.
-    ///
-    /// # Errors
-    /// As [`Playground::start`].
     pub async fn start_with_status_addrs(
         config: PlaygroundConfig,
         pages: Pages,
@@ -165,7 +162,6 @@ impl Playground {
         Ok(slot.id)
     }
 
-    /// Returns the scheduler.
     pub fn scheduler(&self) -> &Scheduler {
         &self.scheduler
     }

@@ -20,8 +20,8 @@ use standalone::Error;
 use standalone::fields::check_context;
 use tonic::Status;
 
-use super::elsewhere::AllRegions;
 use super::leaderships::Leaderships;
+use super::remote_regions::AllRegions;
 use crate::mvcc::key;
 
 /// The store's access to its regions.

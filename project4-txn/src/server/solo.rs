@@ -64,7 +64,7 @@ async fn collect<S: Storage>(mut sweeper: Sweeper<S>, concurrency: Concurrency, 
         // The first region has all data.
         tokio::select! {
             () = sweeper.sweep(vec![(Context::default(), 0)], concurrency.safe_point()) => {}
-            () = stop.clone().thrown() => {}
+            () = stop.clone().stopped() => {}
         }
     }
 }

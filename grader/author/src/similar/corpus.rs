@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use grader::course::Course;
-use grader::markers;
-use grader::track;
-use grader::tree::{self, Files};
-use grader::workspace::Workspace;
+use grader::generate::markers;
+use grader::model::course::Course;
+use grader::model::track;
+use grader::model::tree::{self, Files};
+use grader::model::workspace::Workspace;
 
 use super::partners;
 use super::tokens::{Token, names, tokens};

@@ -24,8 +24,8 @@ pub mod winnow;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
-use grader::course::Course;
-use grader::workspace::Workspace;
+use grader::model::course::Course;
+use grader::model::workspace::Workspace;
 
 /// The result of a comparison.
 #[derive(Debug)]

@@ -4,8 +4,9 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use grader::report::explain::wrap;
-use grader::report::paint::Paint;
+use grader::grading::report::explain::wrap;
+use grader::grading::report::html;
+use grader::grading::report::paint::Paint;
 use serde::Serialize;
 
 use super::Similar;
@@ -157,10 +158,13 @@ pub fn json(found: &Similar, file: &Path) -> Result<()> {
 pub fn page(found: &Similar) -> String {
     let works = &found.corpus.works;
     let mut page = String::from(HEAD);
-    let _ =
-        write!(page, "<h1>Submissions that share code</h1><p class=prose>{}</p>", escape(PROSE));
+    let _ = write!(
+        page,
+        "<h1>Submissions that share code</h1><p class=prose>{}</p>",
+        html::text(PROSE)
+    );
     if let Some(left_out) = left_out(found, usize::MAX) {
-        let _ = write!(page, "<p class=prose>{}</p>", escape(&left_out));
+        let _ = write!(page, "<p class=prose>{}</p>", html::text(&left_out));
     }
     page += "<table><tr><th>share<th>who<th>with<th>spans</tr>";
     for (at, pair) in found.pairs.iter().enumerate() {
@@ -168,8 +172,8 @@ pub fn page(found: &Similar) -> String {
             page,
             "<tr><td>{}<td><a href=#p{at}>{}</a><td>{}<td>{}</tr>",
             percent(pair.share),
-            escape(&works[pair.left].name),
-            escape(&works[pair.right].name),
+            html::text(&works[pair.left].name),
+            html::text(&works[pair.right].name),
             pair.spans.len()
         );
     }
@@ -179,8 +183,8 @@ pub fn page(found: &Similar) -> String {
         let _ = write!(
             page,
             "<h2 id=p{at}>{} and {}: {}</h2>",
-            escape(&left.name),
-            escape(&right.name),
+            html::text(&left.name),
+            html::text(&right.name),
             percent(pair.share)
         );
         for span in pair.spans.iter().take(SPANS) {
@@ -197,20 +201,15 @@ fn side_by_side(page: &mut String, left: &Work, right: &Work, span: &Span) {
     *page += "<div class=pair>";
     for (work, at) in [(left, span.left), (right, span.right)] {
         let (file, first, last) = at;
-        let _ = write!(page, "<div><h3>{}</h3><pre>", escape(&place(work, at)));
+        let _ = write!(page, "<div><h3>{}</h3><pre>", html::text(&place(work, at)));
         for (number, line) in (1..).zip(work.sources[file].text.lines()) {
             if (first..=last).contains(&number) {
-                let _ = writeln!(page, "<i>{number:>4}</i> {}", escape(line));
+                let _ = writeln!(page, "<i>{number:>4}</i> {}", html::text(line));
             }
         }
         *page += "</pre></div>";
     }
     *page += "</div>";
-}
-
-/// Escapes text from submissions, so that a page can contain it safely.
-fn escape(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 const HEAD: &str = "<!doctype html><html lang=en><meta charset=utf-8><title>Similarity</title>

@@ -2,11 +2,11 @@
 //! the stage.
 
 use anyhow::{Result, bail};
-use grader::cargo_build;
-use grader::grade::{Programs, runner, seeds, wanted};
-use grader::run::{Job, Runner};
-use grader::tree::{self, Files};
-use grader::verdict::{Outcome, Status};
+use grader::grading::cargo_build;
+use grader::grading::grade::{Programs, runner, seeds, wanted};
+use grader::grading::run::{Job, Runner};
+use grader::grading::verdict::{Outcome, Status};
+use grader::model::tree::{self, Files};
 use syn::spanned::Spanned;
 use syn::visit::Visit;
 
@@ -100,7 +100,7 @@ fn first_red(exam: &Exam<'_>, own: &Own<'_>) -> Result<Option<Red>> {
     let Ok(programs) = Programs::of(stage, &folder, &built, false) else { return Ok(None) };
     exam.progress.phase("with a negated condition", stage.tests.len());
     let runner = Runner { stop_at_red: true, ..runner(exam.course, exam.options)? };
-    let job = |test: &grader::course::Test| Job {
+    let job = |test: &grader::model::course::Test| Job {
         brief: true,
         ..programs.job(&test.name, seeds(test, None))
     };

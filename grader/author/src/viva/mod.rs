@@ -23,16 +23,16 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Result, bail};
-use grader::course::{Course, Hole, Stage};
-use grader::cut::{self, Function};
-use grader::grade::Options;
-use grader::holes::{Holes, State};
-use grader::report::explain::wrap;
-use grader::report::paint::Paint;
-use grader::report::progress::Progress;
-use grader::submission;
-use grader::tree;
-use grader::workspace::Workspace;
+use grader::generate::cut::{self, Function};
+use grader::generate::submission;
+use grader::grading::grade::Options;
+use grader::grading::report::explain::wrap;
+use grader::grading::report::paint::Paint;
+use grader::grading::report::progress::Progress;
+use grader::model::course::{Course, Hole, Stage};
+use grader::model::holes::{Holes, State};
+use grader::model::tree;
+use grader::model::workspace::Workspace;
 
 /// A question and its answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -155,11 +155,8 @@ fn hole_functions(workspace: &Workspace, course: &Course) -> Result<BTreeMap<Str
 impl Exam<'_> {
     /// Draws a number below `of`. The same seed and question give the same number.
     fn draw(&self, question: u64, of: usize) -> usize {
-        // One step of SplitMix64, so that neighbouring seeds give unrelated numbers.
-        let mut z = self.seed.wrapping_add(question << 32).wrapping_add(0x9e37_79b9_7f4a_7c15);
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        usize::try_from((z ^ (z >> 31)) % (of.max(1) as u64)).unwrap_or(0)
+        let number = sim_base::rng::Draw::new(self.seed.wrapping_add(question << 32)).number();
+        usize::try_from(number % (of.max(1) as u64)).unwrap_or(0)
     }
 }
 

@@ -2,10 +2,10 @@
 //! at a node that answers it at once.
 
 use anyhow::{Context, Result, bail};
-use grader::cargo_build;
-use grader::course::Test;
-use grader::grade::{Programs, runner, wanted};
-use grader::verdict::Status;
+use grader::grading::cargo_build;
+use grader::grading::grade::{Programs, runner, wanted};
+use grader::grading::verdict::Status;
+use grader::model::course::Test;
 use serde_json::Value;
 
 use super::{Exam, Question};

@@ -1,7 +1,7 @@
 //! *What would users see?* Describes a mistake of the zoo in a function that the student wrote.
 
 use anyhow::{Context, Result};
-use grader::cut;
+use grader::generate::cut;
 
 use super::{Exam, Question};
 use crate::zoo;

@@ -5,14 +5,14 @@ use std::fs;
 use std::time::Instant;
 
 use anyhow::Result;
-use grader::cargo_build;
-use grader::course::{Course, Stage, Test};
-use grader::grade::{Options, Programs, runner, seeds, wanted};
-use grader::report::progress::Progress;
-use grader::run::{Job, Runner};
-use grader::tree::{self, Files, leave_out_authors_parts};
-use grader::verdict::{Outcome, Status};
-use grader::workspace::Workspace;
+use grader::grading::cargo_build;
+use grader::grading::grade::{Options, Programs, runner, seeds, wanted};
+use grader::grading::report::progress::Progress;
+use grader::grading::run::{Job, Runner};
+use grader::grading::verdict::{Outcome, Status};
+use grader::model::course::{Course, Stage, Test};
+use grader::model::tree::{self, Files, leave_out_authors_parts};
+use grader::model::workspace::Workspace;
 use serde::{Deserialize, Serialize};
 
 use super::Bug;
@@ -59,7 +59,6 @@ pub enum HuntResult {
 /// The result for one bug, with details.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Finding {
-    /// The bug.
     pub bug: String,
     /// The stage that must catch the bug.
     pub stage: String,

@@ -19,7 +19,7 @@ mod hunt;
 pub mod mutants;
 mod table;
 
-pub use grader::bugs::{
+pub use grader::generate::bugs::{
     Bug, Diff, Edit, FOLDER, Patch, Wrong, check, load, parse, parse_stage, select,
 };
 pub use hunt::{Finding, HuntResult, hunt};

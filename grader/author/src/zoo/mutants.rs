@@ -12,16 +12,16 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail};
-use grader::course::{Course, Stage};
-use grader::list::count;
-use grader::markers;
-use grader::tree::Files;
-use grader::workspace::Workspace;
+use grader::generate::markers;
+use grader::model::course::{Course, Stage};
+use grader::model::tree::Files;
+use grader::model::workspace::Workspace;
+use grader::student::list::count;
 use serde::Deserialize;
 
 use super::{Bug, Finding, HuntResult, Patch};
 
-pub use grader::bugs::REASONS;
+pub use grader::generate::bugs::REASONS;
 
 /// An entry in the output of `cargo mutants --list --json --diff`.
 #[derive(Debug, Deserialize)]

@@ -1,10 +1,10 @@
 //! Reports the results of the zoo.
 
 use anyhow::{Context, Result};
-use grader::list::count;
-use grader::report::explain::wrap;
-use grader::report::paint::Paint;
-use grader::report::table::seconds;
+use grader::grading::report::explain::wrap;
+use grader::grading::report::paint::Paint;
+use grader::grading::report::table::seconds;
+use grader::student::list::count;
 use serde::Serialize;
 use std::path::Path;
 

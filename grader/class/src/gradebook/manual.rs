@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
-use grader::suggest::did_you_mean;
+use grader::model::suggest::did_you_mean;
 use serde::{Deserialize, Serialize};
 
 use crate::inbox::Entry;

@@ -27,7 +27,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
-use grader::course::Stage;
+use grader::model::course::Stage;
 use serde::{Deserialize, Serialize};
 
 use crate::inbox::{self, Entry, Submission};

@@ -12,10 +12,10 @@ use anyhow::{Result, bail};
 use super::Gradebook;
 use super::manual::{Directory, Manual};
 use crate::inbox::Entry;
-use crate::intake::printable;
 use crate::roster::late::{DAY, Due};
 use crate::roster::target::Target;
 use crate::roster::{Roster, Student};
+use crate::text::printable;
 
 /// The default percentage of the earned points that a late day costs.
 const LATE_PENALTY: u8 = 10;

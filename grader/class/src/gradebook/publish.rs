@@ -10,10 +10,10 @@ use std::path::Path;
 use anyhow::Result;
 
 use super::plan::{Plan, Row};
-use crate::intake::printable;
 use crate::record::{self, GradingResult, Score};
 use crate::roster::target::Mark;
 use crate::roster::uploads::Download;
+use crate::text::printable;
 use crate::{regrade, report, sum};
 
 /// The final result of an entry.

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use grader::course::Stage;
-use grader::given::some;
-use grader::list::count;
+use grader::model::course::Stage;
+use grader::model::given::some;
+use grader::student::list::count;
 
 use super::plan::{Plan, Row};
-use crate::intake::printable;
+use crate::text::printable;
 
 /// The width at which a column of the table stops growing. Longer cells are not cut.
 const WIDEST: usize = 80;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::{Cursor, Write};
 
 use anyhow::Result;
-use grader::tree::Files;
+use grader::model::tree::Files;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 

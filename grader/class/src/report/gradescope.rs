@@ -4,7 +4,7 @@
 //! describes failures with public seeds, so hidden seeds stay hidden until the instructor publishes
 //! them.
 
-use grader::verdict::Status;
+use grader::grading::verdict::Status;
 use serde::Serialize;
 
 use crate::record::{Conditions, GradingResult, Score, StageScore};
@@ -17,7 +17,6 @@ pub struct Results {
     pub score: f64,
     /// The text for the whole submission.
     pub output: String,
-    /// The format of `output`.
     pub output_format: &'static str,
     /// `visible` if students see the output of the grader, otherwise `hidden`.
     pub stdout_visibility: &'static str,

@@ -2,7 +2,7 @@
 //! each test.
 
 use anyhow::{Context, Result};
-use grader::verdict::Status;
+use grader::grading::verdict::Status;
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
 

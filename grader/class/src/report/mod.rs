@@ -19,8 +19,7 @@ use std::path::Path;
 
 use anyhow::Result;
 
-use crate::record::{self, Score};
-use crate::run::{load_times, score_file};
+use crate::record::{self, Score, load_times, score_file};
 
 /// Writes all reports for these records to a report folder.
 ///
@@ -40,7 +39,7 @@ pub(crate) fn write_for(out: &Path, scores: &[Score], public: &[Score]) -> Resul
             record::json(&gradescope::results(score)),
         )?;
     }
-    let marked = |table: Vec<u8>| [table::BOM.as_bytes(), &table].concat();
+    let marked = |table: Vec<u8>| [crate::text::BOM.as_bytes(), &table].concat();
     let mut review_first = scores.to_vec();
     review_first.sort_by_key(|score| !score.needs_a_person());
     record::write(&out.join("class.csv"), marked(table::class(&review_first)?))?;

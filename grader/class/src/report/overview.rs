@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use grader::verdict::Status;
+use grader::grading::verdict::Status;
 use serde::Serialize;
 
 use crate::record::{Conditions, FORMAT, GradingResult, Score};
@@ -48,9 +48,7 @@ pub struct Line<'a> {
 /// The results of the tested submissions for a stage.
 #[derive(Debug, Serialize)]
 pub struct Stage<'a> {
-    /// Its id.
     pub id: &'a str,
-    /// Its title.
     pub title: &'a str,
     /// The points that it is worth.
     pub worth: u32,
@@ -68,9 +66,7 @@ pub struct Stage<'a> {
 pub struct Rule<'a> {
     /// The name of the test.
     pub test: &'a str,
-    /// The rule.
     pub rule: &'a str,
-    /// Its stage.
     pub stage: &'a str,
     /// The number of submissions that break the rule.
     pub broken: usize,

@@ -1,33 +1,15 @@
 //! Renders web pages: one for the class, and one for each submission. Each page is a single file
 //! without scripts, so it can be sent by mail, archived, and opened years later.
 
-use grader::verdict::Status;
+use grader::grading::verdict::Status;
 
 use super::histogram;
 use super::overview::Overview;
+pub use grader::grading::report::html::text;
+
 use crate::intake::MISSING;
 use crate::record::{Conditions, GradingResult, Score, StageScore, TestScore, Verdict};
 use crate::sum;
-
-/// Escapes untrusted text for a page, such as names and the output of students' code.
-pub fn text(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '&' => out += "&amp;",
-            '<' => out += "&lt;",
-            '>' => out += "&gt;",
-            '"' => out += "&quot;",
-            '\'' => out += "&#39;",
-            // Replace marks that change the writing direction. They could make one name look like
-            // another.
-            '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => out.push('\u{fffd}'),
-            c if c.is_control() && c != '\n' && c != '\t' => out.push('\u{fffd}'),
-            c => out.push(c),
-        }
-    }
-    out
-}
 
 const STYLE: &str = "body{font:15px/1.5 system-ui,sans-serif;max-width:70em;margin:2em auto;padding:0 1em;color:#1b1f24;background:#fff}\
 table{border-collapse:collapse;margin:1em 0}th,td{padding:.25em .7em;text-align:left;border-bottom:1px solid #d5dae0;vertical-align:top}\

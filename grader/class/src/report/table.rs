@@ -6,19 +6,7 @@ use anyhow::{Context, Result};
 
 use crate::record::{GradingResult, Score, Times};
 use crate::sum;
-
-/// The byte-order mark. Without it, Excel does not read a table as UTF-8.
-pub(crate) const BOM: &str = "\u{feff}";
-
-/// Puts an apostrophe before text that a spreadsheet would treat as a formula. Spreadsheets do the
-/// same.
-pub(crate) fn tame(text: &str) -> String {
-    if text.starts_with(['=', '+', '-', '@', '\t', '\r']) {
-        format!("'{text}")
-    } else {
-        text.to_owned()
-    }
-}
+use crate::text::tame;
 
 fn result(result: &GradingResult) -> (&str, &str) {
     match result {

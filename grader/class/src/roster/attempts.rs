@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
-use grader::given::some;
+use grader::model::given::some;
 
 use super::Roster;
 use super::matching::{Matcher, Reading};

@@ -10,7 +10,7 @@ use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization;
 
-use crate::report::table::{BOM, tame};
+use crate::text::{BOM, tame};
 
 /// The maximum size of a table, in bytes.
 const LARGEST: u64 = 8 << 20;

@@ -9,16 +9,16 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
-use grader::tree::Files;
+use grader::model::tree::Files;
 use tempfile::NamedTempFile;
 
 use super::Plan;
-use crate::place;
+use crate::builder::Workshop;
+use crate::files;
 use crate::record::{self, Conditions};
 use crate::regrade::same_verdicts;
 use crate::sandbox::{Kind, outdated_bubblewrap, selftest};
 use crate::submission::Grading;
-use crate::workshop::Workshop;
 
 /// The time limit of a test, as a multiple of the time that the reference takes here.
 const TIMEOUT_FACTOR: f64 = 20.0;
@@ -138,7 +138,7 @@ pub(super) fn try_walls(
     let room = workshop.room(&sandbox.helper);
     let attempts = selftest::run(sandbox, &room, &secret, &ours)?;
     if sandbox.kind == Kind::Uid {
-        place::sweep_user(sandbox.uid);
+        files::sweep_user(sandbox.uid);
     }
     let through: Vec<String> = attempts
         .iter()

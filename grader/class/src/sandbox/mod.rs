@@ -1,6 +1,6 @@
 //! The sandbox, in which students' code is compiled and run.
 //!
-//! A [`Room`] describes what a program may see and use. A [`Sandbox`] creates the command that runs
+//! A [`Policy`] describes what a program may see and use. A [`Sandbox`] creates the command that runs
 //! the program there. There are two kinds of sandbox, for two kinds of machine:
 //!
 //! - **bwrap** ([bubblewrap]) uses Linux namespaces. There is no network, not even to the machine
@@ -29,6 +29,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
+
+#[allow(deprecated)]
+pub use crate::former::sandbox::*;
 
 /// The kind of sandbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -70,7 +73,7 @@ pub struct Sandbox {
 
 /// The files and resources that a program in the sandbox may use.
 #[derive(Debug, Clone, Default)]
-pub struct Room {
+pub struct Policy {
     /// Files and folders that the program may read, in addition to the system's programs and
     /// libraries.
     pub readable: Vec<PathBuf>,
@@ -81,13 +84,13 @@ pub struct Room {
     /// The complete environment of the program.
     pub env: Vec<(String, OsString)>,
     /// The resource limits.
-    pub limits: Use,
+    pub limits: ResourceLimits,
 }
 
 /// The resource limits of a sandbox. The grader sets the memory and processor time of tests itself
-/// ([`grader::limits`]), and the processes inside inherit these limits.
+/// ([`grader::grading::limits`]), and the processes inside inherit these limits.
 #[derive(Debug, Clone, Copy)]
-pub struct Use {
+pub struct ResourceLimits {
     /// The maximum number of processes and threads in total.
     pub processes: u64,
     /// The maximum size of a file, in MiB.
@@ -100,10 +103,10 @@ pub struct Use {
     pub cpu_seconds: u64,
 }
 
-impl Default for Use {
+impl Default for ResourceLimits {
     // A subject only answers requests, with one thread and no files.
     fn default() -> Self {
-        Use { processes: 64, file_mib: 16, disk_mib: 16, memory_mib: 0, cpu_seconds: 0 }
+        ResourceLimits { processes: 64, file_mib: 16, disk_mib: 16, memory_mib: 0, cpu_seconds: 0 }
     }
 }
 
@@ -135,7 +138,7 @@ impl Sandbox {
                     Ok(()) => Ok(bwrap),
                     Err(_) if root => Ok(with(Kind::Uid)),
                     Err(e) => bail!(
-                        "no sandbox works here, so no submission will be run. The error of bubblewrap: {e:#}\nInstall `bubblewrap` 0.7 or newer and allow user namespaces, or grade as root inside a container. Use --no-sandbox only if you trust all the code."
+                        "no sandbox works here, so no submission will be run. The error of bubblewrap: {e:#}\nInstall `bubblewrap` 0.7 or newer and allow user namespaces, or grade as root inside a container. ResourceLimits --no-sandbox only if you trust all the code."
                     ),
                 }
             }
@@ -144,7 +147,7 @@ impl Sandbox {
 
     fn works(&self) -> Result<()> {
         let room =
-            Room { readable: vec![self.helper.clone()], folder: "/".into(), ..Room::default() };
+            Policy { readable: vec![self.helper.clone()], folder: "/".into(), ..Policy::default() };
         let output = self.command(&room, Path::new("/bin/true")).output();
         let output =
             output.context("`bwrap` cannot be started; install bubblewrap 0.7 or newer")?;
@@ -162,7 +165,7 @@ impl Sandbox {
     }
 
     /// Creates a command that runs `program` in the sandbox. Arguments can be added.
-    pub fn command(&self, room: &Room, program: &Path) -> Command {
+    pub fn command(&self, room: &Policy, program: &Path) -> Command {
         let mut command = match self.kind {
             Kind::Bwrap => self.bwrap(room),
             Kind::Uid | Kind::None => {
@@ -172,7 +175,7 @@ impl Sandbox {
                 command
             }
         };
-        let Use { processes, file_mib, memory_mib, cpu_seconds, .. } = room.limits;
+        let ResourceLimits { processes, file_mib, memory_mib, cpu_seconds, .. } = room.limits;
         command.arg(inner::COMMAND);
         if let Some(uid) = self.owner() {
             command.args(["--uid", &uid.to_string()]);
@@ -193,7 +196,7 @@ impl Sandbox {
         command
     }
 
-    fn bwrap(&self, room: &Room) -> Command {
+    fn bwrap(&self, room: &Policy) -> Command {
         let mut command = Command::new("bwrap");
         command.args(["--die-with-parent", "--new-session", "--hostname", "room"]);
         command.args([
@@ -277,7 +280,7 @@ impl Sandbox {
     }
 
     /// Renders the command as a shell script that passes its arguments on.
-    pub fn script(&self, room: &Room, program: &Path) -> String {
+    pub fn script(&self, room: &Policy, program: &Path) -> String {
         let command = self.command(room, program);
         let mut line = String::from("#!/bin/sh\n");
         if self.kind != Kind::Bwrap {
@@ -311,7 +314,7 @@ pub(crate) fn outdated_bubblewrap() -> Option<String> {
     let output = Command::new("bwrap").arg("--version").output().ok()?;
     let text = String::from_utf8_lossy(&output.stdout);
     let version = text.trim().strip_prefix("bubblewrap ")?;
-    grader::upgrade::carried::compare(version, "0.7").is_lt().then(|| {
+    grader::student::upgrade::carried::compare(version, "0.7").is_lt().then(|| {
         format!(
             "bubblewrap {version} is too old, because it cannot limit the size of /tmp; put version 0.7 or newer on the PATH"
         )

@@ -14,9 +14,9 @@ use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use grader::process;
+use grader::grading::process;
 
-use super::{Kind, Room, Sandbox};
+use super::{Kind, Policy, Sandbox};
 
 /// The name of the hidden command.
 pub const COMMAND: &str = "__burgle";
@@ -64,7 +64,7 @@ pub struct Attempt {
 /// submission may run.
 pub fn run(
     sandbox: &Sandbox,
-    room: &Room,
+    room: &Policy,
     secret: &[PathBuf],
     ours: &[PathBuf],
 ) -> Result<Vec<Attempt>> {

@@ -8,11 +8,11 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, bail};
-use grader::course::Stage;
+use grader::model::course::Stage;
 
 use super::{Failure, Grading, Ready};
+use crate::builder::{Base, Sources};
 use crate::record::{BuildNote, Score};
-use crate::workshop::{Base, Sources};
 
 /// The maximum number of files that are replaced one by one. Each costs a build.
 const SINGLE_FILES: usize = 8;
@@ -40,11 +40,11 @@ impl Grading<'_> {
             return Ok(ready);
         }
         let first = failure.briefs.first().unwrap_or(&failure.text);
-        let first = crate::intake::printable(first.lines().next().unwrap_or_default());
+        let first = crate::text::printable(first.lines().next().unwrap_or_default());
         let (ready, replaced) = self.mend(package, theirs, failure, score)?;
         score.flags.push(format!(
             "{package} does not compile ({first:.200}); it was graded without {}",
-            grader::given::some(&replaced)
+            grader::model::given::some(&replaced)
         ));
         note.mended = replaced.iter().map(|file| self.describe(package, file)).collect();
         score.builds.push(note);

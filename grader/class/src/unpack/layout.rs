@@ -17,9 +17,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use encoding_rs::WINDOWS_1252;
-use grader::describe::included;
-use grader::given::{self, some};
-use grader::tree::Files;
+use grader::model::given::{self, some};
+use grader::model::included;
+use grader::model::tree::Files;
 
 use super::{NESTING, Scan};
 

@@ -7,9 +7,9 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Seek};
 use std::path::Path;
 
-use grader::base::BASE;
-use grader::submission::LARGEST;
-use grader::workspace::COURSE;
+use grader::generate::submission::LARGEST;
+use grader::model::base::BASE;
+use grader::model::workspace::COURSE;
 use zip::CompressionMethod::{Deflate64, Deflated, Stored};
 use zip::result::ZipError;
 

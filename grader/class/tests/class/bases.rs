@@ -4,8 +4,8 @@
 
 use std::fs;
 
-use class::{place, sum};
-use grader::tree::{self, Files};
+use class::{files, sum};
+use grader::model::tree::{self, Files};
 
 use crate::support::{Class, LIB, can_make_rooms, inject};
 
@@ -135,8 +135,8 @@ fn unchanged_files_keep_their_modification_time() {
     ]);
     let age = |path: &str| fs::metadata(home.path().join(path)).unwrap().modified().unwrap();
     let lay = |files: &Files| {
-        place::remove(&home.path().join("given")).unwrap();
-        place::lay(home.path(), files, &base).unwrap();
+        files::remove(&home.path().join("given")).unwrap();
+        files::lay(home.path(), files, &base).unwrap();
     };
     lay(&base);
     let old = age("given/words/one.proto");

@@ -163,7 +163,7 @@ fn pages_escape_untrusted_text() {
 fn the_overview_has_the_statistics_of_the_class() {
     let mut class = class();
     class.push(student("zoe"));
-    class[3].stages[0].tests[1] = crate::sums::test("b", 2, grader::verdict::Status::Pass);
+    class[3].stages[0].tests[1] = crate::sums::test("b", 2, grader::grading::verdict::Status::Pass);
     class.iter_mut().for_each(class::sum::settle);
     let overview: Value = serde_json::to_value(overview::Overview::of(&class)).unwrap();
     assert_eq!(overview["format"], 1);

@@ -9,7 +9,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use grader::tree;
+use grader::model::tree;
 
 use crate::bases::two_projects;
 use crate::support::{Class, LIB, whole};

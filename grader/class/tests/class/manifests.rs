@@ -175,7 +175,7 @@ fn the_students_workflow_needs_no_retired_service() {
     let words = grade["run"].as_str().unwrap().strip_prefix("cargo grade ").unwrap().split(' ');
     let stages: Vec<String> = words.filter(|w| !w.starts_with('-')).map(str::to_owned).collect();
     let course = fs::read_to_string(folder().join("../../course.toml")).unwrap();
-    grader::course::Course::parse(&course).unwrap().select(&stages).unwrap();
+    grader::model::course::Course::parse(&course).unwrap().select(&stages).unwrap();
 }
 
 /// Gradescope copies the `results.json` that `run_autograder` writes. If the autograder gives no

@@ -4,8 +4,8 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use grader::base::BASE;
-use grader::tree::{self, Files};
+use grader::model::base::BASE;
+use grader::model::tree::{self, Files};
 
 use crate::refusals::zip;
 use crate::support::{Class, LIB};
@@ -157,8 +157,8 @@ fn included_files_count_however_the_work_is_packed() {
     let mut starter = class.starter.clone();
     starter.extend([(LIB.into(), lib.into()), ("kv/src/doc/notes.md".into(), notes.into())]);
     class.hand_in("folder", &starter);
-    let workspace = grader::workspace::Workspace::find(&class.path("in/folder")).unwrap();
-    grader::help::pack::pack(
+    let workspace = grader::model::workspace::Workspace::find(&class.path("in/folder")).unwrap();
+    grader::student::pack::pack(
         &workspace,
         &workspace.course().unwrap(),
         &class.path("in/packed.zip"),

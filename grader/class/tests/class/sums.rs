@@ -2,7 +2,7 @@
 
 use class::record::{Conditions, FORMAT, GradingResult, Score, StageScore, TestScore, Verdict};
 use class::{seeds, sum};
-use grader::verdict::{Outcome, Status};
+use grader::grading::verdict::{Outcome, Status};
 
 pub fn verdict(status: Status) -> Verdict {
     let broke = if status == Status::Fail { "two values differ <here>" } else { "" };

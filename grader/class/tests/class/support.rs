@@ -6,10 +6,10 @@ use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use class::record::Score;
-use grader::build_folders::BuildFolders;
-use grader::cut;
-use grader::tree::{self, Files};
-use grader::workspace::Workspace;
+use grader::generate::cut;
+use grader::model::build_folders::BuildFolders;
+use grader::model::tree::{self, Files};
+use grader::model::workspace::Workspace;
 use tempfile::TempDir;
 
 /// The file that students of the toy course write.

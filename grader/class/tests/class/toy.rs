@@ -176,7 +176,7 @@ fn a_stage_that_does_not_compile_is_replaced_by_the_starter() {
     // Put the second stage of the toy course into its own file.
     let class = Class::new();
     let course = class.path("course");
-    let split = |files: &mut grader::tree::Files| {
+    let split = |files: &mut grader::model::tree::Files| {
         let text = String::from_utf8(files[LIB].clone()).unwrap();
         let start = text.find("    /// All keys, in order.").unwrap();
         let end = text.find("    /// How many pairs there are.").unwrap();
@@ -192,7 +192,7 @@ fn a_stage_that_does_not_compile_is_replaced_by_the_starter() {
     };
     let mut files = class.reference.clone();
     split(&mut files);
-    grader::tree::sync(&course, &files).unwrap();
+    grader::model::tree::sync(&course, &files).unwrap();
     // Every starter has these lines. This student began with the reference.
     files.entry(LIB.into()).or_default().extend(b"mod hole;\npub(crate) use hole::hole;\n");
     files.insert("kv/src/scan.rs".into(), b"impl Store { nonsense }".to_vec());

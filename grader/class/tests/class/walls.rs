@@ -4,9 +4,9 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use class::place;
+use class::files;
 use class::sandbox::selftest::{self, Attempt};
-use class::sandbox::{Kind, NOBODY, Room, Sandbox, Use};
+use class::sandbox::{Kind, NOBODY, Policy, ResourceLimits, Sandbox};
 use tempfile::TempDir;
 
 use crate::support::{Class, can_make_rooms};
@@ -38,8 +38,8 @@ fn escaped(attempts: &[Attempt]) -> Vec<&str> {
     attempts.iter().filter(|a| a.escaped.is_some()).map(|a| a.what.as_str()).collect()
 }
 
-fn folder() -> Room {
-    Room { folder: "/tmp".into(), ..Room::default() }
+fn folder() -> Policy {
+    Policy { folder: "/tmp".into(), ..Policy::default() }
 }
 
 #[test]
@@ -67,13 +67,13 @@ fn the_probe_stays_inside() {
 fn a_gap_in_the_sandbox_is_found() {
     let Some(_alone) = can_make_rooms() else { return };
     let (home, sandbox, secret) = sandbox(Kind::Bwrap, NOBODY);
-    let write = |room: &Room| {
+    let write = |room: &Policy| {
         let attempts =
             selftest::run(&sandbox, room, std::slice::from_ref(&secret), &[home.path().to_owned()])
                 .unwrap();
         escaped(&attempts).join("; ")
     };
-    let shown = Room { readable: vec![secret.clone()], ..folder() };
+    let shown = Policy { readable: vec![secret.clone()], ..folder() };
     // If the grader is root, the file belongs to root, and the program inside cannot read it. So
     // make the program's user the owner.
     let path = rustix::process::geteuid().is_root();
@@ -84,9 +84,12 @@ fn a_gap_in_the_sandbox_is_found() {
     if path {
         std::os::unix::fs::chown(home.path(), Some(NOBODY), Some(NOBODY)).unwrap();
     }
-    let open = Room { writable: vec![home.path().to_owned()], ..folder() };
+    let open = Policy { writable: vec![home.path().to_owned()], ..folder() };
     assert!(write(&open).starts_with(&format!("write into {}", home.path().display())));
-    let many = Room { limits: Use { processes: 5000, ..Use::default() }, ..folder() };
+    let many = Policy {
+        limits: ResourceLimits { processes: 5000, ..ResourceLimits::default() },
+        ..folder()
+    };
     assert_eq!(write(&many), "start 500 processes");
 }
 
@@ -105,7 +108,7 @@ fn a_workshop_below_tmp_is_isolated_too() {
     if rustix::process::geteuid().is_root() {
         std::os::unix::fs::chown(&open, Some(NOBODY), Some(NOBODY)).unwrap();
     }
-    let room = Room { readable: vec![shown.clone()], writable: vec![open.clone()], ..folder() };
+    let room = Policy { readable: vec![shown.clone()], writable: vec![open.clone()], ..folder() };
     let ours = [home.path().to_owned(), home.path().join("work"), shown, open.clone()];
     let attempts = selftest::run(&sandbox, &room, &[secret], &ours).unwrap();
     assert_eq!(escaped(&attempts), [format!("write into {}", open.display())]);
@@ -120,7 +123,7 @@ fn another_user_is_a_sandbox_only_without_a_network() {
     let (home, sandbox, secret) = sandbox(Kind::Uid, SWEPT);
     let ours = [home.path().to_owned(), "/usr".into(), "/".into(), "/etc".into()];
     let attempts = selftest::run(&sandbox, &folder(), &[secret], &ours).unwrap();
-    place::sweep_user(SWEPT);
+    files::sweep_user(SWEPT);
     // This machine may or may not have a network. Everything else must hold.
     let others: Vec<&str> =
         escaped(&attempts).into_iter().filter(|what| *what != selftest::NETWORK).collect();

@@ -166,7 +166,7 @@ pub async fn etcd_turn(
     for client in 0..clients {
         let mut bank = EtcdBank(connections[client % connections.len()].clone());
         let (stop, conflicts) = (stop.clone(), conflicts.clone());
-        let mut dice = Dice(seed << 32 | client as u64);
+        let mut dice = Dice::new(seed << 32 | client as u64);
         tasks.spawn(async move {
             let mut micros = Vec::new();
             while !stop.load(Ordering::Relaxed) {

@@ -46,16 +46,16 @@ pub const READ_KEYS: u64 = 1_000;
 #[derive(Clone)]
 pub struct Reader<C>(pub C);
 
-/// A pseudorandom generator (splitmix64).
-pub struct Dice(pub u64);
+/// A seeded generator.
+pub struct Dice(sim::rng::Draw);
 
 impl Dice {
+    pub fn new(seed: u64) -> Self {
+        Self(sim::rng::Draw::new(seed))
+    }
+
     pub fn below(&mut self, n: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (z ^ (z >> 31)) % n
+        self.0.number() % n
     }
 }
 

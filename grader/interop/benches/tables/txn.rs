@@ -83,7 +83,7 @@ fn bare_turn(bare: &Bare, threads: usize, seconds: u64, seed: u64) -> [Turn; 2] 
     let end = Instant::now() + Duration::from_secs(seconds);
     let began = Instant::now();
     let work = |thread: usize| {
-        let mut dice = Dice(seed << 32 | thread as u64);
+        let mut dice = Dice::new(seed << 32 | thread as u64);
         let mut micros = [Vec::new(), Vec::new()];
         while Instant::now() < end {
             let (update, key) = (dice.below(2), record(dice.below(RECORDS)));

@@ -15,7 +15,7 @@ use tikv_client::{Config, RawClient};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::tasks::connect;
+use crate::cluster::tasks::connect;
 
 /// The scheduler moves no leaders and no regions. So a region changes its leader only if the leader
 /// fails.

@@ -9,7 +9,7 @@ use tikv_client::{Config, RawClient, TransactionClient, TransactionOptions};
 
 async fn clients(server: &Server) -> (RawClient, TransactionClient) {
     let (pd, patience) = (vec![server.pd_addr.clone()], Duration::from_secs(30));
-    drop(crate::tasks::connect(&pd, patience).await);
+    drop(crate::cluster::tasks::connect(&pd, patience).await);
     let config = Config::default()
         .with_timeout(patience)
         .with_grpc_max_decoding_message_size(MAX_ANSWER_LEN);

@@ -2,7 +2,7 @@
 
 use multiraft_suite::harness::store::pd::Goal;
 use raftkv::cmd::MAX_ENTRY_LEN;
-use raftkv::openings::{DATA, FILES, JOURNAL, LOG};
+use raftkv::startup_checks::{DATA, FILES, JOURNAL, LOG};
 use sim::cluster::faults::{Cut, Fault, Point, Who};
 use sim::cluster::protocol::Cluster;
 use sim::cluster::setup::{MS, SECOND};

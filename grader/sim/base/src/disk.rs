@@ -58,7 +58,6 @@ pub enum DiskOp {
 pub enum DiskCall {
     /// A write or a change of the length.
     Write,
-    /// A sync.
     Sync,
 }
 

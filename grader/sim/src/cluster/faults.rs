@@ -93,7 +93,6 @@ pub struct TimedFault {
     pub at: Micros,
     /// Its duration. Then the world repairs it.
     pub lasts: Micros,
-    /// The fault.
     pub fault: Fault,
 }
 
@@ -116,7 +115,6 @@ pub struct Chaos {
     pub pauses: u32,
     /// Clocks that are fast or slow by at most `drift_ppm`.
     pub drifts: u32,
-    /// Disk errors.
     pub disk_errors: u32,
     /// The largest error of a clock for `drifts`, in parts per million.
     pub drift_ppm: i32,

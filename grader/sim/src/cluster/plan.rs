@@ -14,7 +14,6 @@ use crate::rng::Rng;
 /// An operation of a client.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedOp {
-    /// The client.
     pub client: u64,
     /// The pause after the client's previous operation.
     pub think: Micros,
@@ -25,7 +24,6 @@ pub struct PlannedOp {
 /// The faults and operations of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
-    /// The faults.
     pub faults: Vec<TimedFault>,
     /// The operations. Each client executes its own operations in this order.
     pub ops: Vec<PlannedOp>,

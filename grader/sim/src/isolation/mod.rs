@@ -66,9 +66,6 @@ pub fn check(history: &History, budget: u64) -> Result<(), Violation> {
 }
 
 /// Like [`check`], but returns an [`Outcome`], for suites.
-///
-/// # Errors
-/// The same as for [`check`].
 pub fn expect_snapshot_isolation(history: &History) -> Outcome {
     check(history, BUDGET).map_err(|violation| violation.failure)
 }

@@ -66,18 +66,12 @@ pub fn check(history: &History, budget: u64) -> Result<(), Violation> {
 }
 
 /// Like [`check`], but returns an [`Outcome`], for suites.
-///
-/// # Errors
-/// The same as for [`check`].
 pub fn expect_linearizable(history: &History) -> Outcome {
     check(history, BUDGET).map_err(|violation| violation.failure)
 }
 
 /// Checks the whole map together, so that a scan reads all keys at one moment. Suitable for a few
 /// hundred operations.
-///
-/// # Errors
-/// The same as for [`check`].
 pub fn check_whole(history: &History, budget: u64) -> Result<(), Violation> {
     // If a single key already shows the violation, `check` explains it better.
     check(history, budget)?;

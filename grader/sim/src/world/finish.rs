@@ -23,9 +23,6 @@ const READERS: u64 = 1_000;
 
 impl World<'_, '_> {
     /// Executes the faults and operations of a plan, until its end.
-    ///
-    /// # Errors
-    /// The same as for [`World::new`].
     pub fn play(&mut self, plan: &Plan) -> Outcome {
         self.phase("faults");
         self.schedule_all(&plan.faults);
@@ -107,9 +104,6 @@ impl World<'_, '_> {
     }
 
     /// Inspects every running store completely, including digests.
-    ///
-    /// # Errors
-    /// The same as for [`World::new`].
     pub fn compare_replicas(&mut self) -> Outcome {
         for id in self.setup.ids() {
             if self.is_up(id) {

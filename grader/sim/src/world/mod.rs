@@ -247,9 +247,6 @@ impl<'w, 'a> World<'w, 'a> {
     }
 
     /// Runs the world for the given duration.
-    ///
-    /// # Errors
-    /// The same as for [`World::new`].
     pub fn run_for(&mut self, span: Micros) -> Outcome {
         let until = self.now.saturating_add(span);
         while self.queue.first_key_value().is_some_and(|((at, _), _)| *at <= until) {
@@ -260,9 +257,6 @@ impl<'w, 'a> World<'w, 'a> {
     }
 
     /// Runs the world until `done` returns true, for at most `span`. Returns true if `done` did.
-    ///
-    /// # Errors
-    /// The same as for [`World::new`].
     pub fn run_until(
         &mut self,
         span: Micros,
@@ -304,9 +298,6 @@ impl<'w, 'a> World<'w, 'a> {
 
     /// Begins a fault now. It lasts for `lasts`, or with `None` until [`World::heal`] or the end of
     /// the run. Returns a number for `heal`.
-    ///
-    /// # Errors
-    /// The same as for [`World::new`].
     pub fn fault(&mut self, fault: Fault, lasts: Option<Micros>) -> Outcome<usize> {
         let number =
             self.schedule(TimedFault { at: self.now, lasts: lasts.unwrap_or(Micros::MAX), fault });
@@ -316,18 +307,12 @@ impl<'w, 'a> World<'w, 'a> {
     }
 
     /// Ends a fault early.
-    ///
-    /// # Errors
-    /// The same as for [`World::new`].
     pub fn heal(&mut self, fault: usize) -> Outcome {
         let mended = self.fault_ends(fault);
         self.guard(mended)
     }
 
     /// Sends a client's operation to a store, and runs the world until the attempt ends.
-    ///
-    /// # Errors
-    /// The same as for [`World::new`].
     pub fn call(&mut self, client: u64, op: Op, node: NodeId) -> Outcome<CallEnd> {
         let call = self.begin(client, op, node);
         let patience = self.setup.clients.timeout.saturating_mul(2);

@@ -9,16 +9,15 @@ use std::collections::BTreeMap;
 
 use super::paint::Paint;
 use super::{Report, StageReport, Standing, TestReport};
-use crate::course::Course;
-use crate::holes::{Holes, State};
-use crate::list::count;
-use crate::track;
-use crate::verdict::{Status, World};
+use crate::grading::verdict::{Status, World};
+use crate::model::course::Course;
+use crate::model::holes::{Holes, State};
+use crate::model::track;
+use crate::student::list::count;
 
 /// The data that an explanation needs in addition to the report.
 #[derive(Debug)]
 pub struct Context<'a> {
-    /// The course.
     pub course: &'a Course,
     /// The holes of the source tree.
     pub holes: &'a Holes,

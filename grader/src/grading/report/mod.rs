@@ -8,6 +8,7 @@
 //! counts, so you can check a score by hand (`--why-points`).
 
 pub mod explain;
+pub mod html;
 pub mod json;
 pub mod paint;
 pub mod progress;
@@ -15,8 +16,8 @@ pub mod table;
 
 use serde::Serialize;
 
-use crate::course::{Stage, Test};
-use crate::verdict::{Outcome, Status};
+use crate::grading::verdict::{Outcome, Status};
+use crate::model::course::{Stage, Test};
 
 /// The results of a run.
 #[derive(Debug, Clone, Serialize)]

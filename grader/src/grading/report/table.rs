@@ -3,7 +3,7 @@
 use super::explain::wrap;
 use super::paint::Paint;
 use super::{Report, StageReport, Standing};
-use crate::verdict::Status;
+use crate::grading::verdict::Status;
 
 /// Renders the table as text.
 pub fn render(report: &Report, paint: Paint) -> String {

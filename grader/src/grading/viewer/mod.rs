@@ -18,12 +18,13 @@
 pub mod cause;
 pub mod text;
 
+use crate::grading::report::html;
 use serde::Serialize;
 use sim_base::trace::{Event, Line, parse, render};
 
 #[cfg(feature = "former-paths")]
 #[allow(deprecated)]
-pub use crate::former::gallery;
+pub use crate::former::author::gallery;
 pub use cause::Points;
 
 const PAGE: &str = include_str!("../../../viewer/index.html");
@@ -112,7 +113,11 @@ pub fn page(shown: &Shown) -> String {
     let script: String =
         MODULES.iter().map(|module| inline(module)).chain([START.into()]).collect();
     PAGE.replacen("/* palette.css style.css */", &format!("{PALETTE}{STYLE}"), 1)
-        .replacen("<title>trace</title>", &format!("<title>{}</title>", escaped(&shown.title)), 1)
+        .replacen(
+            "<title>trace</title>",
+            &format!("<title>{}</title>", html::text(&shown.title)),
+            1,
+        )
         // No text in the data can end the script element, because `<` is written as a JSON escape.
         .replacen("/* trace */", &data.replace('<', "\\u003c"), 1)
         .replacen("/* modules */", &script, 1)
@@ -122,8 +127,4 @@ pub fn page(shown: &Shown) -> String {
 fn inline(module: &str) -> String {
     let lines = module.lines().filter(|line| !line.starts_with("import "));
     lines.map(|line| format!("{}\n", line.strip_prefix("export ").unwrap_or(line))).collect()
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;")
 }

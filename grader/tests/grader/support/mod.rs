@@ -6,13 +6,12 @@ use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use author::handout::{Scope, starter};
-use grader::build_folders::BuildFolders;
-use grader::cut;
-use grader::tree::{self, Files};
+use grader::generate::cut;
+use grader::model::build_folders::BuildFolders;
+use grader::model::tree::{self, Files};
 
 /// A scratch copy of a course.
 pub struct Course {
-    /// Its root.
     pub root: PathBuf,
 }
 
@@ -37,7 +36,7 @@ impl Course {
     pub fn toy_starter(name: &str) -> Self {
         let reference = Self::toy(&format!("{name}-reference"));
         let root = scratch().join(name);
-        let workspace = grader::workspace::Workspace::find(&reference.root).unwrap();
+        let workspace = grader::model::workspace::Workspace::find(&reference.root).unwrap();
         let course = workspace.course().unwrap();
         let files: Files = starter(&workspace, &course, &Scope::default()).unwrap();
         tree::sync(&root, &files).unwrap();

@@ -53,7 +53,7 @@ use super::admission::too_large;
 use super::budget::{Admitted, Budget};
 use super::weight::{self, weigh};
 use super::wire::{self, Incoming, PREFIX_LEN};
-use super::{Call, Fork, GrpcService, MAX_REQUEST_LEN, Stop};
+use super::{Call, GrpcService, MAX_REQUEST_LEN, ServiceRouter, Stop};
 use crate::raw::CLIENT_MESSAGE_LEN;
 use refusal::Refusals;
 pub use refusal::unserved;
@@ -98,7 +98,11 @@ pub fn with_commands<S: GrpcService, C: Commands>(
     stop: Stop,
 ) -> impl GrpcService {
     // Each call clones the whole service, so that must be cheap.
-    Fork { takes: |path| path == PATH, first: Streams(Arc::new((commands, stop))), second: server }
+    ServiceRouter {
+        takes: |path| path == PATH,
+        first: Streams(Arc::new((commands, stop))),
+        second: server,
+    }
 }
 
 /// The service of the method BatchCommands.
@@ -149,7 +153,7 @@ fn answer_frames<C: Commands>(
     let (done, answers) = mpsc::channel(TOGETHER);
     let reader = tokio::spawn(async move {
         tokio::select! {
-            () = stop.thrown() => Ok(()),
+            () = stop.stopped() => Ok(()),
             () = done.closed() => Ok(()),
             ended = take_in(Arc::new(service), Incoming::new(body), budget, &done) => ended,
         }

@@ -72,9 +72,6 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Starts the student's storage on an empty simulated disk.
-    ///
-    /// # Errors
-    /// See [`Kv::in_memory`].
     pub fn on_disk(run: &'w mut World<'a>) -> Outcome<Self> {
         Self::start(run, Backend::Standalone)
     }
@@ -97,9 +94,6 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Kills the store and starts it again on `disk`.
-    ///
-    /// # Errors
-    /// See [`Kv::in_memory`].
     pub fn restart_on(&mut self, disk: Vec<u8>) -> Outcome {
         self.link = self.run.start()?;
         self.disk = DiskImage::of(disk.clone());
@@ -107,9 +101,6 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Simulates a power failure that loses all unsynced data, and restarts the store.
-    ///
-    /// # Errors
-    /// See [`Kv::in_memory`].
     pub fn power_cut(&mut self) -> Outcome {
         let disk = self.disk.synced().to_vec();
         self.restart_on(disk)
@@ -117,18 +108,12 @@ impl<'w, 'a> Kv<'w, 'a> {
 
     /// Simulates a power failure that loses a random part of the unsynced data, and restarts the
     /// store.
-    ///
-    /// # Errors
-    /// See [`Kv::in_memory`].
     pub fn crash(&mut self) -> Outcome {
         let disk = self.disk.crash(&mut self.run.rng);
         self.restart_on(disk)
     }
 
     /// Sends an input, applies the disk operations to [`Kv::disk`], and returns the other effects.
-    ///
-    /// # Errors
-    /// See [`Kv::in_memory`].
     pub fn say(&mut self, input: Input) -> Outcome<Vec<Effect>> {
         self.run.count_input();
         let mut effects = Vec::new();
@@ -153,45 +138,30 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Sets the clock, in seconds.
-    ///
-    /// # Errors
-    /// See [`Kv::in_memory`].
     pub fn set_clock(&mut self, now: u64) -> Outcome {
         let set = self.done(Input::SetClock(now))?;
         expect_ok("setting the clock", set)
     }
 
     /// Sets the storage's term.
-    ///
-    /// # Errors
-    /// See [`Kv::in_memory`].
     pub fn set_term(&mut self, term: u64) -> Outcome {
         let set = self.done(Input::SetTerm(term))?;
         expect_ok("setting the term", set)
     }
 
     /// Makes the storage serve only this region from now on.
-    ///
-    /// # Errors
-    /// See [`Kv::in_memory`].
     pub fn serve(&mut self, region: u64) -> Outcome {
         let set = self.done(Input::Serve(region))?;
         expect_ok("serving one region", set)
     }
 
     /// Makes the next call of the storage fail with `fault`.
-    ///
-    /// # Errors
-    /// See [`Kv::in_memory`].
     pub fn fail_once(&mut self, fault: Fault) -> Outcome {
         let set = self.done(Input::Fail(fault))?;
         expect_ok("setting a fault", set)
     }
 
     /// Calls `Storage::write` and returns its result.
-    ///
-    /// # Errors
-    /// See [`Kv::in_memory`].
     pub fn try_write(&mut self, batch: Vec<Change>) -> Outcome<Result<(), StorageError>> {
         self.done(Input::Write(batch))
     }
@@ -206,9 +176,6 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Calls `Storage::reader`, and keeps the reader under `number`.
-    ///
-    /// # Errors
-    /// See [`Kv::write`].
     pub fn open_reader(&mut self, number: u32) -> Outcome<Reader> {
         let opened = self.done(Input::OpenReader(number))?;
         expect_ok("Storage::reader", opened)?;
@@ -216,9 +183,6 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Calls `get_cf` and returns its result.
-    ///
-    /// # Errors
-    /// See [`Kv::in_memory`].
     pub fn try_get(
         &mut self,
         reader: Reader,
@@ -232,27 +196,18 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Calls `get_cf`, which must succeed.
-    ///
-    /// # Errors
-    /// See [`Kv::write`].
     pub fn get(&mut self, reader: Reader, cf: Cf, key: &[u8]) -> Outcome<Option<Vec<u8>>> {
         let got = self.try_get(reader, cf, key)?;
         expect_ok("StorageReader::get_cf", got)
     }
 
     /// Calls `get_cf` of a new reader.
-    ///
-    /// # Errors
-    /// See [`Kv::write`].
     pub fn get_now(&mut self, cf: Cf, key: &[u8]) -> Outcome<Option<Vec<u8>>> {
         let reader = self.open_reader(u32::MAX)?;
         self.get(reader, cf, key)
     }
 
     /// Calls `iter_cf`, makes these moves, and returns the pair after each of them.
-    ///
-    /// # Errors
-    /// See [`Kv::write`].
     pub fn walk(
         &mut self,
         reader: Reader,
@@ -270,9 +225,6 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Makes one raw call. Returns the response or the gRPC status.
-    ///
-    /// # Errors
-    /// See [`Kv::in_memory`].
     pub fn try_call<C: Call>(&mut self, request: C) -> Outcome<Result<C::Response, StorageError>> {
         let mut answers = self.calls(0, vec![request])?;
         answers.pop().ok_or_else(|| nonsense(None))

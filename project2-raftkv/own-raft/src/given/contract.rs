@@ -180,7 +180,6 @@ pub enum Effect {
 /// The state of a node, as tests, traces and the store see it. They see its log through its saves.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Status {
-    /// The role.
     pub role: Role,
     /// The current term.
     pub term: u64,

@@ -19,7 +19,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::commits::Commits;
 use super::links::Links;
 use super::neighbours::Stores;
-use super::reports::Reports;
+use super::pd_client::Reports;
 use super::status::Metrics;
 use crate::failpoints;
 use crate::raftstore::{Effect, Job, JobDone, PeerReport, Store};
@@ -127,7 +127,7 @@ impl Driver {
         }
         self.store.tick(now)?;
         self.ticks += 1;
-        let duties = self.stopping.is_thrown().then(|| self.store.hand_over_all());
+        let duties = self.stopping.is_stopped().then(|| self.store.hand_over_all());
         if duties.is_some() || self.ticks.is_multiple_of(TOLD_TICKS) {
             self.count(sending, duties);
         }
@@ -192,8 +192,7 @@ fn about(request: &Request) -> (&'static str, u64) {
             (kind, command.header.as_ref().map_or(0, |header| header.region_id))
         }
         Request::Read(header, _) => ("read_index", header.region_id),
-        #[allow(deprecated, reason = "older callers still send it")]
-        Request::Meet { .. } => ("meet", 0),
+        _ => ("meet", 0),
     }
 }
 

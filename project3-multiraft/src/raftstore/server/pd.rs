@@ -119,9 +119,6 @@ impl Pd {
     }
 
     /// Works like [`Pd::connect`], with this encryption. Later connections to stores use it, too.
-    ///
-    /// # Errors
-    /// As [`Pd::connect`].
     pub async fn connect_with(address: &str, security: &Security) -> Result<Pd, String> {
         tokio::time::timeout(TIMEOUT, Self::wait_for(address, security)).await.map_err(|_| {
             format!(

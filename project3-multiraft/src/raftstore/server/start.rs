@@ -15,7 +15,7 @@ use raftkv::server::{
 use standalone::pd::TIKV_VERSION;
 pub use standalone::server::GrpcService as Clients;
 use standalone::server::net::Listener;
-use standalone::server::{DataDir, Fork, Layout, Stop};
+use standalone::server::{DataDir, Layout, ServiceRouter, Stop};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
@@ -25,9 +25,9 @@ use super::driver::{Counts, Driver, Inputs, Order};
 use super::identity::{self, identify};
 use super::neighbours::Stores;
 use super::pd::Pd;
+use super::pd_client::{Reports, live};
 use super::record::Record;
 use super::replace::{advise, advise_end, advise_start};
-use super::reports::{Reports, live};
 use super::{leave, stamps, status};
 use crate::membership::Node;
 use crate::raftstore::{Budget, Config, Store};
@@ -104,9 +104,6 @@ impl StoreServer {
     }
 
     /// Works like [`StoreServer::start`], with more settings.
-    ///
-    /// # Errors
-    /// As [`StoreServer::start`].
     pub async fn start_with_options<C: Clients>(
         settings: &Settings,
         options: &Options,
@@ -207,14 +204,14 @@ impl StoreServer {
         };
         let Served { clients, pages: more } = clients(handles);
         let stores = StoreService::new(neighbours, inputs.clone(), stop.clone()).into_server();
-        let all = Fork { takes: between_stores, first: stores, second: clients };
+        let all = ServiceRouter { takes: between_stores, first: stores, second: clients };
         let mut serving = JoinSet::new();
         serving.spawn(listener.serve(all, stop.clone()));
         let mut ticking = JoinSet::new();
         ticking.spawn(inputs.clone().tick(Stop::new()));
         let (disk, counted_too) = (settings.data.clone(), counted.clone());
         let live = live(pd, about, disk, counted_too, inputs.clone(), stopping.clone());
-        let stopped = stop.clone().thrown();
+        let stopped = stop.clone().stopped();
         let ((found, twin), to_loop) = (oneshot::channel(), inputs.clone());
         // A call to a scheduler that hangs must not delay the shutdown.
         serving.spawn(async move {

@@ -18,7 +18,7 @@ pub(super) const ABSENT_TICKS: u64 = 200;
 impl<N: MembershipNode> MultiStore<N> {
     /// Returns the ticks since the last message of a store, or since the start of this one.
     pub(in crate::raftstore) fn silence_of(&self, store: u64) -> u64 {
-        self.ticks - self.liveness.heard.get(&store).unwrap_or(&0)
+        self.ticks - self.upkeep.liveness.heard.get(&store).unwrap_or(&0)
     }
 
     pub(super) fn is_absent(&self, member: &Peer) -> bool {

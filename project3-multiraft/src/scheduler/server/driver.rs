@@ -107,9 +107,6 @@ impl Driver {
 
     /// Works like [`Driver::call`], for calls that may change a held answer. All held requests then
     /// ask again.
-    ///
-    /// # Errors
-    /// As [`Driver::call`].
     pub fn tell<T>(&self, call: impl FnOnce(&mut Cluster, Times) -> T) -> Result<T, Status> {
         let answer = self.call(call);
         self.changed.send_modify(|news| *news += 1);
@@ -118,9 +115,6 @@ impl Driver {
 
     /// Asks until the answer is `complete`, or until [`HOLD`] has passed. Then returns the last
     /// answer.
-    ///
-    /// # Errors
-    /// As [`Driver::call`].
     pub async fn hold<T>(
         &self,
         ask: impl Fn(&Cluster, Times) -> T,
@@ -154,9 +148,6 @@ impl Driver {
 
     /// Waits until the cluster allocates timestamps. There is no time limit: after an error, an
     /// official client would connect again and repeat its request at once.
-    ///
-    /// # Errors
-    /// As [`Driver::wait_for_ids`].
     pub async fn wait_for_timestamps(&self) -> Result<(), Status> {
         self.wait_until(Cluster::gives_timestamps).await
     }
@@ -166,7 +157,7 @@ impl Driver {
         while !self.call(|cluster, _| ready(cluster))? {
             tokio::select! {
                 _ = news.changed() => {}
-                () = self.stop.clone().thrown() => {
+                () = self.stop.clone().stopped() => {
                     return Err(Status::unavailable("the scheduler is shutting down"));
                 }
             }

@@ -103,7 +103,7 @@ impl Pd for Service {
             driver.count_timestamps(answer.count);
             Ok(Some((answer, (requests, driver))))
         });
-        Ok(Response::new(Box::pin(answers.take_until(self.stop.clone().thrown()))))
+        Ok(Response::new(Box::pin(answers.take_until(self.stop.clone().stopped()))))
     }
 
     async fn region_heartbeat(
@@ -139,7 +139,7 @@ impl Pd for Service {
             driver.disconnect(&orders);
         });
         let due = stream::poll_fn(move |context| due.poll_recv(context));
-        Ok(Response::new(Box::pin(due.take_until(self.stop.clone().thrown()))))
+        Ok(Response::new(Box::pin(due.take_until(self.stop.clone().stopped()))))
     }
 
     async fn get_region(&self, request: Request<GetRegionRequest>) -> Answered<GetRegionResponse> {

@@ -39,9 +39,6 @@ impl Scheduler {
     }
 
     /// Works like [`Scheduler::start`], and serves more pages next to `/status` and `/metrics`.
-    ///
-    /// # Errors
-    /// As [`Scheduler::start`].
     pub async fn start_with(
         settings: &Settings,
         pages_of: impl FnOnce(Arc<Driver>) -> Router,
@@ -50,9 +47,6 @@ impl Scheduler {
     }
 
     /// Works like [`Scheduler::start_with`], with more settings.
-    ///
-    /// # Errors
-    /// As [`Scheduler::start`].
     pub async fn start_with_options(
         settings: &Settings,
         options: &Options,
@@ -107,7 +101,7 @@ impl Scheduler {
 
     /// Completes when the scheduler has to stop because its disk has failed.
     pub async fn ended(&self) {
-        self.stop.clone().thrown().await;
+        self.stop.clone().stopped().await;
     }
 
     /// Shuts down and waits until all tasks have ended.

@@ -30,11 +30,8 @@ pub enum Backend {
 /// A column family.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Cf {
-    /// `default`
     Default,
-    /// `lock`
     Lock,
-    /// `write`
     Write,
 }
 
@@ -68,11 +65,8 @@ pub enum Fault {
 pub enum Step {
     /// `put_lock`, with the lock of these bytes.
     PutLock(Vec<u8>, ByteBuf),
-    /// `unlock`
     Unlock(Vec<u8>),
-    /// `put_value`
     PutValue(Vec<u8>, ByteBuf),
-    /// `delete_value`
     DeleteValue(Vec<u8>),
     /// `put_write` at a commit timestamp, with the record of these bytes.
     PutWrite(Vec<u8>, u64, ByteBuf),
@@ -91,7 +85,6 @@ pub enum Question {
     Value(u64),
     /// `find_record` of a transaction.
     Record(u64),
-    /// `newest_commit`
     NewestCommit,
 }
 
@@ -129,7 +122,6 @@ pub enum Input {
     Pass(u64),
     /// This store has become the leader of a region, so its `max_ts` is out of date.
     Unsync {
-        /// The region.
         region: u64,
         /// The number of the leadership.
         leadership: u64,
@@ -140,7 +132,6 @@ pub enum Input {
     /// accepts only the [context of the region](crate::harness::world::region_context), and checks each
     /// secondary key of an async commit as if it had a region of its own.
     Sync {
-        /// The region.
         region: u64,
         /// The number of the leadership.
         leadership: u64,
@@ -167,7 +158,6 @@ pub enum Input {
 /// An error, as plain values.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trouble {
-    /// Its text.
     pub text: String,
     /// The result of `Error::is_definite`.
     pub definite: bool,

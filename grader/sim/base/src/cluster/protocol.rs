@@ -87,7 +87,6 @@ pub type Micros = u64;
 pub struct Input {
     /// The store's clock. It is never lower than in the previous input.
     pub now: Micros,
-    /// The event.
     pub event: Event,
     /// If this is `Some`, the answer ends with one [`Effect::Inspected`], which shows the state
     /// after the event. `None` means that more events are waiting. The store may then take them

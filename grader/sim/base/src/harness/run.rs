@@ -97,9 +97,6 @@ impl<'a, P: Protocol> Run<'a, P> {
     }
 
     /// Starts a new subject. To restart a subject, drop the old one first.
-    ///
-    /// # Errors
-    /// The same as for [`Launch::launch`].
     pub fn start(&mut self) -> Outcome<Box<dyn Link<P>>> {
         let link = self.launch.launch()?;
         if !self.record {

@@ -138,7 +138,6 @@ pub enum Event {
     Sync {
         /// The store.
         n: NodeId,
-        /// The file.
         file: String,
         /// The number of writes since the last sync.
         writes: u64,
@@ -149,7 +148,6 @@ pub enum Event {
     DiskError {
         /// The store.
         n: NodeId,
-        /// The file.
         file: String,
     },
     /// A store gives work to another thread.
@@ -176,13 +174,10 @@ pub enum Event {
     State {
         /// The store.
         n: NodeId,
-        /// The region.
         region: u64,
         /// The peer's id.
         peer: u64,
-        /// Its role.
         role: Role,
-        /// Its term.
         term: u64,
         /// The peer that got its vote in this term, or 0.
         vote: u64,
@@ -215,14 +210,12 @@ pub enum Event {
     Gone {
         /// The store.
         n: NodeId,
-        /// The region.
         region: u64,
     },
     /// A client sends a request.
     Call {
         /// The id of the attempt.
         op: usize,
-        /// The client.
         client: u64,
         /// The store that it asks.
         n: NodeId,
@@ -247,7 +240,6 @@ pub enum Event {
     Lock {
         /// The store.
         n: NodeId,
-        /// The key.
         key: String,
         /// The start timestamp of the transaction.
         txn: u64,
@@ -261,7 +253,6 @@ pub enum Event {
     Unlock {
         /// The store.
         n: NodeId,
-        /// The key.
         key: String,
         /// The start timestamp of the transaction that held it.
         txn: u64,
@@ -270,7 +261,6 @@ pub enum Event {
     Record {
         /// The store.
         n: NodeId,
-        /// The key.
         key: String,
         /// The start timestamp of the transaction.
         txn: u64,
@@ -283,7 +273,6 @@ pub enum Event {
     Exchange {
         /// The subject.
         n: NodeId,
-        /// The input.
         input: String,
         /// The effects.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -75,7 +75,6 @@ pub fn of_kind(packets: &[Packet], kind: MessageType) -> Vec<&Message> {
     packets.iter().filter(|packet| packet.kind() == kind).map(|packet| &packet.msg).collect()
 }
 
-/// Creates an entry.
 pub fn entry(index: u64, term: u64, data: &[u8]) -> Entry {
     Entry { index, term, data: data.to_vec().into(), ..Default::default() }
 }

@@ -260,7 +260,6 @@ pub enum Effect {
     Done(Result<(), String>),
     /// There is no Ready.
     Idle,
-    /// A Ready.
     Ready(Box<ReadyOut>),
     /// The answer to [`Input::Status`].
     Status(Box<Status>),

@@ -94,9 +94,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Creates a first region with this number of members. Its storage is not opened yet.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn region(run: &'w mut Tester<'a>, members: u64) -> Outcome<Self> {
         let mut bench = Bench::new(run)?;
         bench.done(Input::Create((1..=members).collect()))?;
@@ -104,9 +101,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Sends an input and returns the answer. Records its operations on the files.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn ask(&mut self, input: Input) -> Outcome<Effect> {
         self.run.count_input();
         self.last_ops.clear();
@@ -124,9 +118,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Sends an input that must succeed.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn done(&mut self, input: Input) -> Outcome {
         match self.ask(input)? {
             Effect::Done(Ok(())) => Ok(()),
@@ -135,9 +126,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Sends an input that may stop a store.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn may_stop(&mut self, input: Input) -> Outcome<Result<(), Stop>> {
         match self.ask(input)? {
             Effect::Done(result) => Ok(result),
@@ -149,17 +137,11 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Commits these operations to the log's file, durably.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn commit(&mut self, ops: Vec<Op>) -> Outcome {
         self.done(Input::Commit { ops, sync: true })
     }
 
     /// Reads the entries `low..high` of region 1 from the log's file, up to `max` bytes.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn read_log(&mut self, low: u64, high: u64, max: u64) -> Outcome<Result<Vec<Entry>, Stop>> {
         match self.ask(Input::ReadLog(REGION, low, high, max))? {
             Effect::Entries(found) => Ok(found),
@@ -168,9 +150,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Reads the raft state from the log's file.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn read_state(&mut self) -> Outcome<Option<State>> {
         match self.ask(Input::ReadState)? {
             Effect::State(Ok(state)) => Ok(state),
@@ -179,9 +158,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Opens the storage of the peer.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn open(&mut self) -> Outcome<Opened> {
         match self.ask(Input::OpenStorage)? {
             Effect::Opened(Ok(opened)) => Ok(opened),
@@ -190,9 +166,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Reads the entries `low..high` through the storage, as consensus does.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn entries(&mut self, low: u64, high: u64) -> Outcome<Result<Vec<Entry>, Stop>> {
         match self.ask(Input::Entries(low, high, u64::MAX))? {
             Effect::Entries(found) => Ok(found),
@@ -201,9 +174,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Reads the term of an entry through the storage.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn term(&mut self, index: u64) -> Outcome<Result<u64, Stop>> {
         match self.ask(Input::Term(index))? {
             Effect::Term(term) => Ok(term),
@@ -212,9 +182,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Sends an input that produces a round.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn round(&mut self, input: Input) -> Outcome<Round> {
         match self.ask(input)? {
             Effect::Round(round) => Ok(*round),
@@ -223,9 +190,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Sends a request to the peer, which may refuse it.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn taken(&mut self, input: Input) -> Outcome<Result<(), Refused>> {
         match self.ask(input)? {
             Effect::Taken(taken) => Ok(taken),
@@ -234,9 +198,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Applies entries.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn apply(&mut self, entries: Vec<Entry>) -> Outcome<Applied> {
         match self.ask(Input::Apply(entries))? {
             Effect::Outcome(Ok(outcome)) => Ok(outcome),
@@ -245,9 +206,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Reads the value of a raw key from the data.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn get(&mut self, key: &str) -> Outcome<Option<String>> {
         match self.ask(Input::Get(key.into()))? {
             Effect::Value(value) => Ok(value.map(|v| String::from_utf8_lossy(&v).into_owned())),
@@ -256,9 +214,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Asks the peer for a command that truncates its log. Returns the encoded header and command.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn log_gc(
         &mut self,
         entries: u64,
@@ -272,9 +227,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Builds a snapshot with parts of about this size. Returns its encoded label.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn build(&mut self, part_bytes: usize) -> Outcome<ByteBuf> {
         match self.ask(Input::Build(part_bytes))? {
             Effect::Built(Ok(label)) => Ok(label),
@@ -283,9 +235,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Returns the parts of the snapshot that was built.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn parts(&mut self) -> Outcome<Vec<ByteBuf>> {
         match self.ask(Input::BuiltParts)? {
             Effect::Parts(Ok(parts)) => Ok(parts),
@@ -294,9 +243,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Returns all state of the peer in `kv.redb`.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn dump(&mut self) -> Outcome<Dump> {
         match self.ask(Input::Dump)? {
             Effect::Dump(dump) => Ok(dump),
@@ -310,9 +256,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Starts the parts again on these files.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn restart_on(&mut self, disks: [Vec<u8>; 2]) -> Outcome {
         self.link = self.run.start()?;
         self.disks = disks.clone().map(DiskImage::of);
@@ -321,9 +264,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Cuts the power, and starts the parts again with the synced data.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn power_cut(&mut self) -> Outcome {
         let synced = self.disks.each_ref().map(|disk| disk.synced().to_vec());
         self.restart_on(synced)
@@ -331,9 +271,6 @@ impl<'w, 'a> Bench<'w, 'a> {
 
     /// Replaces `raft.redb` with a new file, and starts the parts again. Returns the result of
     /// opening the storage.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn restart_with_a_new_log(&mut self) -> Outcome<Result<(), Stop>> {
         let kv = self.disks[0].synced().to_vec();
         self.restart_on([kv, Vec::new()])?;

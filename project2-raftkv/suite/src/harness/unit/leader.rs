@@ -23,9 +23,6 @@ pub struct Settled {
 
 impl<'w, 'a> Bench<'w, 'a> {
     /// Starts peer 1 of a new region with this number of members.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn peer(run: &'w mut Tester<'a>, members: u64) -> Outcome<Self> {
         let mut bench = Bench::region(run, members)?;
         bench.open()?;
@@ -35,9 +32,6 @@ impl<'w, 'a> Bench<'w, 'a> {
 
     /// Starts peer 1 and lets it become leader of term 6. The empty entry of its term is in its
     /// log, but not on its disk.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn elected(run: &'w mut Tester<'a>, members: u64) -> Outcome<Self> {
         let mut bench = Bench::peer(run, members)?;
         bench.done(Input::Campaign)?;
@@ -48,9 +42,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Takes Readys and makes each one durable, until none is left. Applies nothing.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn persist_all(&mut self) -> Outcome<Settled> {
         let mut settled = Settled::default();
         for _ in 0..100 {
@@ -77,9 +68,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Persists all Readys, and applies the committed entries, which must be empty or puts.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn settle(&mut self) -> Outcome<Settled> {
         let mut settled = Settled::default();
         loop {
@@ -98,9 +86,6 @@ impl<'w, 'a> Bench<'w, 'a> {
 
     /// Starts peer 1 as leader of term 6. The empty entry of its term, entry 6, is committed and
     /// applied.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn leader(run: &'w mut Tester<'a>, members: u64) -> Outcome<Self> {
         let mut bench = Bench::elected(run, members)?;
         bench.settle()?;
@@ -109,9 +94,6 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Lets all followers acknowledge the log up to this index, and settles.
-    ///
-    /// # Errors
-    /// See [`Bench::new`].
     pub fn acknowledged(&mut self, members: u64, index: u64) -> Outcome<Settled> {
         for follower in 2..=members {
             self.done(accept(follower, INIT.1 + 1, index))?;

@@ -145,7 +145,6 @@ pub enum Input {
     /// `PeerStorage::append` into a batch. The batch is committed now, or together with the next
     /// append that commits.
     Append {
-        /// The entries.
         entries: Vec<Entry>,
         /// The term, the vote and the commit index.
         hard: Option<(u64, u64, u64)>,
@@ -173,7 +172,6 @@ pub enum Input {
     Propose {
         /// The number of the request.
         number: u32,
-        /// The header.
         header: Header,
         /// Raw keys and values.
         puts: Vec<(Vec<u8>, ByteBuf)>,
@@ -184,7 +182,6 @@ pub enum Input {
     Read {
         /// The number of the request.
         number: u32,
-        /// The header.
         header: Header,
         /// The deadline, in microseconds.
         deadline: u64,
@@ -369,21 +366,17 @@ pub enum Effect {
     Disk(File, DiskOp),
     /// The end of an [`Input`] that returns no value.
     Done(Result<(), Stop>),
-    /// Entries.
     Entries(Result<Vec<Entry>, Stop>),
     /// A raft state.
     State(Result<Option<State>, Stop>),
     /// The state of an opened storage.
     Opened(Result<Opened, Stop>),
-    /// A term.
     Term(Result<u64, Stop>),
     /// The acceptance or refusal of a request.
     Taken(Result<(), Refused>),
-    /// A round.
     Round(Box<Round>),
     /// The result of applying entries.
     Outcome(Result<Outcome, Stop>),
-    /// A value.
     Value(Option<ByteBuf>),
     /// `log_gc`: the encoded header and command.
     Cut(Option<(ByteBuf, ByteBuf)>),

@@ -27,7 +27,6 @@ pub struct Now {
 
 /// The settings of a scheduler. The names are those of its configuration.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "as in `multiraft::scheduler::Config`")]
 pub struct Settings {
     pub max_replicas: u64,
     pub max_store_down_time: u64,
@@ -94,7 +93,6 @@ pub enum Change {
 pub enum Input {
     /// Start with the saved data on disk.
     Open {
-        /// The settings.
         settings: Settings,
         /// The pairs that earlier processes have saved.
         saved: Vec<(ByteBuf, ByteBuf)>,

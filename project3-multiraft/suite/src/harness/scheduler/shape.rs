@@ -12,7 +12,6 @@ pub fn peer_id(region: u64, store: u64) -> u64 {
 
 /// The content of a region's heartbeat, which tests can build in one line.
 #[derive(Debug, Clone)]
-#[expect(missing_docs, reason = "as in `pdpb.RegionHeartbeatRequest`")]
 pub struct Shape {
     pub id: u64,
     pub start: Vec<u8>,
@@ -100,7 +99,6 @@ impl Shape {
         self.peers.iter().find(|peer| peer.store_id == store).copied()
     }
 
-    /// Returns the leader's store.
     pub fn leader_store(&self) -> u64 {
         if self.leader != 0 {
             return self.leader;

@@ -116,9 +116,6 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Starts a scheduler with these saved pairs on its disk.
-    ///
-    /// # Errors
-    /// As [`Pd::start`].
     pub fn start_on(
         run: &'w mut World<'a>,
         settings: Settings,
@@ -161,9 +158,6 @@ impl<'w, 'a> Pd<'w, 'a> {
 
     /// Kills the scheduler and starts it again. Uptime restarts at 0. A random prefix of the
     /// unsynced writes survives on disk.
-    ///
-    /// # Errors
-    /// As [`Pd::start`].
     pub fn crash(&mut self) -> Outcome {
         let kept = self.run.rng.below(self.unsynced.len() + 1);
         let unsynced = std::mem::take(&mut self.unsynced);
@@ -188,9 +182,6 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Kills the scheduler, replaces its disk by this copy, and starts it again.
-    ///
-    /// # Errors
-    /// As [`Pd::start`].
     pub fn restore(&mut self, copy: BTreeMap<Vec<u8>, Vec<u8>>) -> Outcome {
         self.unsynced.clear();
         self.disk = copy;
@@ -244,9 +235,6 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Sends a request that may be refused with a gRPC status.
-    ///
-    /// # Errors
-    /// As [`Pd::start`].
     pub fn try_call<Q: Call>(&mut self, mut request: Q) -> Outcome<Result<Q::Response, String>> {
         request.with_header(RequestHeader { cluster_id: self.cluster, sender_id: 0 });
         let mut answers = self.calls(vec![(Q::METHOD, request.encode_to_vec())])?;
@@ -308,17 +296,11 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Asks for the region with this key.
-    ///
-    /// # Errors
-    /// As [`Pd::start`].
     pub fn get_region(&mut self, key: &[u8]) -> Outcome<GetRegionResponse> {
         self.find("GetRegion", key)
     }
 
     /// Asks for the region to the left of the one with this key.
-    ///
-    /// # Errors
-    /// As [`Pd::start`].
     pub fn get_prev_region(&mut self, key: &[u8]) -> Outcome<GetRegionResponse> {
         self.find("GetPrevRegion", key)
     }
@@ -333,17 +315,11 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Asks for the region with this id. The response has no region if there is none.
-    ///
-    /// # Errors
-    /// As [`Pd::start`].
     pub fn by_id(&mut self, region_id: u64) -> Outcome<GetRegionResponse> {
         self.call(GetRegionByIdRequest { region_id, ..Default::default() })
     }
 
     /// Sends these region heartbeats, and returns each one's error or `None`.
-    ///
-    /// # Errors
-    /// As [`Pd::start`].
     pub fn beats(
         &mut self,
         beats: Vec<RegionHeartbeatRequest>,
@@ -402,9 +378,6 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Sends the heartbeats of these stores, with these reports of their peers.
-    ///
-    /// # Errors
-    /// As [`Pd::store_beats`].
     pub fn store_reports(&mut self, stores: Vec<(u64, StoreReport)>) -> Outcome {
         let header = Some(RequestHeader { cluster_id: self.cluster, sender_id: 0 });
         let calls = stores.into_iter().map(|(store_id, report)| {
@@ -449,9 +422,6 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Advances both clocks and lets the scheduler tick.
-    ///
-    /// # Errors
-    /// As [`Pd::start`].
     pub fn wait(&mut self, millis: u64) -> Outcome {
         self.now.uptime += millis;
         self.now.wall += millis;
@@ -460,9 +430,6 @@ impl<'w, 'a> Pd<'w, 'a> {
 
     /// Asks for changes to a region, as an administrator does. Returns the reason if they are
     /// refused.
-    ///
-    /// # Errors
-    /// As [`Pd::start`].
     pub fn plan(&mut self, region: u64, changes: Vec<Change>) -> Outcome<Result<(), String>> {
         match self.say(Input::Admin(region, changes, self.now))?.pop() {
             Some(Effect::Planned(done)) => Ok(done),
@@ -482,9 +449,6 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Sends an input that needs no cluster, and returns its effect.
-    ///
-    /// # Errors
-    /// As [`Pd::start`].
     pub fn ask(&mut self, input: Input) -> Outcome<Effect> {
         self.say(input)?.pop().ok_or_else(|| nonsense("nothing"))
     }
@@ -516,9 +480,6 @@ impl<'w, 'a> Pd<'w, 'a> {
 
     /// Works like [`Pd::open_cluster`], and then splits off the tail. Region 1 has the range `["",
     /// TAIL_START)`, and [`TAIL`] has the rest. Both are at version 2.
-    ///
-    /// # Errors
-    /// As [`Pd::open_cluster`].
     pub fn open_with_tail(&mut self, stores: u64) -> Outcome {
         self.open_cluster(stores)?;
         let mut left = Shape::new(1, "", "").on(&[1]).at(2, 1);

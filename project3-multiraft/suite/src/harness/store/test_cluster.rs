@@ -307,7 +307,6 @@ fn admin(header: RaftRequestHeader, admin: AdminRequest) -> RaftCmdRequest {
     RaftCmdRequest { header: Some(header), admin_request: Some(admin), ..Default::default() }
 }
 
-/// Returns an epoch.
 pub fn epoch(conf_ver: u64, version: u64) -> RegionEpoch {
     RegionEpoch { conf_ver, version }
 }

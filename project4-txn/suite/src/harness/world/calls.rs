@@ -150,9 +150,6 @@ impl Store<'_, '_> {
 
     /// Starts several calls at the same instant, in an order that follows from the seed. Returns
     /// their encoded responses in the order of `calls`. Every call must be answered.
-    ///
-    /// # Errors
-    /// As [`Store::call`].
     pub fn race(&mut self, calls: Vec<Call>) -> Outcome<Vec<Raced>> {
         let numbers = self.begin(calls.clone())?;
         numbers

@@ -63,7 +63,6 @@ pub fn prewrite_under(primary: &[u8], start: Ts, mutations: &[Mutation]) -> Prew
     PrewriteRequest { primary_lock: primary.to_vec().into(), ..prewrite(start, mutations) }
 }
 
-/// A commit.
 pub fn commit(start: Ts, commit: Ts, keys: &[&[u8]]) -> CommitRequest {
     CommitRequest {
         start_version: start,
@@ -73,7 +72,6 @@ pub fn commit(start: Ts, commit: Ts, keys: &[&[u8]]) -> CommitRequest {
     }
 }
 
-/// A rollback.
 pub fn rollback(start: Ts, keys: &[&[u8]]) -> BatchRollbackRequest {
     BatchRollbackRequest {
         start_version: start,

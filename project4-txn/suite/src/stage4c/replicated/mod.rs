@@ -7,7 +7,6 @@ mod commands;
 use sim::cluster::protocol::Cluster;
 use sim::harness::Test;
 
-/// Returns the tests.
 pub fn tests() -> Vec<Test<Cluster>> {
     commands::tests()
 }

@@ -61,9 +61,6 @@ impl Monitors {
     }
 
     /// Records the start of another node.
-    ///
-    /// # Errors
-    /// See [`Monitors::start`].
     pub fn join(&mut self, node: &Node<'_>) -> Outcome {
         self.groups.start(node);
         self.logs.start(node)
@@ -78,9 +75,6 @@ impl Monitors {
     }
 
     /// Checks a Ready that was taken from a node. The queue of the node's disk already has it.
-    ///
-    /// # Errors
-    /// See [`Monitors::on_status`].
     pub fn on_ready(
         &mut self,
         when: When,
@@ -98,9 +92,6 @@ impl Monitors {
     }
 
     /// Checks a node after all its Readys were taken. Its state can now be compared with the disks.
-    ///
-    /// # Errors
-    /// See [`Monitors::on_status`].
     pub fn on_rest(&mut self, when: When, nodes: &Nodes<'_>, id: u64, status: &Status) -> Outcome {
         if status.role == Role::Leader {
             self.commits.on_leader(when, nodes, id, status.term)?;
@@ -110,17 +101,11 @@ impl Monitors {
     }
 
     /// Checks a node after it has applied entries, which may contain membership changes.
-    ///
-    /// # Errors
-    /// See [`Monitors::on_status`].
     pub fn on_applied(&mut self, when: When, node: &Node<'_>) -> Outcome {
         self.groups.on_applied(when, node)
     }
 
     /// Checks a message that leaves a node.
-    ///
-    /// # Errors
-    /// See [`Monitors::on_status`].
     pub fn on_leave(&mut self, when: When, nodes: &Nodes<'_>, packet: &Packet) -> Outcome {
         let Some(node) = nodes.get(&packet.msg.from) else { return Ok(()) };
         self.votes.on_leave(when, node, packet)?;

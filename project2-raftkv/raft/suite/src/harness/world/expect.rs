@@ -38,18 +38,12 @@ pub fn status(
 }
 
 /// Checks that the node has this role and this term.
-///
-/// # Errors
-/// See [`status`].
 pub fn role(node: &mut Node<'_>, role: Role, term: u64, why: &str) -> Outcome {
     let expected = format!("a {} in term {term}", notation::role(role));
     status(node, &expected, why, |s| s.role == role && s.term == term)
 }
 
 /// Checks that the node's commit index is exactly `index`.
-///
-/// # Errors
-/// See [`status`].
 pub fn commit(node: &mut Node<'_>, index: u64, why: &str) -> Outcome {
     let expected = format!("at commit index {index}");
     status(node, &expected, why, |s| s.committed == index)
@@ -57,9 +51,6 @@ pub fn commit(node: &mut Node<'_>, index: u64, why: &str) -> Outcome {
 
 /// Checks that the node's log, and the log on its disk, have exactly these terms from the first
 /// entry on.
-///
-/// # Errors
-/// See [`status`].
 pub fn log(node: &mut Node<'_>, terms: &[u64], why: &str) -> Outcome {
     let base = node.disk.written().truncated.0;
     let last = node.status()?.last_index;

@@ -98,18 +98,12 @@ impl<'w> Lab<'w> {
     }
 
     /// Starts a group of `size` new nodes.
-    ///
-    /// # Errors
-    /// See [`Lab::node`].
     pub fn group(&self, size: u64) -> Outcome<Net<'_>> {
         self.net((1..=size).map(|id| Setup::new(id, size)).collect())
     }
 
     /// Starts a group of nodes, each in the state that its setup describes. Members of the
     /// configuration without a setup are always down.
-    ///
-    /// # Errors
-    /// See [`Lab::node`].
     pub fn net(&self, setups: Vec<Setup>) -> Outcome<Net<'_>> {
         let mut nodes = BTreeMap::new();
         for setup in setups {

@@ -117,17 +117,11 @@ impl<'l> Net<'l> {
     }
 
     /// Asks a node to start a campaign, and delivers all messages.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn campaign(&mut self, id: u64) -> Outcome {
         self.order(id, Input::Campaign).map(drop)
     }
 
     /// Proposes an entry at a node. Returns the node's answer.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn try_propose(&mut self, id: u64, data: &[u8]) -> Outcome<Result<(), String>> {
         self.order(id, Input::Propose(data.to_vec().into()))
     }
@@ -147,9 +141,6 @@ impl<'l> Net<'l> {
     }
 
     /// Requests a read at a node.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn read(&mut self, id: u64, context: &[u8]) -> Outcome {
         self.monitors.reads.ask(id, context, self.monitors.commits.highest());
         // If the node refuses, there is no read to check.
@@ -157,9 +148,6 @@ impl<'l> Net<'l> {
     }
 
     /// Advances the clock of one node by one tick.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn tick(&mut self, id: u64) -> Outcome {
         let lost = std::mem::take(&mut self.lost_snapshots);
         let (mine, others) = lost.into_iter().partition(|(from, _)| *from == id);
@@ -172,27 +160,18 @@ impl<'l> Net<'l> {
     }
 
     /// Advances the clock of every node by one tick.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn tick_all(&mut self) -> Outcome {
         self.ids().into_iter().try_for_each(|id| self.tick(id))
     }
 
     /// Waits for three heartbeat intervals of a leader. After that, every follower that it reaches
     /// is up to date.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn beats(&mut self, leader: u64) -> Outcome {
         let ticks = 3 * self.node(leader)?.config().heartbeat_tick;
         (0..ticks).try_for_each(|_| self.tick(leader))
     }
 
     /// Sends an input to a node, and delivers all messages. Returns the node's answer.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn order(&mut self, id: u64, input: Input) -> Outcome<Result<(), String>> {
         let result = self.node(id)?.order(input)?;
         self.after(id)?;
@@ -201,9 +180,6 @@ impl<'l> Net<'l> {
     }
 
     /// Sends a message over the network, and delivers all messages.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn send(&mut self, message: Message) -> Outcome {
         self.queue.push_back(message.into());
         self.deliver_all()
@@ -211,9 +187,6 @@ impl<'l> Net<'l> {
 
     /// Crashes a node and restarts it. It loses no stored data, because every Ready is durable at
     /// once.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn crash(&mut self, id: u64) -> Outcome {
         self.node(id)?.kill(0);
         self.monitors.on_crash(&self.nodes[&id]);
@@ -224,9 +197,6 @@ impl<'l> Net<'l> {
     }
 
     /// Starts another node. It is a member only if the group's configuration contains it.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn join(&mut self, setup: Setup) -> Outcome {
         let node = self.lab.node(setup)?;
         self.monitors.join(&node)?;
@@ -240,9 +210,6 @@ impl<'l> Net<'l> {
     }
 
     /// Proposes a membership change at a node. Returns the node's answer.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn try_change(
         &mut self,
         id: u64,
@@ -268,18 +235,12 @@ impl<'l> Net<'l> {
 
     /// Asks a node to transfer the leadership to `to`. The node's answer is ignored, because its
     /// messages show the result.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn transfer(&mut self, id: u64, to: u64) -> Outcome {
         self.order(id, Input::TransferLeader(to)).map(drop)
     }
 
     /// Lets a node of [`late`](Self::late) apply the entries that it has received, and all later
     /// ones.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn apply(&mut self, id: u64) -> Outcome {
         self.late.remove(&id);
         if let Some(index) = self.node(id)?.executed.last().map(|entry| entry.index) {
@@ -322,9 +283,6 @@ impl<'l> Net<'l> {
 
     /// Makes a node create a snapshot at an index that it has applied, and compact its log up to
     /// there.
-    ///
-    /// # Errors
-    /// See [`Net::status`].
     pub fn compact(&mut self, id: u64, index: u64) -> Outcome {
         let data = format!("state at {index}").into_bytes();
         let _ = self.order(id, Input::MakeSnapshot(index, data.clone().into()))?;

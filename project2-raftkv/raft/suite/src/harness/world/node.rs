@@ -154,9 +154,6 @@ impl<'l> Node<'l> {
 
     /// Simulates a power failure, which loses all data that was not durable. Then restarts the node
     /// from its last snapshot, with no later entry applied.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn crash(&mut self) -> Outcome {
         self.kill(0);
         self.boot(self.disk.durable().truncated.0)
@@ -204,9 +201,6 @@ impl<'l> Node<'l> {
     }
 
     /// Sends an input that is answered with `Done`, and returns the node's answer.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn order(&mut self, input: Input) -> Outcome<Result<(), String>> {
         self.lab.note(self.id);
         let done = self.done(input)?;
@@ -229,9 +223,6 @@ impl<'l> Node<'l> {
     }
 
     /// Delivers a message exactly as it was sent. The node may refuse it; that is not a failure.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn deliver(&mut self, packet: &Packet) -> Outcome {
         self.lab.note_bytes(&packet.bytes);
         self.lab.tell(|to, now| to.arrives(now, self.id, packet));
@@ -241,9 +232,6 @@ impl<'l> Node<'l> {
     }
 
     /// Takes a Ready, if there is one, and puts its data into the disk's queue.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn ready(&mut self) -> Outcome<Option<Taken>> {
         let taken = self.take()?;
         self.advance()?;
@@ -252,9 +240,6 @@ impl<'l> Node<'l> {
 
     /// Takes a Ready, if there is one, but does not store its data. Unless [`Node::advance`]
     /// follows, the Ready is dropped.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn take(&mut self) -> Outcome<Option<Taken>> {
         let out = match self.say(Input::Ready)? {
             Effect::Idle => return Ok(None),
@@ -269,9 +254,6 @@ impl<'l> Node<'l> {
     }
 
     /// Puts the data of the last Ready into the disk's queue, and tells the node.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn advance(&mut self) -> Outcome {
         let Some(taken) = self.taken.take() else { return Ok(()) };
         let restored = taken.snapshot.is_some();
@@ -322,9 +304,6 @@ impl<'l> Node<'l> {
 
     /// Makes Ready `number` and all earlier ones durable, and tells the node. Returns the messages
     /// that were waiting for that.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn persisted(&mut self, number: u64) -> Outcome<Vec<Packet>> {
         self.lab.note(number);
         self.disk.persist(number);
@@ -414,18 +393,12 @@ impl<'l> Node<'l> {
     }
 
     /// Proposes a membership change without settling. Returns the node's answer.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn propose_change(&mut self, change: impl Into<Change>) -> Outcome<Result<(), String>> {
         self.order(change.into().proposed())
     }
 
     /// Asks the node to transfer its leadership, and settles. The node's answer is ignored, because
     /// its messages show the result.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn transfer(&mut self, to: u64) -> Outcome<Vec<Packet>> {
         let _ = self.order(Input::TransferLeader(to))?;
         self.settle()
@@ -433,9 +406,6 @@ impl<'l> Node<'l> {
 
     /// Takes every Ready, makes each one durable and applies it. Returns the messages that left the
     /// node.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn settle(&mut self) -> Outcome<Vec<Packet>> {
         let mut sent = Vec::new();
         for _ in 0..ROUNDS {
@@ -464,18 +434,12 @@ impl<'l> Node<'l> {
     }
 
     /// Delivers a message and settles.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn tell(&mut self, message: Message) -> Outcome<Vec<Packet>> {
         self.deliver(&message.into())?;
         self.settle()
     }
 
     /// Advances the clock by `count` ticks and settles after each.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn ticks(&mut self, count: u64) -> Outcome<Vec<Packet>> {
         let mut sent = Vec::new();
         for _ in 0..count {
@@ -486,9 +450,6 @@ impl<'l> Node<'l> {
     }
 
     /// Asks the node to start a campaign, and settles.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn campaign(&mut self) -> Outcome<Vec<Packet>> {
         // If the node refuses, its next messages show it.
         let _ = self.order(Input::Campaign)?;
@@ -496,9 +457,6 @@ impl<'l> Node<'l> {
     }
 
     /// Proposes an entry without settling. Returns the node's answer.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn propose(&mut self, data: &[u8]) -> Outcome<Result<(), String>> {
         self.lab.note_bytes(data);
         self.order(Input::Propose(data.to_vec().into()))
@@ -520,9 +478,6 @@ impl<'l> Node<'l> {
     }
 
     /// Returns the state that the node reports.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn status(&mut self) -> Outcome<Status> {
         let status = match self.say(Input::Status)? {
             Effect::Status(status) => *status,
@@ -534,9 +489,6 @@ impl<'l> Node<'l> {
     }
 
     /// Returns the node's log from `first` to `end` (exclusive), or the node's refusal.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn log(&mut self, first: u64, end: u64) -> Outcome<Result<Vec<Entry>, String>> {
         match self.say(Input::Log(first, end))? {
             Effect::Log(Ok(entries)) => {
@@ -548,9 +500,6 @@ impl<'l> Node<'l> {
     }
 
     /// Returns whether the node is the leader.
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn leads(&mut self) -> Outcome<bool> {
         Ok(self.status()?.role == Role::Leader)
     }

@@ -182,9 +182,6 @@ impl ScriptedPeers {
 
     /// Waits for `count` heartbeat intervals, in which the peers answer. Returns the messages that
     /// the node sent.
-    ///
-    /// # Errors
-    /// See [`ScriptedPeers::talk`].
     pub fn beats(&mut self, node: &mut Node<'_>, count: u64) -> Outcome<Vec<Packet>> {
         let mut all = Vec::new();
         for _ in 0..count {

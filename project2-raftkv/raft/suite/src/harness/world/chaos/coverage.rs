@@ -31,7 +31,6 @@ pub struct Coverage {
     pub proposals: u64,
     /// Requested reads.
     pub reads: u64,
-    /// Released reads.
     pub reads_released: u64,
     /// Applied membership changes.
     pub changes: u64,

@@ -25,9 +25,6 @@ impl Node<'_> {
     }
 
     /// Requests a read without taking a Ready. A refused read never appears in [`Node::reads`].
-    ///
-    /// # Errors
-    /// See [`Node::boot`].
     pub fn request_read(&mut self, context: &[u8]) -> Outcome {
         self.order(Input::ReadIndex(context.to_vec().into())).map(drop)
     }

@@ -1,0 +1,121 @@
+//! Manages folders and files on disk: writes sources, copies warm target folders, and cleans up.
+//!
+//! Cargo uses modification times to decide what to build again. Here, one path contains the sources
+//! of one student after another, and the compiled dependencies stay. So the times are set by rules.
+//! A file gets an old time if the base has the same file, byte for byte. Any other file gets a new
+//! time. A folder gets an old time if it contains the same names as in the base, because some build
+//! scripts check that. So cargo uses the base's compiled code exactly where it is still valid.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File, FileTimes};
+use std::os::unix::fs::chown;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Context, Result};
+use grader::model::tree::{self, Files};
+
+/// A time before any file was compiled, in seconds after 1970.
+const OLD: Duration = Duration::from_secs(1_000_000_000);
+
+/// Makes `folder` contain exactly these files. Files that are identical in `base` get an old time.
+///
+/// # Errors
+/// A file cannot be written.
+pub fn lay(folder: &Path, files: &Files, base: &Files) -> Result<()> {
+    tree::sync(folder, files)?;
+    let (old, new) = (SystemTime::UNIX_EPOCH + OLD, SystemTime::now());
+    let set = |path: &str, is_old: bool| {
+        let (at, time) = (folder.join(path), if is_old { old } else { new });
+        File::open(&at)
+            .and_then(|file| file.set_times(FileTimes::new().set_modified(time)))
+            .with_context(|| format!("the time of {} cannot be set", at.display()))
+    };
+    for (path, content) in files {
+        set(path, base.get(path) == Some(content))?;
+    }
+    let came = files.keys().filter(|path| !base.contains_key(*path));
+    let went = base.keys().filter(|path| !files.contains_key(*path));
+    let changed: BTreeSet<&str> = came.chain(went).flat_map(|path| folders_of(path)).collect();
+    let all: BTreeSet<&str> = files.keys().flat_map(|path| folders_of(path)).collect();
+    all.into_iter().try_for_each(|path| set(path, !changed.contains(path)))
+}
+
+/// Returns all folders that contain a file, from the top down.
+fn folders_of(path: &str) -> impl Iterator<Item = &str> {
+    path.match_indices('/').map(|(at, _)| &path[..at])
+}
+
+/// Copies a folder with its times. `owner` becomes the owner of the copy.
+///
+/// # Errors
+/// A file cannot be read or written.
+pub fn copy(from: &Path, to: &Path, owner: Option<u32>) -> Result<()> {
+    copy_below(from, to, owner)
+        .with_context(|| format!("{} cannot be copied to {}", from.display(), to.display()))
+}
+
+fn copy_below(from: &Path, to: &Path, owner: Option<u32>) -> std::io::Result<()> {
+    fs::create_dir_all(to)?;
+    chown(to, owner, owner)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let kind = entry.file_type()?;
+        if !(kind.is_dir() || kind.is_file()) {
+            continue;
+        }
+        let target = to.join(entry.file_name());
+        if kind.is_dir() {
+            copy_below(&entry.path(), &target, owner)?;
+            continue;
+        }
+        fs::copy(entry.path(), &target)?;
+        let time = entry.metadata()?.modified()?;
+        // Change the owner last, because afterwards the grader may no longer change the file.
+        File::open(&target)?.set_times(FileTimes::new().set_modified(time))?;
+        chown(&target, owner, owner)?;
+    }
+    Ok(())
+}
+
+/// Removes a folder with its content. A folder that does not exist is not an error.
+///
+/// # Errors
+/// The folder cannot be removed.
+pub fn remove(folder: &Path) -> Result<()> {
+    match fs::remove_dir_all(folder) {
+        Err(e) if e.kind() != std::io::ErrorKind::NotFound => {
+            Err(e).with_context(|| format!("{} cannot be removed", folder.display()))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Ends all processes of the sandbox user, and removes its files from the folders that every user
+/// can write. Needed for sandboxes without their own process ids and file systems.
+pub fn sweep_user(uid: u32) {
+    use rustix::process::{Pid, Signal, kill_process};
+    use std::os::unix::fs::MetadataExt;
+    let is_theirs = |path: &Path| fs::symlink_metadata(path).is_ok_and(|found| found.uid() == uid);
+    let listed = |folder: &str| {
+        fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+    };
+    // A process may start another one before it ends, so repeat this until none is left.
+    for _ in 0..100 {
+        let mut found = false;
+        for process in listed("/proc").filter(|path| is_theirs(path)) {
+            let number = process.file_name().and_then(|name| name.to_str()?.parse().ok());
+            if let Some(pid) = number.and_then(Pid::from_raw) {
+                found |= kill_process(pid, Signal::KILL).is_ok();
+            }
+        }
+        if !found {
+            break;
+        }
+    }
+    for path in ["/tmp", "/var/tmp", "/dev/shm"].iter().flat_map(|folder| listed(folder)) {
+        if is_theirs(&path) {
+            let _ = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! A real starter, whose holes are filled from the reference step by step.
+//!
+//! A filled hole has no markers, like a student's. Its first line records that it was entered.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+use grader::generate::cut::{Cut, cut_some};
+use grader::generate::markers;
+use grader::grading::cargo_build;
+use grader::model::course::Course;
+use grader::model::tree::{self, Files};
+use grader::model::workspace::Workspace;
+
+/// The function that a filled hole calls first.
+const GATE: &str = include_str!("../../../../src/generate/templates/gate.rs");
+
+/// A starter with a target folder of its own.
+pub struct Starter {
+    pub root: PathBuf,
+    course: Course,
+    /// The reference's sources with holes.
+    solutions: Files,
+}
+
+impl Starter {
+    /// Hands out a starter. Builds of dependencies stay in the target folder for the next run.
+    pub fn new() -> Starter {
+        let reference = Workspace::find(Path::new(env!("CARGO_MANIFEST_DIR"))).unwrap();
+        let course = reference.course().unwrap();
+        let scope = author::handout::Scope::default();
+        let mut files = author::handout::starter(&reference, &course, &scope).unwrap();
+        for (_, text) in files.iter_mut().filter(|(path, _)| path.ends_with("/src/hole.rs")) {
+            text.extend(GATE.replace("//!", "//").bytes());
+        }
+        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("starter");
+        let root = folder.join("course");
+        tree::sync(&root, &files).unwrap();
+        tree::write(&folder, &[(".cargo/config.toml".into(), settings(&files).into())].into())
+            .unwrap();
+
+        let mut solutions = tree::read_course(&reference.root).unwrap();
+        solutions.retain(|path, text| {
+            let has_hole = |line: &str| markers::begin(line).is_some();
+            path.starts_with("project") && String::from_utf8_lossy(text).lines().any(has_hole)
+        });
+        Starter { root, course, solutions }
+    }
+
+    /// Fills the holes of all required stages up to this one, and no others.
+    pub fn solve(&self, last: &str) {
+        let end = self.course.stages.iter().position(|stage| stage.id == last).expect("a stage");
+        let stages = self.course.stages[..=end].iter().filter(|stage| !stage.extra);
+        let solved: BTreeSet<&str> = stages.flat_map(|s| &s.holes).map(|h| &h.id[..]).collect();
+        for path in self.solutions.keys() {
+            let text = tree::text(&self.solutions, path).unwrap();
+            if !text.lines().filter_map(markers::begin).any(|id| solved.contains(id)) {
+                continue;
+            }
+            let text = cut_some(text, Cut::Starter, &|id| !solved.contains(id)).unwrap();
+            let text = cut_some(&text, Cut::Gate, &|_| true).unwrap();
+            // An unchanged file keeps its time, so that cargo does not build its crate again.
+            if fs::read_to_string(self.root.join(path)).unwrap() != text {
+                fs::write(self.root.join(path), text).unwrap();
+            }
+        }
+    }
+
+    /// Creates the command `cargo` with these arguments, as the student types it.
+    pub fn cargo(&self, words: &[&str]) -> Command {
+        let mut cargo = cargo_build::command(&self.root);
+        cargo.args(words).env("TINYKV_REACHED", self.root.with_file_name("entered.txt"));
+        cargo.env_remove("CARGO_TARGET_DIR").env_remove("CARGO_BUILD_BUILD_DIR");
+        cargo
+    }
+
+    /// Returns the holes that were entered since the last call.
+    pub fn take_entered(&self) -> BTreeSet<String> {
+        let list = self.root.with_file_name("entered.txt");
+        let entered = fs::read_to_string(&list).unwrap_or_default();
+        fs::write(list, "").unwrap();
+        entered.lines().map(str::to_owned).collect()
+    }
+
+    /// Builds a server as `cargo grade try` does, and returns its path.
+    pub fn build(&self, name: &str) -> PathBuf {
+        let built = self.cargo(&["build", "--profile", "test", "--bin", name]).output().unwrap();
+        assert!(built.status.success(), "{name} does not build: {}", said(&built));
+        self.target().join("debug").join(name)
+    }
+
+    /// Returns the only target folder.
+    pub fn target(&self) -> PathBuf {
+        self.root.with_file_name("target")
+    }
+}
+
+/// Returns cargo's settings for the starter: its target folder, and no optimization.
+fn settings(files: &Files) -> String {
+    let manifest = tree::text(files, "Cargo.toml").unwrap();
+    let packages = manifest.lines().filter_map(|line| line.strip_prefix("[profile.dev.package."));
+    let plain = packages.map(|name| format!("[profile.dev.package.{name}\nopt-level = 0\n"));
+    plain.chain(["[build]\ntarget-dir = \"target\"\n".to_owned()]).collect()
+}
+
+/// Returns both output streams of a program.
+pub fn said(output: &Output) -> String {
+    String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()
+}

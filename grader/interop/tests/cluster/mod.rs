@@ -1,0 +1,16 @@
+//! Clusters of real processes: failures, repairs, upgrades and metrics.
+
+pub(crate) mod budgets;
+pub(crate) mod data_dirs;
+pub(crate) mod failpoints;
+pub(crate) mod identity;
+pub(crate) mod max_ts;
+pub(crate) mod metrics;
+pub(crate) mod multi_cluster;
+pub(crate) mod real_cluster;
+pub(crate) mod released;
+pub(crate) mod safe_points;
+pub(crate) mod sickness;
+pub(crate) mod taken_ids;
+pub(crate) mod tasks;
+pub(crate) mod txn_cluster;

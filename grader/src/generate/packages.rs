@@ -1,0 +1,85 @@
+//! Cuts the solutions out of a whole package, and adds the module that the cut code calls.
+
+use anyhow::{Result, bail};
+
+use crate::generate::cut::{self, Cut};
+use crate::generate::markers;
+use crate::model::track;
+use crate::model::tree::{self, Files};
+
+/// Attributes for cut code, whose imports and helpers may be unused. `grade tidy` removes them.
+pub const ALLOW: &str = "#![allow(dead_code, unused_imports)] // until the holes are written";
+
+/// The lines that make `hole` available in the crate's root. They stay when no call is left,
+/// because `grade reset` may restore one.
+const HOLE_MODULE: &str = "mod hole;\n#[allow(unused_imports)]\npub(crate) use hole::hole;\n";
+
+const HOLE: &str = include_str!("templates/hole.rs");
+
+/// Cuts the `wanted` holes out of the sources of one package. Returns the number of their blocks.
+/// If it is 0, the package stays unchanged.
+///
+/// # Errors
+/// Some markers are wrong. The error lists all of them.
+pub fn cut_package(
+    files: &mut Files,
+    folder: &str,
+    how: Cut,
+    wanted: &dyn Fn(&str) -> bool,
+) -> Result<usize> {
+    let source = format!("{folder}/src/");
+    // The small Raft is one design, so no part of it compiles alone.
+    let wanted = &|id: &str| wanted(if folder == track::FOLDER { "2AA.terms" } else { id });
+    let paths: Vec<String> =
+        files.keys().filter(|p| tree::is_source(p, &source)).cloned().collect();
+    let (mut blocks, mut wrong) = (0, Vec::new());
+    for path in paths {
+        let text = tree::text(files, &path)?;
+        if !text.lines().any(|line| markers::begin(line).is_some() || markers::end(line)) {
+            continue;
+        }
+        blocks += text.lines().filter_map(markers::begin).filter(|id| wanted(id)).count();
+        match cut::cut_some(text, how, wanted) {
+            Ok(text) => {
+                files.insert(path, text.into());
+            }
+            Err(errors) => {
+                wrong.extend(errors.iter().map(|e| format!("{path}:{}: {}", e.line, e.what)));
+            }
+        }
+    }
+    if !wrong.is_empty() {
+        bail!("these markers are wrong:\n{}\n`cargo grade check` lists more.", wrong.join("\n"));
+    }
+    if blocks > 0 {
+        let root = format!("{source}lib.rs");
+        let (prelude, module) = match how {
+            Cut::Starter => (format!("{ALLOW}\n\n{HOLE_MODULE}"), HOLE),
+            Cut::Gate => ("mod hole;\n".to_owned(), include_str!("templates/gate.rs")),
+        };
+        let text = with_prelude(tree::text(files, &root)?, &prelude);
+        files.insert(root, text.into());
+        files.insert(format!("{source}hole.rs"), module.into());
+    }
+    Ok(blocks)
+}
+
+/// Inserts lines after the crate's inner documentation and attributes, where its items begin.
+fn with_prelude(text: &str, prelude: &str) -> String {
+    let (mut at, mut end, mut in_attribute) = (0, 0, false);
+    for line in text.split_inclusive('\n') {
+        at += line.len();
+        let trimmed = line.trim();
+        if in_attribute || trimmed.starts_with("#![") {
+            in_attribute = !trimmed.contains(']');
+            end = at;
+        } else if trimmed.starts_with("//!") {
+            end = at;
+        } else if !trimmed.is_empty() && !trimmed.starts_with("//") {
+            break;
+        }
+    }
+    let (head, tail) = text.split_at(end);
+    let gap = if head.is_empty() { "" } else { "\n" };
+    format!("{head}{gap}{prelude}{tail}")
+}

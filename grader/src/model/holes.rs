@@ -1,0 +1,157 @@
+//! Finds the holes in the source, with their state and their line.
+//!
+//! In a starter, an unwritten hole is the call `hole("1.write", ...)`. In the reference, it is the
+//! marker `BEGIN SOLUTION 1.write`. If neither exists, the student has written the hole. A student
+//! may move a function, so all files of all student packages are searched. The search works on
+//! plain text, so a file may have syntax errors.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use anyhow::Result;
+
+use crate::generate::markers;
+use crate::model::course::{Course, Hole, Stage};
+use crate::model::workspace::Workspace;
+use crate::model::{track, tree};
+
+pub use super::hole_calls::calls;
+
+/// A place in a source file.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Spot {
+    /// The file, relative to the root.
+    pub file: String,
+    /// The line, from 1.
+    pub line: usize,
+}
+
+impl fmt::Display for Spot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.file, self.line)
+    }
+}
+
+/// A mistake in the course.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Complaint {
+    /// The file and line.
+    pub spot: Spot,
+    /// The problem.
+    pub what: String,
+    /// The way to fix it.
+    pub mend: String,
+}
+
+impl fmt::Display for Complaint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}; {}", self.spot, self.what, self.mend)
+    }
+}
+
+/// The state of a hole.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum State {
+    /// The call `hole(..)` is still there.
+    Unwritten,
+    /// The call is gone.
+    Written,
+    /// This is the reference: the solution is between its markers.
+    Reference,
+}
+
+/// The holes of a source tree.
+#[derive(Debug, Default)]
+pub struct Holes {
+    unwritten: BTreeMap<String, Vec<Spot>>,
+    reference: BTreeMap<String, Vec<Spot>>,
+    starter: bool,
+}
+
+impl Holes {
+    /// Searches the student packages.
+    ///
+    /// # Errors
+    /// A folder cannot be listed.
+    pub fn find(workspace: &Workspace, course: &Course) -> Result<Self> {
+        let mut holes = Self::in_folders(workspace, workspace.student_folders(course)?.values())?;
+        // Some rules of the track have no function of their own. They wait for those before them.
+        let mut earlier = None;
+        for (_, rule) in course.holes().filter(|(_, hole)| track::is_rule(hole)) {
+            earlier = holes.unwritten.get(&rule.id).cloned().or(earlier);
+            holes.unwritten.extend(earlier.clone().map(|spots| (rule.id.clone(), spots)));
+        }
+        Ok(holes)
+    }
+
+    /// Searches the packages in these folders.
+    pub(crate) fn in_folders<'a>(
+        workspace: &Workspace,
+        folders: impl Iterator<Item = &'a String>,
+    ) -> Result<Self> {
+        let mut holes = Holes::default();
+        for folder in folders {
+            holes.starter |= workspace.root.join(folder).join("src/hole.rs").is_file();
+            for file in tree::rust_files(&workspace.root, &format!("{folder}/src"))? {
+                // Skip files that are not text. The compiler reports them.
+                if let Ok(text) = workspace.read(&file) {
+                    holes.search(&file, &text);
+                }
+            }
+        }
+        Ok(holes)
+    }
+
+    fn search(&mut self, file: &str, text: &str) {
+        for (id, line) in calls(text) {
+            self.unwritten.entry(id).or_default().push(Spot { file: file.into(), line });
+        }
+        for (at, line) in text.lines().enumerate() {
+            if let Some(id) = markers::begin(line) {
+                let spot = Spot { file: file.into(), line: at + 1 };
+                self.reference.entry(id.into()).or_default().push(spot);
+            }
+        }
+    }
+
+    /// Returns the state of a hole.
+    pub fn state(&self, id: &str) -> State {
+        if self.unwritten.contains_key(id) {
+            State::Unwritten
+        } else if self.reference.contains_key(id) {
+            State::Reference
+        } else {
+            State::Written
+        }
+    }
+
+    /// Returns the place of a hole, if its call or marker is still there.
+    pub fn spot(&self, id: &str) -> Option<&Spot> {
+        self.unwritten.get(id).or_else(|| self.reference.get(id)).and_then(|spots| spots.first())
+    }
+
+    /// Iterates over the calls of unwritten holes.
+    pub fn unwritten(&self) -> impl Iterator<Item = (&str, &Spot)> {
+        self.unwritten.iter().flat_map(|(id, spots)| spots.iter().map(move |s| (id.as_str(), s)))
+    }
+
+    /// Returns the next unwritten hole in course order. A warm-up counts only after the student has
+    /// started it.
+    pub fn next<'a>(&self, course: &'a Course) -> Option<(&'a Stage, &'a Hole)> {
+        let open = |hole: &Hole| self.state(&hole.id) == State::Unwritten;
+        let left_out = |stage: &Stage| stage.points == 0 && stage.holes.iter().all(open);
+        course.holes().find(|(stage, hole)| open(hole) && !left_out(stage))
+    }
+
+    /// Describes a hole: `hole 1.write in file:line (about 15 minutes)`.
+    pub fn describe(&self, hole: &Hole) -> String {
+        let place = self.spot(&hole.id).map_or_else(|| hole.file.clone(), Spot::to_string);
+        format!("hole {} in {place} (about {} minutes)", hole.id, hole.minutes)
+    }
+
+    /// Returns true if this tree is a starter. A starter contains the file `hole.rs`, which the
+    /// handout adds.
+    pub fn is_starter(&self) -> bool {
+        self.starter
+    }
+}

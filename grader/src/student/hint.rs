@@ -1,0 +1,111 @@
+//! `cargo grade hint HOLE`: shows one more hint each time, from a question to an outline.
+//!
+//! The first hint is a question, which is often enough. The second brings the hole's [guides].
+//! The number of hints shown is kept in
+//! `target/grade/hints.json`. If that file is lost, the hints start over.
+//!
+//! Without a name, the hint is about the hole that the student is working on. A written hole stays
+//! current while one of its tests fails, or while its crate does not compile.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use anyhow::{Context, Result, bail};
+
+use crate::grading::failures;
+use crate::grading::report::explain::wrap;
+use crate::grading::report::paint::Paint;
+use crate::grading::results::{Progress, Results};
+use crate::model::course::{Course, Hole, Stage};
+use crate::model::guides;
+use crate::model::holes::{Holes, State};
+use crate::model::workspace::Workspace;
+
+/// The names of the three levels of hints.
+const TIERS: [&str; 3] = ["a question", "where to look", "an outline"];
+
+/// The text of the next hint for a hole. Without an id, takes the current hole.
+///
+/// # Errors
+/// There is no such hole, it has no hints, or no id was given and no work is left.
+pub fn next(
+    workspace: &Workspace,
+    course: &Course,
+    holes: &Holes,
+    id: Option<&str>,
+    paint: Paint,
+) -> Result<String> {
+    let ((stage, hole), reason) = match id {
+        Some(id) => (course.hole(id)?, String::new()),
+        None => current(workspace, course, holes)?,
+    };
+    if hole.hints.is_empty() {
+        bail!("there is no hint for {} yet; read docs/src/{}", hole.id, stage.chapter);
+    }
+    let file = workspace.scratch().join("hints.json");
+    let mut shown: BTreeMap<String, usize> = fs::read(&file)
+        .ok()
+        .and_then(|bytes| serde_json::from_slice(&bytes).ok())
+        .unwrap_or_default();
+    let count = shown.entry(hole.id.clone()).or_default();
+    *count = (*count + 1).min(hole.hints.len());
+    let now = *count;
+
+    let mut text = reason + &paint.strong(holes.describe(hole)) + "\n";
+    for (at, hint) in hole.hints.iter().take(now).enumerate() {
+        let tier = TIERS.get(at).copied().unwrap_or("more");
+        text += &format!("\n  hint {} of {}, {tier}:\n", at + 1, hole.hints.len());
+        for line in hint.trim().lines().flat_map(|line| wrap(line, 90)) {
+            text += &format!("    {line}\n");
+        }
+        if at == 1 {
+            for guide in guides::read(workspace, stage)?.iter().filter(|g| g.hole == hole.id) {
+                text += &format!("\n  for `{}`:\n", guide.function);
+                guide.text.trim().lines().for_each(|line| text += &format!("    {line}\n"));
+            }
+        }
+    }
+    text += &if now < hole.hints.len() {
+        format!("\n  Next hint: cargo grade hint {}\n", hole.id)
+    } else {
+        format!("\n  That was the last hint. Read docs/src/{} next.\n", stage.chapter)
+    };
+
+    if let (Some(folder), Ok(json)) = (file.parent(), serde_json::to_vec(&shown)) {
+        // The hint is useful even if the count cannot be saved.
+        let _ = fs::create_dir_all(folder).and_then(|()| fs::write(&file, json));
+    }
+    Ok(text)
+}
+
+/// Returns the hole that the student is working on. For a written hole, also returns the reason.
+fn current<'a>(
+    workspace: &Workspace,
+    course: &'a Course,
+    holes: &Holes,
+) -> Result<((&'a Stage, &'a Hole), String)> {
+    for name in failures::open(workspace) {
+        // An upgrade may have removed the test, and a reset may have emptied the hole.
+        if let Ok((_, test)) = course.test(&name)
+            && holes.state(&test.after) != State::Unwritten
+        {
+            let reason = format!(
+                "{} did not pass.\nThe hint is for the last hole that this test needs. The mistake may also be in an earlier hole.\n\n",
+                test.name
+            );
+            return Ok((course.hole(&test.after)?, reason));
+        }
+    }
+    let results = Results::load(workspace, course)?;
+    let broken = course.holes().filter(|(stage, hole)| {
+        holes.state(&hole.id) == State::Written && results.of(stage, hole) == Progress::Broken
+    });
+    if let Some(last) = broken.last() {
+        let reason = "Your code does not compile. The hint is for the last written hole.\n\n";
+        return Ok((last, reason.into()));
+    }
+    let next = holes.next(course).context(
+        "every hole is written, and no test is known to fail; name a hole: cargo grade hint HOLE",
+    )?;
+    Ok((next, String::new()))
+}

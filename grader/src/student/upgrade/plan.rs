@@ -1,0 +1,210 @@
+//! Decides what an upgrade does to each file. Writes nothing.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::path::Path;
+
+use anyhow::{Context, Result, bail};
+
+use crate::model::base::{BASE, Base};
+use crate::model::track;
+use crate::model::tree::{self, Files};
+use crate::model::workspace::Workspace;
+use crate::student::list::count;
+
+/// The effects of an upgrade.
+#[derive(Debug, Default)]
+pub struct Plan {
+    /// The current version of the workspace.
+    pub from: String,
+    /// The newer version.
+    pub to: String,
+    /// Files to write, with their new content.
+    pub write: Files,
+    /// Files to remove.
+    pub remove: BTreeSet<String>,
+    /// Files that both the student and the course changed.
+    pub merged: Vec<String>,
+    /// Files of the course that the student had changed, and that are replaced.
+    pub replaced: Vec<String>,
+    /// Files that the course no longer has and that the student had changed.
+    pub kept: Vec<String>,
+    /// Conflicts that the student must resolve.
+    pub conflicts: Vec<Conflict>,
+}
+
+/// Two changes that cannot be combined.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Conflict {
+    pub file: String,
+    /// The lines of the conflicts in the student's file, if they can be found.
+    pub lines: Vec<usize>,
+    /// The description of the conflict.
+    pub what: String,
+    /// The file with conflict marks, or `None` if there is nothing to mark.
+    pub marked: Option<String>,
+}
+
+impl fmt::Display for Conflict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.lines.first() {
+            Some(line) => write!(f, "{}:{line}: {}", self.file, self.what),
+            None => write!(f, "{}: {}", self.file, self.what),
+        }
+    }
+}
+
+/// Compares the old starter, this workspace, and the newer starter in `folder`.
+///
+/// # Errors
+/// One of them cannot be read, or the newer one is not a starter.
+pub fn plan(workspace: &Workspace, folder: &Path) -> Result<Plan> {
+    let newer = Workspace::find(folder).context("the newer release cannot be used")?;
+    let old = Base::read(workspace)?;
+    let new = Base::read(&newer)
+        .context("the folder of the newer release is not a starter; `cargo grade handout` makes one from a clone")?;
+    if track::is_on(workspace) && !track::is_on(&newer) {
+        bail!(
+            "this workspace is on the track \"Raft from a blank file\", but {} is a starter with Raft's holes; get the one from `cargo grade handout --own-raft`",
+            newer.root.display()
+        );
+    }
+    let theirs = tree::read_course(&newer.root)?;
+    let mine = tree::read_course(&workspace.root)?;
+    // A starter with a student's changes is not a release.
+    let touched = new
+        .sources
+        .iter()
+        .find(|(path, text)| theirs.get(*path).map(Vec::as_slice) != Some(text.as_bytes()));
+    if let Some((path, _)) = touched {
+        bail!(
+            "{path} was changed in {}, so it is not the original starter; unpack the newer starter again",
+            newer.root.display()
+        );
+    }
+    let mut plan = Plan { from: old.course.clone(), to: new.course.clone(), ..Plan::default() };
+    let paths: BTreeSet<&String> =
+        old.sources.keys().chain(old.others.keys()).chain(theirs.keys()).collect();
+    for path in paths {
+        let (mine, theirs) =
+            (mine.get(path).map(Vec::as_slice), theirs.get(path).map(Vec::as_slice));
+        if old.sources.contains_key(path) || new.sources.contains_key(path) {
+            plan.source(path, old.sources.get(path).map(String::as_bytes), mine, theirs);
+        } else {
+            plan.other(path, old.others.get(path).copied(), mine, theirs);
+        }
+    }
+    Ok(plan)
+}
+
+impl Plan {
+    /// Plans a file that students write in.
+    fn source(
+        &mut self,
+        path: &str,
+        old: Option<&[u8]>,
+        mine: Option<&[u8]>,
+        theirs: Option<&[u8]>,
+    ) {
+        let conflict = |what: &str| Conflict {
+            file: path.to_owned(),
+            lines: Vec::new(),
+            what: what.to_owned(),
+            marked: None,
+        };
+        match (old, mine, theirs) {
+            // Nothing is new, or both sides made the same change.
+            (_, mine, theirs) if mine == theirs => {}
+            (old, _, theirs) if old == theirs => {}
+            // The student has not changed the file.
+            (old, mine, Some(theirs)) if old == mine => {
+                self.write.insert(path.to_owned(), theirs.to_owned());
+            }
+            (old, mine, None) if old == mine => {
+                self.remove.insert(path.to_owned());
+            }
+            (_, Some(_), None) => self.kept.push(path.to_owned()),
+            (Some(_), None, Some(_)) => self
+                .conflicts
+                .push(conflict("you removed or moved this file, and the newer release changes it")),
+            (None, Some(_), Some(_)) => self.conflicts.push(conflict(
+                "you created this file, and the newer release adds a file with the same name",
+            )),
+            (Some(old), Some(mine), Some(theirs)) => self.merge(path, old, mine, theirs),
+            (None, None, _) | (_, None, None) => {}
+        }
+    }
+
+    fn merge(&mut self, path: &str, old: &[u8], mine: &[u8], theirs: &[u8]) {
+        let texts = [old, mine, theirs].map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+        let [old, mine, theirs] = &texts;
+        let is_rust = |text: &str| syn::parse_file(text).is_ok();
+        match diffy::merge(old, mine, theirs) {
+            Ok(merged) if is_rust(&merged) || !is_rust(mine) => {
+                self.merged.push(path.to_owned());
+                self.write.insert(path.to_owned(), merged.into());
+            }
+            Ok(merged) => self.conflicts.push(Conflict {
+                file: path.to_owned(),
+                lines: Vec::new(),
+                what: "the merged file is not valid Rust".into(),
+                marked: Some(merged),
+            }),
+            Err(marked) => {
+                let lines = places(&marked, mine);
+                self.conflicts.push(Conflict {
+                    file: path.to_owned(),
+                    what: format!(
+                        "you and the newer release changed the same lines ({})",
+                        count(marked.matches("<<<<<<<").count(), "place")
+                    ),
+                    lines,
+                    marked: Some(marked),
+                });
+            }
+        }
+    }
+
+    /// Plans a file that belongs to the course.
+    fn other(&mut self, path: &str, old: Option<u32>, mine: Option<&[u8]>, theirs: Option<&[u8]>) {
+        let untouched = mine.is_none_or(|mine| old == Some(crc32fast::hash(mine)));
+        match theirs {
+            Some(theirs) if mine != Some(theirs) => {
+                // Cargo changes the lock file, so the change is not the student's.
+                if !untouched && path != "Cargo.lock" && path != BASE {
+                    self.replaced.push(path.to_owned());
+                }
+                self.write.insert(path.to_owned(), theirs.to_owned());
+            }
+            None if mine.is_some() && untouched => {
+                self.remove.insert(path.to_owned());
+            }
+            None if mine.is_some() => self.kept.push(path.to_owned()),
+            _ => {}
+        }
+    }
+
+    /// Writes conflict marks into the files with conflicts, so that the upgrade can continue.
+    pub fn mark_conflicts(&mut self) {
+        for conflict in &self.conflicts {
+            if let Some(marked) = &conflict.marked {
+                self.write.insert(conflict.file.clone(), marked.clone().into());
+            }
+        }
+    }
+}
+
+/// Returns the lines of the conflicts in the student's file.
+fn places(marked: &str, mine: &str) -> Vec<usize> {
+    let mut lines = Vec::new();
+    let mut rest = marked;
+    while let Some((_, after)) = rest.split_once("\n<<<<<<<") {
+        let block = after.split_once('\n').map_or("", |(_, block)| block);
+        let ours = block.split("\n|||||||").next().unwrap_or_default();
+        if let Some(at) = mine.find(ours).filter(|_| !ours.is_empty()) {
+            lines.push(mine[..at].matches('\n').count() + 1);
+        }
+        rest = after;
+    }
+    lines
+}

@@ -1,0 +1,86 @@
+//! The last step of an upgrade: takes the student's work across [moved files and new
+//! holes](crate::model::releases).
+//!
+//! It runs once, at the end of the upgrade. If an older grader has done the upgrade, it runs at the
+//! start of the next command.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use anyhow::{Context, Result};
+
+use crate::model::base::{BASE, Base};
+use crate::model::course::Course;
+use crate::model::holes::calls;
+use crate::model::releases::{self, Moves};
+use crate::model::tree::{self, Files};
+use crate::model::workspace::Workspace;
+
+/// The file that says that this step is done. The next upgrade removes it.
+const DONE: &str = "settled";
+
+/// Completes the last upgrade, if that is still necessary. Returns the message for the student.
+pub(crate) fn settle(workspace: &Workspace) -> Result<String> {
+    let replaced = super::apply::replaced(workspace);
+    let done = replaced.with_file_name(DONE);
+    if done.exists() {
+        return Ok(String::new());
+    }
+    let record = fs::read_to_string(replaced.join(BASE)).unwrap_or_default();
+    let Ok(old) = serde_json::from_str::<Base>(&record) else { return Ok(String::new()) };
+    let Ok(new) = Base::read(workspace) else { return Ok(String::new()) };
+    let starter: Files = new.sources.into_iter().map(|(path, text)| (path, text.into())).collect();
+    let before = tree::read_course(&workspace.root)?;
+    let mut files = before.clone();
+
+    let mut message = String::new();
+    let moved = Moves::read(workspace)?.follow(&mut files, &old, &starter);
+    for file in &moved {
+        let (from, to) = (&file.from, &file.to);
+        let changes = match file.is_merged {
+            true => "It has your changes, except for functions that are given now",
+            false => "Your changes conflict with the course's, so make them again there",
+        };
+        message += &format!("{from} is now {to}. {changes}. Your version is in {from}.old.\n");
+    }
+
+    let course = workspace.course()?;
+    let mut begun = BTreeSet::new();
+    for (path, original) in &old.sources {
+        let mine = fs::read_to_string(replaced.join(path)).or_else(|_| workspace.read(path));
+        let open = calls(&mine.unwrap_or_default());
+        let all = calls(original);
+        let count =
+            |calls: &[(String, usize)], id: &str| calls.iter().filter(|c| c.0 == id).count();
+        let written = all.iter().filter(|(id, _)| count(&open, id) < count(&all, id));
+        begun.extend(written.filter_map(|(id, _)| stage_of(&course, id)));
+    }
+    let is_needed = |id: &str| {
+        let Some(stage) = stage_of(&course, id) else { return false };
+        let package = &course.stages[stage].package;
+        begun.range(stage..).any(|&later| course.stages[later].package == *package)
+    };
+    let kept = Vec::from_iter(releases::keep_given_code(&mut files, &old, &starter, &is_needed));
+    if !kept.is_empty() {
+        message += &format!(
+            "This release asks for code that was given before, in {}.\nYour work needs that code, so you keep it. To write such a hole yourself, run `cargo grade reset HOLE`.\n",
+            kept.join(", ")
+        );
+    }
+
+    files.retain(|path, content| before.get(path) != Some(content));
+    tree::write(&workspace.root, &workspace.keep_line_ends(files))?;
+    for file in &moved {
+        let (from, aside) = (&file.from, format!("{}.old", file.from));
+        tree::write(&replaced, &[(from.clone(), before[from].clone())].into())?;
+        fs::rename(workspace.root.join(from), workspace.root.join(aside))
+            .with_context(|| format!("cannot rename {from}"))?;
+    }
+    fs::write(done, "").context("cannot record the end of the upgrade")?;
+    Ok(message)
+}
+
+/// Returns the position of a hole's stage. The hole may be a former one.
+fn stage_of(course: &Course, hole: &str) -> Option<usize> {
+    course.stages.iter().position(|stage| hole.split('.').next() == Some(&stage.id))
+}

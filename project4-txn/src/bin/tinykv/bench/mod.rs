@@ -1,0 +1,209 @@
+//! `tinykv bench`: measures a cluster with the workloads of YCSB (Cooper et al., 2010) and with a
+//! bank.
+//!
+//! A workload has two phases. The *load* phase writes all records. In the *run* phase, each client
+//! executes one operation after the other (a closed loop). So the number of clients is also the
+//! number of concurrent operations. Throughput and latency are therefore two views of the same
+//! result, and a slower server gets fewer requests.
+//!
+//! | workload | operations | records |
+//! |---|---|---|
+//! | A | 50% read, 50% update | zipfian: a few are used very often |
+//! | B | 95% read, 5% update | zipfian |
+//! | C | read | zipfian |
+//! | D | 95% read, 5% insert | latest: newer ones more often |
+//! | E | 95% scan of 1 to 100 records, 5% insert | zipfian |
+//! | F | 50% read, 50% read-modify-write | zipfian |
+//! | bank | transfers between two accounts, 10% sums over all of them | uniform |
+//!
+//! `raw-a` to `raw-f` use the raw calls. `txn-a` to `txn-f` use one transaction per operation. In
+//! `raw-f`, another client may write between the read and the write, as in YCSB. In a transaction,
+//! including those of the bank workload, such a write is a conflict, and the operation starts
+//! again. Conflicts are counted, and the time of an operation includes all its attempts.
+//!
+//! - [`records`]: keys, values, and the choice of the next record.
+//! - [`mod@run`]: the clients and their statistics.
+//! - [`bank`]: accounts, transfers and sums. A wrong sum ends the run without a result.
+//! - [`report`]: the progress line and the final table.
+
+mod bank;
+mod operations;
+mod records;
+mod report;
+mod run;
+
+use std::str::FromStr;
+use std::sync::Arc;
+
+use standalone::server::SecurityFlags;
+use txn::server::Part;
+
+use crate::AnyError;
+use crate::client::Client;
+use crate::client::transaction::Protocol;
+use crate::show::say;
+
+pub use run::{Load, run};
+
+/// The default number of accounts.
+const ACCOUNTS: u64 = 1_000;
+
+/// The options of `tinykv bench`.
+#[derive(Debug, Clone, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
+pub struct Args {
+    /// The workload: raw-a to raw-f, txn-a to txn-f, or bank
+    workload: Workload,
+
+    /// The PD address of any cluster that supports TiKV's protocol
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2379")]
+    pd: String,
+
+    /// The certificates for encrypted connections.
+    #[command(flatten)]
+    security: SecurityFlags,
+
+    /// The number of concurrent clients
+    #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=4096))]
+    clients: u32,
+
+    /// Stop after this many seconds
+    #[arg(long, value_name = "S", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    seconds: u64,
+
+    /// Stop after this many operations, if that comes first
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    count: Option<u64>,
+
+    /// The initial number of records or accounts [default: 10000, for the bank 1000]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(2..=1_000_000_000))]
+    keys: Option<u64>,
+
+    /// The size of a value, in bytes
+    #[arg(long, value_name = "BYTES", default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=1_048_576))]
+    value_size: u32,
+
+    /// Use the records of an earlier run with the same number of records
+    #[arg(long)]
+    skip_load: bool,
+
+    /// Let a store commit at once if it has all keys of a transaction (TiKV's 1PC)
+    #[arg(long)]
+    one_pc: bool,
+
+    /// Commit in two phases, as in the Percolator paper [default: async commit]
+    #[arg(long, conflicts_with = "one_pc")]
+    two_pc: bool,
+
+    /// The seed for random choices; the same seed selects the same records
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    seed: u64,
+
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+/// The workload to run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Workload {
+    /// A YCSB workload with raw calls.
+    Raw(Mix),
+    /// A YCSB workload with one transaction per operation.
+    Txn(Mix),
+    /// Transfers between accounts.
+    Bank,
+}
+
+/// The workloads of YCSB.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mix {
+    A,
+    B,
+    C,
+    D,
+    E,
+    F,
+}
+
+impl FromStr for Workload {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Workload, String> {
+        let mix = |letter| match letter {
+            "a" => Some(Mix::A),
+            "b" => Some(Mix::B),
+            "c" => Some(Mix::C),
+            "d" => Some(Mix::D),
+            "e" => Some(Mix::E),
+            "f" => Some(Mix::F),
+            _ => None,
+        };
+        let found = match text.split_once('-') {
+            Some(("raw", letter)) => mix(letter).map(Workload::Raw),
+            Some(("txn", letter)) => mix(letter).map(Workload::Txn),
+            _ if text == "bank" => Some(Workload::Bank),
+            _ => None,
+        };
+        found.ok_or_else(|| "it may be raw-a to raw-f, txn-a to txn-f, or bank".into())
+    }
+}
+
+impl Args {
+    fn protocol(&self) -> Protocol {
+        match (self.one_pc, self.two_pc) {
+            (true, _) => Protocol::OnePhase,
+            (_, true) => Protocol::TwoPhases,
+            _ => Protocol::Async,
+        }
+    }
+
+    /// Returns the initial number of records.
+    fn records(&self) -> u64 {
+        self.keys.unwrap_or(if self.workload == Workload::Bank { ACCOUNTS } else { 10_000 })
+    }
+}
+
+/// Loads the records, runs the workload, and prints the result.
+///
+/// # Errors
+/// The workload needs stage 4D, the cluster cannot be reached, no operation succeeded, or the
+/// bank's total has changed.
+pub async fn command(args: Args) -> Result<(), AnyError> {
+    if !matches!(args.workload, Workload::Raw(_)) {
+        Part::Client.require()?;
+    }
+    let client = Arc::new(Client::connect(&args.pd, &args.security.read()?).await?.with_streams());
+    let load = Arc::new(Load::new(client.clone(), &args));
+    if !args.skip_load {
+        let rows = args.records();
+        report::tell(&format!("loading {rows} records"));
+        load.fill(report::line).await?;
+        report::end_of_line();
+    }
+    let outcome = run(&load, report::line).await;
+    client.settled().await;
+    let outcome = outcome?;
+    if args.json {
+        say(report::json(&args, &outcome))?;
+    } else {
+        say(report::table(&args, &outcome).trim_end())?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn workloads_are_named_by_kind_and_letter() {
+        assert_eq!("raw-a".parse(), Ok(Workload::Raw(Mix::A)));
+        assert_eq!("txn-f".parse(), Ok(Workload::Txn(Mix::F)));
+        assert_eq!("bank".parse(), Ok(Workload::Bank));
+        for wrong in ["raw", "raw-g", "bank-a", "txn-", "RAW-A"] {
+            let said = wrong.parse::<Workload>().expect_err(wrong);
+            assert!(said.contains("raw-a to raw-f"), "{said}");
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! The commands that show and change regions, and those for playgrounds.
+
+use std::num::IntErrorKind;
+
+use multiraft::raftstore::keys;
+use proto::kvrpcpb::SplitRegionRequest;
+use proto::metapb::{Peer, PeerRole, Region};
+use proto::pdpb::GetRegionResponse;
+use txn::mvcc::key;
+
+use super::Session;
+use crate::AnyError;
+use crate::http;
+use crate::show::{bytes, say, show};
+
+impl Session {
+    pub(super) async fn region(&self, wanted: Option<&str>, raw: bool) -> Result<(), AnyError> {
+        let Some(wanted) = wanted else {
+            for found in self.regions().await? {
+                say(describe(&found))?;
+            }
+            return Ok(());
+        };
+        let found = match wanted.parse::<u64>() {
+            Ok(id) if !raw => self.client.pd().region_by_id(id).await?,
+            Err(why) if !raw && *why.kind() == IntErrorKind::PosOverflow => {
+                return Err(
+                    format!("no region has the id {wanted}: ids end at {}", u64::MAX).into()
+                );
+            }
+            _ if raw => self.client.pd().region_at(&bytes(wanted)?).await?,
+            _ => self.client.pd().region_at(&keys::encode(&bytes(wanted)?)).await?,
+        };
+        if found.region.is_none() {
+            return Err(format!("there is no region {wanted}: `region` alone shows all").into());
+        }
+        say(describe(&found))?;
+        Ok(())
+    }
+
+    /// Returns all regions, in order.
+    async fn regions(&self) -> Result<Vec<GetRegionResponse>, AnyError> {
+        let mut regions = Vec::new();
+        let mut from = Vec::new();
+        loop {
+            let found = self.client.pd().region_at(&from).await?;
+            let Some(region) = &found.region else {
+                return Err("the scheduler knows no region yet: try again in a moment".into());
+            };
+            let next = region.end_key.to_vec();
+            if !next.is_empty() && next <= from {
+                return Err(format!(
+                    "PD returned region {} with an end before its start",
+                    region.id
+                )
+                .into());
+            }
+            from = next;
+            regions.push(found);
+            if from.is_empty() {
+                return Ok(regions);
+            }
+        }
+    }
+
+    pub(super) async fn split(&self, at: Vec<u8>) -> Result<(), AnyError> {
+        let position = keys::encode(&at);
+        let request = SplitRegionRequest { split_keys: vec![at.into()], ..Default::default() };
+        let answer = self.client.ask(&position, request).await?;
+        for region in answer.regions {
+            say(format_args!(
+                "{}",
+                describe(&GetRegionResponse { region: Some(region), ..Default::default() })
+            ))?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn plan(&self, what: &str, region: u64, store: u64) -> Result<(), AnyError> {
+        let path = format!("/regions/{region}/{what}/{store}");
+        let asked = http::ask("POST", &self.status, &path, None).await;
+        let said =
+            asked.map_err(|why| format!("{what} {region} {store} was not accepted: {why}"))?;
+        say(said)?;
+        Ok(())
+    }
+
+    /// Sends a command that only a playground supports. It needs the token from the playground's
+    /// page.
+    pub(super) async fn play(&self, path: &str) -> Result<(), AnyError> {
+        let page = http::ask("GET", &self.status, "/", None).await?;
+        let token = page
+            .split_once("name=\"token\" content=\"")
+            .and_then(|(_, rest)| rest.split_once('"'))
+            .map(|(token, _)| token)
+            .filter(|token| !token.is_empty())
+            .ok_or_else(|| {
+                format!(
+                    "{} is not a playground: stop the store in the terminal in which it was started",
+                    self.status
+                )
+            })?;
+        let token = format!("x-tinykv-token: {token}");
+        let said =
+            http::ask("POST", &self.status, &format!("/control/{path}"), Some(&token)).await?;
+        say(said)?;
+        Ok(())
+    }
+
+    pub(super) async fn tso(&self) -> Result<(), AnyError> {
+        let ts = self.client.timestamp().await?;
+        say(format_args!(
+            "{ts} ({} ms since 1970, counter {})",
+            ts.physical(),
+            ts.get() & ((1 << 18) - 1)
+        ))?;
+        Ok(())
+    }
+}
+
+fn describe(found: &GetRegionResponse) -> String {
+    let none = Region::default();
+    let region = found.region.as_ref().unwrap_or(&none);
+    let epoch = region.region_epoch.unwrap_or_default();
+    let leader = found.leader.map_or(0, |peer| peer.store_id);
+    let peer = |peer: &Peer| {
+        let star = if peer.store_id == leader { " leads" } else { "" };
+        let learns = if peer.role() == PeerRole::Learner { " learns" } else { "" };
+        format!("{} on store {}{star}{learns}", peer.id, peer.store_id)
+    };
+    let peers: Vec<String> = region.peers.iter().map(peer).collect();
+    format!(
+        "region {}  [{}, {})  epoch {}:{}  peers {}",
+        region.id,
+        bound(&region.start_key, "start"),
+        bound(&region.end_key, "end"),
+        epoch.conf_ver,
+        epoch.version,
+        peers.join(", ")
+    )
+}
+
+/// Returns the key that a region's bound encodes, or `none` if there is no bound.
+fn bound(position: &[u8], none: &str) -> String {
+    match position {
+        [] => none.to_owned(),
+        encoded => key::decode(encoded).map_or_else(|_| show(encoded), |(key, _)| show(&key)),
+    }
+}

@@ -1,0 +1,260 @@
+//! The commands that observe and remove stores: `store`, `health`, `remove-store`, `keep-store`.
+//!
+//! A store's state in PD does not reflect its health, and PD is slow to notice a dead store or
+//! leader. So these commands call the stores themselves, as a client would.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use proto::health::HealthCheckRequest;
+use proto::health::health_client::HealthClient;
+use proto::kvrpcpb::RawGetRequest;
+use proto::metapb::{Peer, PeerRole, Region, Store, StoreState};
+use proto::pdpb;
+use standalone::keys::TAIL_START;
+use standalone::server::with_causes;
+use tokio::time::timeout;
+
+use super::Session;
+use crate::AnyError;
+use crate::http;
+use crate::show::say;
+
+/// The time limit for the answer of a store or a region.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The maximum number of regions that are read at a time.
+const READS: usize = 256;
+
+/// The maximum number of region ids in one line.
+const LISTED: usize = 10;
+
+/// The result of `health` for a cluster that serves all keys but needs attention.
+#[derive(Debug, thiserror::Error)]
+#[error("degraded: all keys are served, but the cluster needs attention")]
+pub struct Degraded;
+
+impl Degraded {
+    /// The exit code for a degraded cluster. An invalid command line exits with 2, and any other
+    /// error with 1.
+    pub const EXIT_CODE: u8 = 3;
+}
+
+/// The result of a call to a store.
+#[derive(PartialEq)]
+enum Condition {
+    Works,
+    /// It answers, but has reported that a commit does not end.
+    Stuck,
+    /// It does not answer, for this reason.
+    Silent(String),
+}
+
+/// A store as PD lists it, and its condition.
+struct Observed {
+    store: Store,
+    condition: Condition,
+}
+
+impl Observed {
+    fn works(&self) -> bool {
+        self.condition == Condition::Works
+    }
+
+    /// Returns true if the store runs and is not being removed.
+    fn is_up(&self) -> bool {
+        self.store.state() == StoreState::Up && !matches!(self.condition, Condition::Silent(_))
+    }
+}
+
+impl Session {
+    pub(super) async fn stores(&self) -> Result<(), AnyError> {
+        let regions = self.client.pd().known_regions().await?;
+        for Observed { store, condition } in self.observe().await? {
+            let here = |peer: &&Peer| peer.store_id == store.id;
+            let peers = regions.iter().flat_map(peers).filter(here).count();
+            let leaders = regions.iter().filter_map(|region| region.leader.as_ref());
+            let leads =
+                if condition == Condition::Works { leaders.filter(here).count() } else { 0 };
+            let (state, note) = match (store.state(), condition) {
+                (StoreState::Up, Condition::Silent(_)) => ("Down", "  (does not answer)"),
+                (StoreState::Up, Condition::Stuck) => {
+                    ("Stuck", "  (its disk does not finish a commit)")
+                }
+                (StoreState::Offline, Condition::Silent(_)) => {
+                    ("Offline", "  (being removed, does not answer)")
+                }
+                (StoreState::Offline, _) => ("Offline", "  (being removed)"),
+                (state, _) => (state.as_str_name(), ""),
+            };
+            say(format_args!(
+                "store {}  {}  {state}  regions {peers}, leads {leads}{note}",
+                store.id, store.address
+            ))?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn health(&self) -> Result<(), AnyError> {
+        let stores = self.observe().await?;
+        let regions = self.client.pd().known_regions().await?;
+        let replicas = self.client.pd().replicas().await?;
+        let mut warnings: Vec<String> = stores.iter().filter_map(warning).collect();
+        let short = regions.iter().filter(|region| copies(region, &stores) < replicas);
+        let short: Vec<u64> = short.filter_map(|found| Some(found.region.as_ref()?.id)).collect();
+        warnings
+            .extend(list(&format!("regions with fewer than {replicas} working copies"), &short));
+        warnings.extend(shortage(&stores, replicas));
+        let outages = self.outages(&regions).await;
+        for line in warnings.iter().chain(&outages) {
+            say(line)?;
+        }
+        if !outages.is_empty() {
+            let is_down = |seen: &Observed| seen.store.state() == StoreState::Up && !seen.is_up();
+            let next = if stores.is_empty() || stores.iter().any(is_down) {
+                "start all stores, and check again in a few seconds"
+            } else {
+                "all stores are running. Check again in a few seconds, then read their logs"
+            };
+            return Err(format!("unavailable: {next}").into());
+        }
+        if !warnings.is_empty() {
+            return Err(Degraded.into());
+        }
+        let up = stores.iter().filter(|store| store.works()).count();
+        Ok(say(format_args!("healthy: stores {up}, regions {}, copies {replicas}", regions.len()))?)
+    }
+
+    pub(super) async fn remove_store(&self, store: u64) -> Result<(), AnyError> {
+        self.change_store(store, "remove").await?;
+        say(format_args!(
+            "store {store} is being removed: wait until `tinykv ctl store` shows it as Tombstone"
+        ))?;
+        if let Some(line) = shortage(&self.observe().await?, self.client.pd().replicas().await?) {
+            say(format_args!("the removal cannot finish yet, because {line}"))?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn keep_store(&self, store: u64) -> Result<(), AnyError> {
+        self.change_store(store, "restore").await?;
+        Ok(say(format_args!("store {store} stays in the cluster"))?)
+    }
+
+    async fn change_store(&self, store: u64, route: &str) -> Result<(), AnyError> {
+        // With only --pd given, the default of --status may point to another cluster with the same
+        // ids.
+        let page = http::ask("GET", &self.status, "/status", None).await?;
+        let page: serde_json::Value = serde_json::from_str(&page).unwrap_or_default();
+        if page["cluster_id"].as_u64() != Some(self.client.pd().line().cluster()) {
+            return Err(format!(
+                "the status pages at {} do not belong to PD at {}: name the scheduler's with --status",
+                self.status,
+                self.client.pd().address()
+            )
+            .into());
+        }
+        let asked =
+            http::ask("POST", &self.status, &format!("/stores/{store}/{route}"), None).await;
+        asked.map(drop).map_err(|why| format!("{why}. `tinykv ctl store` shows all stores").into())
+    }
+
+    /// Calls all stores that are not removed.
+    async fn observe(&self) -> Result<Vec<Observed>, AnyError> {
+        let calls = self.client.pd().stores().await?.into_iter().map(async |store| {
+            let condition = match self.call(&store).await {
+                Err(why) => Condition::Silent(why),
+                Ok(()) if self.client.pd().is_stuck(store.id).await? => Condition::Stuck,
+                Ok(()) => Condition::Works,
+            };
+            Ok(Observed { store, condition })
+        });
+        join_all(calls).await.into_iter().collect()
+    }
+
+    /// Calls a store. Returns the reason if it does not answer.
+    async fn call(&self, store: &Store) -> Result<(), String> {
+        if store.state() == StoreState::Tombstone {
+            return Err("it was removed".into());
+        }
+        let endpoint = self.client.pd().line().endpoint(&store.address);
+        let mut client = HealthClient::new(endpoint.map_err(|e| with_causes(&e))?.connect_lazy());
+        let answer = timeout(TIMEOUT, client.check(HealthCheckRequest::default())).await;
+        let answer = answer.map_err(|_| format!("waited for {} s", TIMEOUT.as_secs()))?;
+        answer.map(drop).map_err(|status| with_causes(&status))
+    }
+
+    /// Returns a line for each reason why requests of clients would fail now.
+    async fn outages(&self, regions: &[pdpb::Region]) -> Vec<String> {
+        let regions: Vec<&Region> = regions.iter().filter_map(|r| r.region.as_ref()).collect();
+        let mut lines = Vec::new();
+        let bound: &[u8] = &[];
+        let starts = regions.iter().map(|region| &region.start_key[..]).chain([bound]);
+        let ends = [bound].into_iter().chain(regions.iter().map(|region| &region.end_key[..]));
+        if regions.is_empty() || !starts.eq(ends) {
+            lines.push("some regions have not reported to the scheduler".to_owned());
+        }
+        let mut silent = Vec::new();
+        for batch in regions.chunks(READS) {
+            let served = join_all(batch.iter().map(|region| self.serves(region))).await;
+            silent.extend(batch.iter().zip(served).filter(|(_, ok)| !ok).map(|(r, _)| r.id));
+        }
+        lines.extend(list("regions that do not answer a read", &silent));
+        if !matches!(timeout(TIMEOUT, self.client.timestamp()).await, Ok(Ok(_))) {
+            lines.push("the scheduler hands out no timestamps: see its log".to_owned());
+        }
+        lines
+    }
+
+    /// Returns true if the region answers a read, or is the tail, which has no keys.
+    async fn serves(&self, region: &Region) -> bool {
+        let key = [&region.start_key[..], &[0]].concat();
+        let read = RawGetRequest { key: key.clone().into(), ..Default::default() };
+        region.start_key[..] == TAIL_START[..]
+            || matches!(timeout(TIMEOUT, self.client.ask(&key, read)).await, Ok(Ok(_)))
+    }
+}
+
+fn peers(found: &pdpb::Region) -> &[Peer] {
+    found.region.as_ref().map_or(&[], |region| &region.peers)
+}
+
+/// Counts the voters of a region that follow their leader, on stores that work.
+fn copies(region: &pdpb::Region, stores: &[Observed]) -> usize {
+    let works = |peer: &&Peer| {
+        peer.role() != PeerRole::Learner
+            && stores.iter().any(|seen| seen.works() && seen.store.id == peer.store_id)
+            && !region.pending_peers.contains(peer)
+            && !region.down_peers.iter().any(|down| down.peer == Some(**peer))
+    };
+    peers(region).iter().filter(works).count()
+}
+
+fn warning(Observed { store, condition }: &Observed) -> Option<String> {
+    let (id, address) = (store.id, &store.address);
+    match (store.state(), condition) {
+        (StoreState::Up, Condition::Silent(why)) => Some(format!(
+            "store {id} at {address} does not answer ({why}): start it, or see its log. Only if its \
+             data is lost, run `tinykv ctl remove-store {id}`"
+        )),
+        (StoreState::Up, Condition::Stuck) => Some(format!(
+            "store {id} at {address} is stuck: its disk does not finish a commit. Check that disk"
+        )),
+        (StoreState::Offline, _) => Some(format!("store {id} at {address} is being removed")),
+        (StoreState::Up, Condition::Works) | (StoreState::Tombstone, _) => None,
+    }
+}
+
+/// Returns a line if there are too few stores for all copies of a region.
+fn shortage(stores: &[Observed], replicas: usize) -> Option<String> {
+    let up = stores.iter().filter(|seen| seen.is_up()).count();
+    (up < replicas).then(|| {
+        format!("only {up} of {replicas} necessary stores are up: start one with `tinykv store`")
+    })
+}
+
+/// Returns a line with the number of regions and the first ids, unless there are none.
+fn list(title: &str, ids: &[u64]) -> Option<String> {
+    let first = &ids[..ids.len().min(LISTED)];
+    (!ids.is_empty()).then(|| format!("{title}: {}, such as {first:?}", ids.len()))
+}

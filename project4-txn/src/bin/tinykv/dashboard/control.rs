@@ -1,0 +1,244 @@
+//! The routes that change a playground, for the dashboard's buttons and `tinykv ctl`.
+//!
+//! Only the playground's main loop starts and stops stores. Such commands are sent to it as an
+//! [`Order`], and it answers when the command is done. The other routes do not need the loop.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use axum::Router;
+use axum::extract::{Path, Query, Request, State};
+use axum::http::StatusCode;
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::routing::post;
+use multiraft::raftstore::keys;
+use multiraft::raftstore::server::Links;
+use multiraft::scheduler::Change;
+use multiraft::scheduler::server::Driver;
+use proto::kvrpcpb::SplitRegionRequest;
+use serde_json::{Value, json};
+use standalone::server::Security;
+use tokio::sync::{OnceCell, mpsc, oneshot};
+use txn::server::{Slot, State as StoreState};
+
+use super::bank::Bank;
+use super::guard;
+use crate::AnyError;
+use crate::client::Client;
+use crate::show::bytes;
+
+/// The maximum number of orders in the queue. When it is full, further requests wait.
+const ORDERS: usize = 16;
+
+/// A command to the playground's main loop.
+#[derive(Debug, Clone, Copy)]
+pub enum Order {
+    /// Shut down a store.
+    Stop(u64),
+    /// Kill a store.
+    Kill(u64),
+    /// Start a stopped store.
+    Start(u64),
+    /// Add an empty store.
+    Add,
+}
+
+/// An order, and the channel for its result.
+pub type PendingOrder = (Order, oneshot::Sender<Result<String, String>>);
+
+/// The state that the routes share.
+pub struct Control {
+    token: String,
+    orders: mpsc::Sender<PendingOrder>,
+    links: Links,
+    /// A mutex, because the loop writes and views read. It is locked only to copy the value.
+    slots: Mutex<Vec<Slot>>,
+    /// PD's address, which is known once the scheduler runs.
+    pd: OnceCell<String>,
+    client: OnceCell<Arc<Client>>,
+    bank: Bank,
+}
+
+impl Control {
+    /// Creates the state with a random token, and returns it with the queue of orders.
+    ///
+    /// # Errors
+    /// The system has no source of randomness.
+    pub fn new(links: Links) -> Result<(Arc<Control>, mpsc::Receiver<PendingOrder>), AnyError> {
+        let mut secret = [0; 16];
+        getrandom::fill(&mut secret).map_err(|e| format!("cannot create a random token: {e}"))?;
+        let token = format!("{:032x}", u128::from_le_bytes(secret));
+        let (orders, asked) = mpsc::channel(ORDERS);
+        let control = Control {
+            token,
+            orders,
+            links,
+            slots: Mutex::default(),
+            pd: OnceCell::new(),
+            client: OnceCell::new(),
+            bank: Bank::default(),
+        };
+        Ok((Arc::new(control), asked))
+    }
+
+    /// Returns the token, which is only in the pages that this playground serves.
+    pub(super) fn token(&self) -> &str {
+        &self.token
+    }
+
+    /// Updates PD's address and the list of stores.
+    pub fn told(&self, pd: &str, slots: Vec<Slot>) {
+        // PD's address never changes, so ignore the error of a later call.
+        let _ = self.pd.set(pd.to_owned());
+        *self.slots.lock().unwrap_or_else(PoisonError::into_inner) = slots;
+    }
+
+    /// Adds the playground's state to a view.
+    pub(super) fn add_to(&self, view: &mut Value) {
+        view["from"] = "playground".into();
+        view["links"] = json!(self.links.all());
+        view["bank"] = self.bank.says().into();
+        let slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        for store in view["stores"].as_array_mut().into_iter().flatten() {
+            let Some(slot) = slots.iter().find(|slot| store["id"] == slot.id) else { continue };
+            store["runs"] = (slot.state == StoreState::Runs).into();
+            store["why"] = match slot.state {
+                StoreState::Runs => Value::Null,
+                StoreState::Stopped => "stopped".into(),
+                StoreState::Killed => "killed".into(),
+            };
+        }
+    }
+
+    async fn order(&self, order: Order) -> Result<String, String> {
+        let (answer, told) = oneshot::channel();
+        let away = || "the playground is ending".to_owned();
+        self.orders.send((order, answer)).await.map_err(|_| away())?;
+        told.await.map_err(|_| away())?
+    }
+
+    async fn client(&self) -> Result<&Arc<Client>, String> {
+        let pd = self.pd.get().ok_or("the playground is still starting: retry in a moment")?;
+        let connect = async || {
+            // A playground does not encrypt its connections.
+            let connected = Client::connect(pd, &Security::default()).await;
+            connected.map(Arc::new).map_err(|e| e.to_string())
+        };
+        self.client.get_or_try_init(connect).await
+    }
+
+    async fn split(&self, at: &str) -> Result<String, String> {
+        if at.is_empty() {
+            return Err("cannot split without a key: enter one".into());
+        }
+        let at = bytes(at)?;
+        let position = keys::encode(&at);
+        let ask = SplitRegionRequest { split_keys: vec![at.into()], ..Default::default() };
+        let answer = self.client().await?.ask(&position, ask).await.map_err(|e| e.to_string())?;
+        let new = answer.regions.iter().map(|region| region.id.to_string()).collect::<Vec<_>>();
+        Ok(format!("split: regions {}", new.join(" and ")))
+    }
+}
+
+type Shared = (Arc<Control>, Arc<Driver>);
+type HttpResult = Result<String, (StatusCode, String)>;
+
+fn http_result(done: Result<String, String>) -> HttpResult {
+    done.map(|text| text + "\n").map_err(|why| (StatusCode::BAD_REQUEST, why + "\n"))
+}
+
+/// Creates the routes. All of them require the token.
+pub(super) fn routes(control: Arc<Control>, driver: Arc<Driver>) -> Router {
+    Router::new()
+        .route("/control/stores/add", post(add))
+        .route("/control/stores/{id}/{what}", post(store))
+        .route("/control/links/{one}/{other}/{what}", post(link))
+        .route("/control/regions/{id}/transfer-leader/{store}", post(transfer))
+        .route("/control/split", post(split))
+        .route("/control/bank/{what}", post(bank))
+        .layer(from_fn_with_state(control.clone(), with_token))
+        .with_state((control, driver))
+}
+
+async fn with_token(State(control): State<Arc<Control>>, request: Request, next: Next) -> Response {
+    match guard::may_change(request.headers(), &control.token) {
+        Ok(()) => next.run(request).await,
+        Err(why) => (StatusCode::FORBIDDEN, why).into_response(),
+    }
+}
+
+async fn add(State((control, _)): State<Shared>) -> HttpResult {
+    http_result(control.order(Order::Add).await)
+}
+
+async fn store(
+    State((control, _)): State<Shared>,
+    Path((id, what)): Path<(u64, String)>,
+) -> HttpResult {
+    let order = match what.as_str() {
+        "stop" => Order::Stop(id),
+        "kill" => Order::Kill(id),
+        "start" => Order::Start(id),
+        _ => return Err((StatusCode::NOT_FOUND, format!("a store cannot `{what}`\n"))),
+    };
+    http_result(control.order(order).await)
+}
+
+async fn link(
+    State((control, _)): State<Shared>,
+    Path((one, other, what)): Path<(u64, u64, String)>,
+) -> HttpResult {
+    let slots = control.slots.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    if one == other || [one, other].iter().any(|id| !slots.iter().any(|slot| slot.id == *id)) {
+        return http_result(Err(format!("there is no link from store {one} to store {other}")));
+    }
+    match what.as_str() {
+        "cut" => control.links.cut(one, other),
+        "mend" => control.links.mend(one, other),
+        _ => return Err((StatusCode::NOT_FOUND, format!("a link cannot `{what}`\n"))),
+    }
+    http_result(Ok(format!("stores {one} and {other}: {what}")))
+}
+
+async fn transfer(
+    State((_, driver)): State<Shared>,
+    Path((region, to)): Path<(u64, u64)>,
+) -> HttpResult {
+    let change = vec![Change::Transfer { to }];
+    let taken = driver.tell(|cluster, times| cluster.admin(region, change, times.uptime));
+    http_result(match taken {
+        Ok(Ok(())) => Ok("accepted".into()),
+        Ok(Err(why)) => Err(why.to_string()),
+        Err(status) => Err(status.message().into()),
+    })
+}
+
+async fn split(
+    State((control, _)): State<Shared>,
+    Query(asked): Query<BTreeMap<String, String>>,
+) -> HttpResult {
+    http_result(control.split(asked.get("key").map_or("", String::as_str)).await)
+}
+
+async fn bank(
+    State((control, _)): State<Shared>,
+    Path(what): Path<String>,
+    Query(asked): Query<BTreeMap<String, String>>,
+) -> HttpResult {
+    match what.as_str() {
+        "run" => {
+            let clients = asked.get("clients").map_or("8", String::as_str);
+            let clients = clients.parse().ok().filter(|n| (1..=64).contains(n));
+            let Some(clients) = clients else {
+                return http_result(Err("`clients` may be 1 to 64".into()));
+            };
+            match control.client().await {
+                Ok(client) => http_result(control.bank.run(client.clone(), clients)),
+                Err(why) => http_result(Err(why)),
+            }
+        }
+        "end" => http_result(control.bank.end()),
+        _ => Err((StatusCode::NOT_FOUND, format!("a bank cannot `{what}`\n"))),
+    }
+}

@@ -1,0 +1,217 @@
+//! `tinykv playground`: a whole cluster in one process.
+
+use std::io::{self, Write as _};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use multiraft::raftstore::server::{Links, StoreServer};
+use multiraft::scheduler::server::FileConfig;
+use standalone::server::{Security, exit_on_panic, interrupted};
+use tempfile::TempDir;
+use txn::server::{Config, Pages, Part, Playground, PlaygroundConfig, Solo};
+
+use crate::dashboard::control::{Control, Order};
+use crate::gc::{Collector, GcFlags};
+use crate::{AnyError, dashboard};
+
+/// The options of the playground.
+#[derive(clap::Args)]
+pub struct Args {
+    /// The number of stores; a single store has no replication and no scheduler
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
+    stores: u16,
+
+    /// The address of PD; give this address to clients
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2379")]
+    pd_addr: String,
+
+    /// The address of the first store; the others use the next ports, and port 0 picks free ones
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:20160")]
+    addr: String,
+
+    /// The address of the scheduler's status pages and the dashboard
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2381")]
+    status_addr: String,
+
+    /// The address of the first store's status pages; the others use the next ports
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:0")]
+    store_status_addr: String,
+
+    /// The data directory, created if missing
+    #[arg(long, value_name = "DIR", default_value = "./tinykv-data")]
+    data: PathBuf,
+
+    /// Keep the data in a temporary directory, which is deleted at the end
+    #[arg(long, conflicts_with = "data")]
+    memory: bool,
+
+    /// Memory for cached pages in each store, in MiB
+    #[arg(long, value_name = "N", default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..))]
+    cache_mib: u16,
+
+    #[command(flatten)]
+    gc: GcFlags,
+
+    /// The log output on standard error: error, warn, info, debug, trace, or a filter like
+    /// `txn=debug`
+    #[arg(long, value_name = "FILTER", default_value = "warn")]
+    pub log: String,
+}
+
+impl Args {
+    /// Returns the default options, for `tinykv` without a command.
+    pub fn usual() -> Args {
+        #[derive(clap::Parser)]
+        struct Usual {
+            #[command(flatten)]
+            args: Args,
+        }
+        <Usual as clap::Parser>::parse_from(["tinykv"]).args
+    }
+}
+
+/// Runs a playground until it is interrupted.
+pub async fn run(args: &Args) -> Result<(), AnyError> {
+    exit_on_panic();
+    // Watch for signals before anything is open. Then a signal during the start also causes a clean
+    // shutdown.
+    let interrupted = interrupted()?;
+    let collector = Collector::new(&args.gc, &FileConfig::default())?;
+    if args.stores == 1 {
+        return solo(args, collector, interrupted).await;
+    }
+    let scratch = args.memory.then(scratch).transpose()?;
+    let data = scratch.as_ref().map_or(args.data.as_path(), TempDir::path);
+    let links = Links::default();
+    let config = PlaygroundConfig {
+        pd_addr: args.pd_addr.clone(),
+        status_addr: args.status_addr.clone(),
+        addrs: (0..args.stores).map(|n| behind("addr", &args.addr, n)).collect::<Result<_, _>>()?,
+        data: data.to_owned(),
+        cache_bytes: usize::from(args.cache_mib) << 20,
+        links: links.clone(),
+    };
+    let (control, mut orders) = Control::new(links)?;
+    let (served, shown) = (control.clone(), collector.clone());
+    let pages = Pages {
+        scheduler: Box::new(move |driver| dashboard::of_playground(driver, served, shown)),
+        store: dashboard::of_store,
+    };
+    let status = (0..args.stores).map(|n| behind("store-status-addr", &args.store_status_addr, n));
+    let status = status.collect::<Result<_, _>>()?;
+    let mut playground = Playground::start_with_status_addrs(config, pages, status).await?;
+    let pd = playground.scheduler().addr().to_string();
+    control.told(&pd, playground.slots());
+    let what = if args.memory { "memory".into() } else { data.display().to_string() };
+    tell(&crate::launcher::reword(&welcome(&playground, &what)));
+    let collecting = collector.start(pd.clone(), Security::default());
+    tokio::pin!(interrupted);
+    let done = loop {
+        tokio::select! {
+            ended = playground.ended() => break ended,
+            () = &mut interrupted => break Ok(()),
+            Some((order, answer)) = orders.recv() => {
+                let done = obey(&mut playground, order).await;
+                control.told(&pd, playground.slots());
+                // The client may have disconnected.
+                let _ = answer.send(done);
+            }
+        }
+    };
+    drop(collecting);
+    playground.shutdown().await;
+    done
+}
+
+/// Executes a command of the dashboard or of `tinykv ctl`.
+async fn obey(playground: &mut Playground, order: Order) -> Result<String, String> {
+    match order {
+        Order::Stop(id) => {
+            playground.stop_store(id).await.map(|()| format!("store {id} is stopped"))
+        }
+        Order::Kill(id) => {
+            playground.kill_store(id).await.map(|()| format!("store {id} is killed"))
+        }
+        Order::Start(id) => playground.start_store(id).await.map(|()| format!("store {id} runs")),
+        Order::Add => playground.add_store().await.map(|id| format!("store {id} is new")),
+    }
+}
+
+async fn solo(
+    args: &Args,
+    collector: Arc<Collector>,
+    interrupted: impl Future<Output = ()>,
+) -> Result<(), AnyError> {
+    let data = (!args.memory).then(|| args.data.join("solo"));
+    let what = data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
+    let config = Config {
+        addr: args.addr.clone(),
+        pd_addr: args.pd_addr.clone(),
+        data,
+        cache_bytes: usize::from(args.cache_mib) << 20,
+    };
+    let server = Solo::start(&config).await?;
+    let (addr, pd_addr) = (server.addr(), server.pd_addr());
+    tell(&format!("ready addr={addr} pd-addr={pd_addr} data={what}\n"));
+    let collecting = collector.start(pd_addr.to_string(), Security::default());
+    let ended = tokio::select! {
+        why = server.ended() => Err(why.into()),
+        () = interrupted => Ok(()),
+    };
+    drop(collecting);
+    server.shutdown().await;
+    ended
+}
+
+/// Returns the address with a port that is higher by `n`. Port 0 stays 0.
+fn behind(flag: &str, addr: &str, n: u16) -> Result<String, String> {
+    let wrong =
+        || format!("`{flag}` is {addr}: it must be HOST:PORT, with {n} more ports after it");
+    let (host, port) = addr.rsplit_once(':').ok_or_else(wrong)?;
+    let port: u16 = port.parse().map_err(|_| wrong())?;
+    let port = if port == 0 { 0 } else { port.checked_add(n).ok_or_else(wrong)? };
+    Ok(format!("{host}:{port}"))
+}
+
+/// Returns the text that is printed after the start. Programs that start this one read the first
+/// line. The rest is for the user.
+fn welcome(playground: &Playground, data: &str) -> String {
+    let (pd, status) = (playground.scheduler().addr(), playground.scheduler().status_addr());
+    let line = |store: &StoreServer| {
+        let (id, addr, status) = (store.id(), store.addr(), store.status_addr());
+        format!("store {id} at {addr}:  http://{status}/\n")
+    };
+    let stores: String = playground.stores().map(line).collect();
+    let flag = if pd.port() == 2379 { String::new() } else { format!(" --pd {pd}") };
+    let extras = playground.stores().next().map(|store| store.extras().to_string());
+    let extras = extras.unwrap_or_default();
+    let transactions = match Part::Transactions.require() {
+        Ok(()) => format!(
+            "  cargo tinykv ctl{flag} txn put alice 100\n  cargo tinykv ctl{flag} mvcc alice\n"
+        ),
+        Err(why) => format!("\nOnly raw calls work: {why}.\n"),
+    };
+    format!(
+        "ready pd-addr={pd} status-addr={status} {extras} data={data}\n\n\
+         PD, for clients:  {pd}\ndashboard:        http://{status}/\n{stores}\n\
+         Try, in another terminal:\n\n  cargo tinykv ctl{flag} put greeting hello\n\
+         {transactions}\nctrl-c ends it.\n"
+    )
+}
+
+/// Prints text to standard output. Ignores a closed pipe.
+fn tell(text: &str) {
+    let _ = io::stdout().write_all(text.as_bytes());
+    let _ = io::stdout().flush();
+}
+
+/// Creates a temporary directory, which is removed at the end.
+fn scratch() -> Result<TempDir, AnyError> {
+    let made = tempfile::Builder::new().prefix("tinykv-").tempdir();
+    made.map_err(|error| {
+        let here = std::env::temp_dir();
+        let here = here.display();
+        format!("cannot create a temporary directory in {here}: {error}; set TMPDIR or use --data")
+            .into()
+    })
+}

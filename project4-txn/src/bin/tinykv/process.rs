@@ -1,0 +1,45 @@
+//! `tinykv scheduler` and `tinykv store`: one server of a cluster, in a separate process.
+//! `tinykv recover-scheduler` prepares the directory of a scheduler.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use multiraft::process::{run_scheduler, run_store};
+use multiraft::raftstore::server as store;
+use multiraft::scheduler::server::{self as scheduler, Scheduler};
+use txn::server::start_store_with_options;
+
+use crate::gc::Collector;
+use crate::show::say;
+use crate::{AnyError, dashboard};
+
+/// Runs a scheduler, and the garbage collector beside it.
+pub async fn scheduler(
+    settings: &scheduler::Settings,
+    options: &scheduler::Options,
+    collector: Arc<Collector>,
+) -> Result<(), AnyError> {
+    let pages = |driver| dashboard::of_scheduler(driver, collector.clone());
+    let collect = |scheduler: &Scheduler| {
+        // The collector is a client, so it uses the address that the certificate names.
+        let public = options.advertise_addr.clone().unwrap_or_else(|| scheduler.addr().to_string());
+        collector.clone().start(public, settings.security.clone())
+    };
+    run_scheduler(settings, options, pages, collect).await
+}
+
+/// Rebuilds the directory of a scheduler, and prints the next step.
+pub fn recover_scheduler(data: &Path, from: &[PathBuf]) -> Result<(), AnyError> {
+    let stores = scheduler::recover(data, from)?;
+    Ok(say(format_args!(
+        "rebuilt {0} for the stores {stores:?}. Start all of them, and run \
+         `tinykv scheduler --data {0}` with its usual options",
+        data.display()
+    ))?)
+}
+
+/// Runs a store.
+pub async fn store(settings: &store::Settings, options: &store::Options) -> Result<(), AnyError> {
+    let start = start_store_with_options(settings, options, dashboard::of_store);
+    run_store(&settings.data, Box::pin(start)).await
+}
