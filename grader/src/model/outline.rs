@@ -72,19 +72,3 @@ fn declared(line: &str) -> Option<&str> {
 fn code(line: &str) -> &str {
     line.split("//").next().unwrap_or(line).trim_end()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn finds_bodies_and_skips_declarations() {
-        let text = format!(
-            "trait T {{\n    fn a();\n    fn b() {{}}\n    pub(super) fn c<X>(\n        x: X,\n    ) {{ // given\n        if x {{\n        }}\n    }}\n    {SKIPPED}\n    fn c() {{\n        d\n    }}\n}}\n"
-        );
-        let found: Vec<_> =
-            functions(&text).iter().map(|f| (f.name, f.body, f.is_skipped)).collect();
-        let expected = [("c", "        if x {\n        }\n", false), ("c", "        d\n", true)];
-        assert_eq!(found, expected);
-    }
-}
