@@ -60,7 +60,7 @@ fn main() {
             });
         };
         measure("get", &|reader, n| {
-            assert!(!commands::get(&reader, &key(n), &now).unwrap().not_found)
+            assert!(!commands::get(&reader, &key(n), &now).unwrap().not_found);
         });
         measure("scan of 100", &|reader, n| {
             let (start_key, version) = (key(n).into(), now.ts.get());

@@ -161,6 +161,7 @@ impl Store {
     /// The store is broken.
     pub fn request(&mut self, request: Request, now: Micros, deadline: Micros) -> Result<()> {
         self.set_now(now);
+        #[expect(clippy::match_wildcard_for_single_variants, reason = "see `former.rs`")]
         let held = match request {
             Request::Write(request, callback) => Held::Write(Write { request, callback, deadline }),
             Request::Read(header, callback) => Held::Read(Read { header, callback, deadline }),

@@ -36,6 +36,7 @@ impl<N: MembershipNode> MultiStore<N> {
     /// The store is broken.
     pub fn request(&mut self, request: Request, now: Micros, deadline: Micros) -> Result<()> {
         self.set_now(now);
+        #[expect(clippy::match_wildcard_for_single_variants, reason = "see `former.rs`")]
         let (region, held) = match request {
             Request::Write(request, callback) => {
                 let region = request.header.unwrap_or_default().region_id;

@@ -185,6 +185,7 @@ impl Driver {
 }
 
 /// Returns TiKV's name for the kind of a request, and the request's region.
+#[expect(clippy::match_wildcard_for_single_variants, reason = "see `former.rs`")]
 fn about(request: &Request) -> (&'static str, u64) {
     match request {
         Request::Write(command, _) => {

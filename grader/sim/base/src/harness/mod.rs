@@ -303,7 +303,9 @@ impl<P: Protocol, S: Subject<P> + 'static> Suite for Bound<P, S> {
             let (outcome, findings) = run_once(test, 1, &InProcess(self.make), true, false);
             let mut hash = Hasher::default();
             hash.number(findings.hash.unwrap_or_default());
-            render(findings.trace.lines()).iter().for_each(|line| hash.bytes(line.as_bytes()));
+            for line in render(findings.trace.lines()) {
+                hash.bytes(line.as_bytes());
+            }
             let verdict = if outcome.is_ok() { "pass" } else { "fail" };
             format!("{} {verdict} {:016x}", former_names::original(&test.name), hash.finish())
         };
