@@ -68,8 +68,7 @@ pub(crate) mod snapshot {
         fn admit(&mut self, region: &Region, label: &eraftpb::SnapshotMetadata) -> Admission;
     }
 
-    #[doc(hidden)]
-    #[deprecated(since = "0.1.11", note = "each store decides this itself")]
+    /// Accepts every snapshot of this region. No store uses it.
     #[derive(Debug, Clone, Copy)]
     pub struct OneRegion(pub u64);
 

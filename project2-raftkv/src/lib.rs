@@ -48,6 +48,7 @@ pub mod peer;
 pub mod peer_storage;
 pub mod pipeline;
 mod reader;
+mod records;
 pub mod region;
 #[cfg(feature = "server")]
 pub mod server;

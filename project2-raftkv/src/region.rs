@@ -7,7 +7,7 @@ use bytes::Bytes;
 use proto::errorpb::{self, EpochNotMatch, KeyNotInRegion, MismatchPeerId, NotLeader};
 use proto::errorpb::{RegionNotFound, StaleCommand};
 use proto::metapb::{Peer, Region, RegionEpoch};
-use standalone::engine::Direction;
+use standalone::engine::{DATA_CFS, Direction, Durability, Engine, WriteBatch};
 use standalone::keys::{KeyRange, PD_PREFIX, RAW_PREFIX, TAIL_START};
 
 use crate::error::Refusal;
@@ -180,4 +180,32 @@ fn refuse(message: String, fill: impl FnOnce(&mut errorpb::Error)) -> Refusal {
     let mut error = errorpb::Error { message, ..Default::default() };
     fill(&mut error);
     Refusal::Region(Box::new(error))
+}
+
+/// Removes a region's data without waiting for the disk. The engine has only one writer, so each
+/// transaction removes at most `piece` keys.
+///
+/// # Errors
+/// The engine cannot read or write its file.
+pub fn clear(kv: &Engine, region: &Region, piece: u64) -> crate::Result<()> {
+    while clear_some(kv, region, piece)? {}
+    Ok(())
+}
+
+/// Removes some of the old data. Returns false if nothing was left.
+fn clear_some(kv: &Engine, region: &Region, piece: u64) -> crate::Result<bool> {
+    let view = kv.snapshot()?;
+    let (mut batch, mut left) = (WriteBatch::new(), piece);
+    for cf in DATA_CFS {
+        for span in data_spans(region) {
+            let mut cursor = view.cursor(cf, span, Direction::Forward)?;
+            while left > 0 && cursor.advance()? {
+                batch.delete(cf, cursor.key().to_vec());
+                left -= 1;
+            }
+        }
+    }
+    drop(view);
+    kv.write(&batch, Durability::None)?;
+    Ok(!batch.is_empty())
 }

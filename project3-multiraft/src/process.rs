@@ -117,3 +117,13 @@ fn print_ready(fields: fmt::Arguments, data: &Path) {
     // The server also runs if the reader has closed the pipe.
     let _ = writeln!(io::stdout(), "ready {fields} data={}", data.display());
 }
+
+/// Reads the file of `--config`.
+pub(crate) fn read_config<T: serde::de::DeserializeOwned>(
+    path: &std::path::Path,
+) -> Result<T, String> {
+    let text = std::fs::read_to_string(path).map_err(|e| {
+        format!("--config {} cannot be read: {e}. Correct the path", path.display())
+    })?;
+    toml::from_str(&text).map_err(|e| format!("--config {}: {e}", path.display()))
+}

@@ -15,15 +15,14 @@ use std::sync::Arc;
 use prost::Message;
 use proto::eraftpb::HardState;
 use proto::metapb::Region;
-use proto::raft_serverpb::{
-    PeerState, RaftApplyState, RaftLocalState, RaftTruncatedState, RegionLocalState,
-};
+use proto::raft_serverpb::{PeerState, RaftApplyState, RaftLocalState, RaftTruncatedState};
 use raftcore::Storage as _;
 use standalone::engine::{CF_DEFAULT, DATA_CFS, Snapshot, WriteBatch};
 
 use super::{EntryCache, PeerStorage, SnapshotSlot};
 use crate::error::Error;
 use crate::log_store::{LogBatch, LogOp, LogStore};
+pub use crate::records::{load, load_region, put_region};
 use crate::region::data_spans;
 use crate::{Result, keys};
 
@@ -99,20 +98,6 @@ pub fn create_from_split(
         cache: EntryCache::default(),
         snapshots: SnapshotSlot::default().into(),
     }
-}
-
-/// Writes a region and the state of its peer.
-pub fn put_region(kv: &mut WriteBatch, region: &Region, state: PeerState) {
-    let local = RegionLocalState { state: state.into(), region: Some(region.clone()) };
-    kv.put(CF_DEFAULT, keys::region_state_key(region.id), local.encode_to_vec());
-}
-
-/// Returns the stored state of a region, or `None` if this store never had a peer of it.
-///
-/// # Errors
-/// Any error of the disk, and damage.
-pub fn load_region(kv: &Snapshot, region: u64) -> Result<Option<RegionLocalState>> {
-    load(kv, &keys::region_state_key(region), "the region state")
 }
 
 /// Opens the storage of an existing peer, and makes its two files consistent. The documentation of
@@ -238,14 +223,4 @@ pub fn destroy(region: &Region) -> (WriteBatch, LogBatch, WriteBatch) {
     data.delete(CF_DEFAULT, keys::apply_state_key(region.id));
     data.delete(CF_DEFAULT, keys::snapshot_raft_state_key(region.id));
     (tombstone, log, data)
-}
-
-/// Reads and decodes the message at `key`.
-///
-/// # Errors
-/// Any error of the disk, and damage. `what` names the message in the error text.
-pub fn load<M: Message + Default>(kv: &Snapshot, key: &[u8], what: &str) -> Result<Option<M>> {
-    let Some(bytes) = kv.get(CF_DEFAULT, key)? else { return Ok(None) };
-    let damaged = |e: prost::DecodeError| Error::Corrupt(format!("{what}: {e}"));
-    Ok(Some(M::decode(&bytes[..]).map_err(damaged)?))
 }

@@ -32,18 +32,19 @@ mod snapshots;
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use proto::eraftpb::{ConfState, Entry, HardState, Snapshot};
-use proto::metapb::{PeerRole, Region};
+use proto::eraftpb::{Entry, HardState, Snapshot};
+use proto::metapb::Region;
 use proto::raft_serverpb::{RaftLocalState, RaftTruncatedState};
 use raftcore::{RaftState, StorageError};
 
 pub use cache::EntryCache;
-pub use life::load;
 pub use life::{
     INIT_INDEX, INIT_TERM, Opened, create, create_from_split, create_uninitialized, destroy,
-    first_apply_state, load_region, open, put_first, put_region,
+    first_apply_state, load, load_region, open, put_first, put_region,
 };
 pub use snapshots::SnapshotSlot;
+
+pub use crate::records::conf_state;
 
 #[allow(deprecated)]
 pub use crate::former::peer_storage::*;
@@ -179,25 +180,6 @@ impl PeerStorage {
 fn only_commit_differs(before: &RaftLocalState, after: &RaftLocalState) -> bool {
     let promise = |state: &RaftLocalState| state.hard_state.map(|hard| (hard.term, hard.vote));
     promise(before) == promise(after) && before.last_index == after.last_index
-}
-
-/// Returns the members of a region, in the form that consensus uses.
-pub fn conf_state(region: &Region) -> ConfState {
-    let mut conf = ConfState::default();
-    for peer in &region.peers {
-        match peer.role() {
-            PeerRole::Voter | PeerRole::IncomingVoter => conf.voters.push(peer.id),
-            PeerRole::Learner => conf.learners.push(peer.id),
-            PeerRole::DemotingVoter => conf.learners_next.push(peer.id),
-        }
-    }
-    let joint = |role| matches!(role, PeerRole::IncomingVoter | PeerRole::DemotingVoter);
-    if region.peers.iter().any(|peer| joint(peer.role())) {
-        let old = |role| matches!(role, PeerRole::Voter | PeerRole::DemotingVoter);
-        conf.voters_outgoing =
-            region.peers.iter().filter(|peer| old(peer.role())).map(|peer| peer.id).collect();
-    }
-    conf
 }
 
 fn failed(error: crate::Error) -> StorageError {

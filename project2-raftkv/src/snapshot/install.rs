@@ -28,8 +28,8 @@ use standalone::engine::{
 
 use super::{label, part};
 use crate::error::Error;
-use crate::peer_storage::{load, put_region};
-use crate::region::data_spans;
+use crate::records::{load, put_region};
+use crate::region::{self, data_spans};
 use crate::{Result, keys};
 
 /// The maximum number of keys that one transaction removes, if a region is cleared in several
@@ -163,28 +163,10 @@ pub fn resume(kv: &Engine, region_id: u64) -> Result<()> {
 fn pieces(kv: &Engine, region: &Region) -> Result<()> {
     let first = keys::snapshot_part_key(region.id, 0);
     if kv.snapshot()?.get(CF_DEFAULT, &first)?.is_some() {
-        while clear_some(kv, region)? {}
+        region::clear(kv, region, CLEAR_KEYS)?;
     }
     while load_one(kv, region.id)? {}
     Ok(())
-}
-
-/// Removes some of the old data. Returns false if nothing was left.
-fn clear_some(kv: &Engine, region: &Region) -> Result<bool> {
-    let view = kv.snapshot()?;
-    let (mut batch, mut left) = (WriteBatch::new(), CLEAR_KEYS);
-    for cf in DATA_CFS {
-        for span in data_spans(region) {
-            let mut cursor = view.cursor(cf, span, Direction::Forward)?;
-            while left > 0 && cursor.advance()? {
-                batch.delete(cf, cursor.key().to_vec());
-                left -= 1;
-            }
-        }
-    }
-    drop(view);
-    kv.write(&batch, Durability::None)?;
-    Ok(!batch.is_empty())
 }
 
 /// Moves the first staged part into the data. Returns false if there is none.

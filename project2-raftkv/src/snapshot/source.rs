@@ -15,7 +15,7 @@ use standalone::keys::KeyRange;
 use super::VERSION;
 use super::part::{self, Part};
 use crate::error::Error;
-use crate::peer_storage::{conf_state, load, load_region};
+use crate::records::{conf_state, load, load_region};
 use crate::region::data_spans;
 use crate::{Result, keys};
 

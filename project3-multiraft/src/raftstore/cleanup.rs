@@ -1,9 +1,8 @@
 //! Removes data in pieces, because a region may be large and the engine has only one writer.
 
 use proto::metapb::Region;
-use raftkv::region::data_spans;
 use raftkv::{Result, keys};
-use standalone::engine::{CF_DEFAULT, DATA_CFS, Direction, Durability, Engine, WriteBatch};
+use standalone::engine::{CF_DEFAULT, Durability, Engine, WriteBatch};
 
 /// The maximum number of keys that one transaction removes.
 const PIECE: u64 = 4096;
@@ -32,26 +31,5 @@ pub fn sweep(kv: &Engine, region: &Region) -> Result<()> {
     if region.region_epoch.is_none_or(|epoch| epoch.version == 0) {
         return Ok(());
     }
-    while piece(kv, region)? {}
-    Ok(())
-}
-
-fn piece(kv: &Engine, region: &Region) -> Result<bool> {
-    let view = kv.snapshot()?;
-    let (mut batch, mut left) = (WriteBatch::new(), PIECE);
-    for cf in DATA_CFS {
-        for span in data_spans(region) {
-            let mut cursor = view.cursor(cf, span, Direction::Forward)?;
-            while left > 0 && cursor.advance()? {
-                batch.delete(cf, cursor.key().to_vec());
-                left -= 1;
-            }
-        }
-    }
-    drop(view);
-    if batch.is_empty() {
-        return Ok(false);
-    }
-    kv.write(&batch, Durability::None)?;
-    Ok(true)
+    raftkv::region::clear(kv, region, PIECE)
 }

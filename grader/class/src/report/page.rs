@@ -5,11 +5,16 @@ use grader::grading::verdict::Status;
 
 use super::histogram;
 use super::overview::Overview;
-pub use grader::grading::report::html::text;
+use grader::grading::report::html;
 
 use crate::intake::MISSING;
 use crate::record::{Conditions, GradingResult, Score, StageScore, TestScore, Verdict};
 use crate::sum;
+
+/// Escapes untrusted text for a page.
+pub fn text(text: &str) -> String {
+    html::text(text)
+}
 
 const STYLE: &str = "body{font:15px/1.5 system-ui,sans-serif;max-width:70em;margin:2em auto;padding:0 1em;color:#1b1f24;background:#fff}\
 table{border-collapse:collapse;margin:1em 0}th,td{padding:.25em .7em;text-align:left;border-bottom:1px solid #d5dae0;vertical-align:top}\

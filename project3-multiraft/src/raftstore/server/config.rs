@@ -211,10 +211,7 @@ fn mib(field: &str, given: Option<u64>, usual: u64) -> Result<u64, String> {
 
 impl FileConfig {
     fn read(path: &Path) -> Result<Self, String> {
-        let text = std::fs::read_to_string(path).map_err(|e| {
-            format!("--config {} cannot be read: {e}. Correct the path", path.display())
-        })?;
-        toml::from_str(&text).map_err(|e| format!("--config {}: {e}", path.display()))
+        crate::process::read_config(path)
     }
 }
 

@@ -174,10 +174,7 @@ impl FileConfig {
     /// # Errors
     /// The file cannot be read, or has an unknown or invalid field.
     pub fn read(path: &Path) -> Result<Self, String> {
-        let text = std::fs::read_to_string(path).map_err(|e| {
-            format!("--config {} cannot be read: {e}. Correct the path", path.display())
-        })?;
-        toml::from_str(&text).map_err(|e| format!("--config {}: {e}", path.display()))
+        crate::process::read_config(path)
     }
 }
 
