@@ -3,8 +3,8 @@
 //! The starter is created in memory from the reference, checked, and only then written. The same
 //! input gives the same bytes. These are the rules for each file:
 //!
-//! - Sources of student packages: the solutions are [cut](grader::generate::cut). The crate's root gets the function
-//!   `hole` and the few `allow`s that cut code needs.
+//! - Sources of student packages: the solutions are [cut](grader::generate::cut). The crate's root
+//!   gets the function `hole` and the few `allow`s that cut code needs.
 //! - The [guides] of the first stages, or of all, go into the documentation of their holes.
 //! - Files that only authors need are left out, and so are projects without a graded stage. The
 //!   workspace's manifest, its lock file and the book's summary are changed accordingly.

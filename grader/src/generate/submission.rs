@@ -1,9 +1,9 @@
 //! Puts a submission's files into a clean copy of the course.
 //!
 //! A submission consists of the files `src/**/*.rs` of the student packages and the files there
-//! that they include, except for the [fixed files](crate::model::given). All other files come from this
-//! workspace: tests, suites, manifests, the lock file, build scripts, cargo's configuration and the
-//! grader. So changes that a student made to a test have no effect.
+//! that they include, except for the [fixed files](crate::model::given). All other files come from
+//! this workspace: tests, suites, manifests, the lock file, build scripts, cargo's configuration
+//! and the grader. So changes that a student made to a test have no effect.
 //!
 //! Missing files come from the starter. Otherwise a submission could leave out a file and
 //! compile the reference's solution instead. Links are not followed.

@@ -155,7 +155,8 @@ pub fn upgrade(sources: &mut Files, old: &Base, starter: &Files) -> Vec<String> 
     conflicts
 }
 
-/// Merges the changes from `old` to `mine` and to `new`, unless they conflict or a text is too long.
+/// Merges the changes from `old` to `mine` and to `new`, unless they conflict or a text is too
+/// long.
 pub(super) fn merge(old: &str, mine: &str, new: &str) -> Option<String> {
     let is_short = [old, mine, new].iter().all(|text| text.lines().count() <= MERGED_LINES);
     is_short.then(|| diffy::merge(old, mine, new).ok())?

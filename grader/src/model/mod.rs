@@ -3,7 +3,8 @@
 //! [`course`] reads `grader/course.toml`, which defines the stages, holes and weights. [`suites`]
 //! reads the descriptions of the tests. [`holes`] finds the holes and whether they are written, and
 //! [`former_holes`] lists those that are given code now. [`track`] replaces the holes of Raft with
-//! a blank file. [`guides`] has the help for each hole. [`releases`] has what else an upgrade needs.
+//! a blank file. [`guides`] has the help for each hole. [`releases`] has what else an upgrade
+//! needs.
 //!
 //! [`workspace`] finds files and packages, and [`build_folders`] finds cargo's output. [`base`]
 //! stores a starter's original files, and [`given`] decides which of a student's files count.

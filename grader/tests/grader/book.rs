@@ -34,7 +34,8 @@ const CRATES: [(&str, &str); 15] = [
     ("author", "grader/author/src"),
 ];
 
-/// Returns true if the name is that of a test. It begins with the module of the suite, such as `stage2ab`.
+/// Returns true if the name is that of a test. It begins with the module of the suite, such as
+/// `stage2ab`.
 fn of_a_suite(name: &str) -> bool {
     name.starts_with("stage")
 }

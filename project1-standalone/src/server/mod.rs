@@ -10,8 +10,8 @@
 //! ```
 //!
 //! - [`net`]: listens on an address and serves gRPC, with the settings that all our servers share.
-//! - [`ServiceRouter`]: several gRPC services on one address. Every address serves `health`, and `unserved`
-//!   names the calls that no service handles.
+//! - [`ServiceRouter`]: several gRPC services on one address. Every address serves `health`, and
+//!   `unserved` names the calls that no service handles.
 //! - [`TimeLimit`]: ends a call when the client's time limit expires.
 //! - [`TikvService`]: the store's service over any [`Storage`](crate::Storage). It knows neither
 //!   regions nor disks, so it also works with a replicated storage.

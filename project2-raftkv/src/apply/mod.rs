@@ -156,9 +156,9 @@ impl<A: AdminExec> Apply<A> {
     /// its header must still be right now, for an admin command too. A missing header counts as an
     /// empty one. A change of members checks its epoch itself.
     ///
-    /// The response has the entry's term, and either the admin command's response or one response for
-    /// each of the requests, with its type. The outcome of an admin command or of a change of members
-    /// is added to `outcomes`, and the bytes of the writes to `written`.
+    /// The response has the entry's term, and either the admin command's response or one response
+    /// for each of the requests, with its type. The outcome of an admin command or of a change of
+    /// members is added to `outcomes`, and the bytes of the writes to `written`.
     ///
     /// # Errors
     /// [`Refusal::Invalid`] if the data is not a request. Otherwise the refusal of

@@ -4,8 +4,9 @@
 //!
 //! - `unit`: calls one part of a store at a time, in the order in which students build the parts.
 //! - `scripted`: plays the neighbours of a part, and checks the work that it passes to them.
-//! - The other modules run whole stores in a simulated world (`sim::world`). They see only the bytes
-//!   that the stores send, write and answer. They inject faults, and checkers verify the results.
+//! - The other modules run whole stores in a simulated world (`sim::world`). They see only the
+//!   bytes that the stores send, write and answer. They inject faults, and checkers verify the
+//!   results.
 //!
 //! [`harness`] has the protocols and the benches.
 //!

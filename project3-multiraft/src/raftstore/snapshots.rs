@@ -191,14 +191,16 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Finishes an installation whose data is durable. It takes the installation out of
     /// `transfers.restoring`, and does nothing if there is none.
     ///
-    /// The snapshot's [`label`] has the region, and the index and term of its last entry. The region
-    /// may have other members and another range than before. Afterwards:
+    /// The snapshot's [`label`] has the region, and the index and term of its last entry. The
+    /// region may have other members and another range than before. Afterwards:
     ///
-    /// - Apply continues with that region. The last entry counts as applied, committed and truncated.
+    /// - Apply continues with that region. The last entry counts as applied, committed and
+    ///   truncated.
     /// - The map has the region with its new range. The region has no claim and no tombstone.
     /// - The peer continues (`resume_peer`).
     /// - Data in the parts of the old range that the region has lost is removed.
-    /// - A `doomed` peer is destroyed. It was removed during the installation, which could not stop.
+    /// - A `doomed` peer is destroyed. It was removed during the installation, which could not
+    ///   stop.
     fn installed(&mut self, id: u64) {
         // BEGIN SOLUTION 3B.gate
         let Some(replica) = self.replicas.get_mut(&id) else { return };

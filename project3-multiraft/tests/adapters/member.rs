@@ -41,7 +41,7 @@ impl Subject<RaftNode> for Member {
     }
 }
 
-/// The node of the seam tests, which also reports the state of its lease.
+/// The node of the `hooks` tests, which also reports the state of its lease.
 #[derive(Default)]
 pub struct WithSeams(Member);
 

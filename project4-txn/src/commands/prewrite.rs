@@ -148,13 +148,13 @@ impl Prewriting<'_> {
     /// Locks a key that has passed its checks, and stores its new value. The finished lock goes to
     /// `store_lock`.
     ///
-    /// The operation is `Put`, `Insert` (a put), `Del` or `Lock`. Only a put has a value. A value of
-    /// up to [`SHORT_VALUE_MAX`] bytes, even an empty one, is in the lock. A longer one is in
+    /// The operation is `Put`, `Insert` (a put), `Del` or `Lock`. Only a put has a value. A value
+    /// of up to [`SHORT_VALUE_MAX`] bytes, even an empty one, is in the lock. A longer one is in
     /// `default`, and the lock has none.
     ///
     /// The lock has the request's primary, time to live, `for_update_ts`, `txn_size` and
-    /// `min_commit_ts`. It may replace `own`, a pessimistic lock of this transaction. Others rely on
-    /// that lock, so neither its time to live nor its `min_commit_ts` may shrink, and its
+    /// `min_commit_ts`. It may replace `own`, a pessimistic lock of this transaction. Others rely
+    /// on that lock, so neither its time to live nor its `min_commit_ts` may shrink, and its
     /// `rollback_ts` stay.
     fn lock(&mut self, mutation: &Mutation, own: Option<Lock>) {
         // BEGIN SOLUTION 4B.prewrite

@@ -7,11 +7,11 @@
 //!   reads.
 //! - `gc`: collects garbage in these regions, up to the scheduler's safe point.
 //! - `tracked`: lets readers skip the rollbacks of hot keys, and `gc` skip idle regions.
-//! - `elsewhere`: calls to the leaders of other regions.
+//! - `remote_regions`: calls to the leaders of other regions.
 //! - `deadlocks`: fetches the waits of other stores.
 //! - `horizon`: the highest timestamp that the oracle can have issued.
-//! - `seen`: the largest timestamp that the scheduler gave to this store. It protects against a
-//!   scheduler that was restored from an older copy.
+//! - `last_timestamp`: the largest timestamp that the scheduler gave to this store. It protects
+//!   against a scheduler that was restored from an older copy.
 //! - `regions`: calls about regions, such as a split.
 //! - `portions`: scans and batch gets with large answers.
 //! - `measured`: the duration of client calls.

@@ -8,7 +8,8 @@
 //! - [`harness::protocol`]: the messages between judge and store.
 //! - [`harness::rows`]: the rows of the three column families, in TiKV's encoding. This is a second
 //!   implementation, so that a mistake in the student's encoding cannot hide itself.
-//! - [`harness::world`]: the store under test. Tests can call it, inspect it, crash it and restart it.
+//! - [`harness::world`]: the store under test. Tests can call it, inspect it, crash it and restart
+//!   it.
 //! - [`stage4a`] to [`stage4c`]: the tests, one module per topic. A test's doc comment is the
 //!   long form of its failure message.
 //! - [`stage4c::replicated`]: the commands of 4A to 4C on several replicas.

@@ -101,8 +101,8 @@ impl Tricky {
         })))
     }
 
-    /// Returns a reader that meets no fault and whose reads are not counted. So a trace, which looks
-    /// at the rows after each input, does not change the test.
+    /// Returns a reader that meets no fault and whose reads are not counted. So a trace, which
+    /// looks at the rows after each input, does not change the test.
     pub async fn peek(&self) -> Result<TrickyReader> {
         let moment = match &*self.inner {
             Inner::Disk(storage) => Moment::Disk(storage.reader(&Context::default()).await?),

@@ -1,7 +1,7 @@
 //! The sandbox, in which students' code is compiled and run.
 //!
-//! A [`Policy`] describes what a program may see and use. A [`Sandbox`] creates the command that runs
-//! the program there. There are two kinds of sandbox, for two kinds of machine:
+//! A [`Policy`] describes what a program may see and use. A [`Sandbox`] creates the command that
+//! runs the program there. There are two kinds of sandbox, for two kinds of machine:
 //!
 //! - **bwrap** ([bubblewrap]) uses Linux namespaces. There is no network, not even to the machine
 //!   itself. The file tree contains only the system's programs and the files that the room lists.

@@ -2,7 +2,8 @@
 //! one process.
 //!
 //! It is older than the Rust client. It resolves locks with `KvCleanup`, and it scans several
-//! regions in a different way. The script `grader/interop/clients/python/wheel.py` checks the results.
+//! regions in a different way. The script `grader/interop/clients/python/wheel.py` checks the
+//! results.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,8 +1,9 @@
 //! Unified diffs of several files, applied in memory with `diffy`.
 //!
 //! Authors edit their patches by hand, so the numbers in a hunk's header may be wrong. This module
-//! only splits a diff into hunks and counts their lines again. A hunk applies where all its old lines
-//! follow each other. If there are several such places, the one nearest to its line number is used.
+//! only splits a diff into hunks and counts their lines again. A hunk applies where all its old
+//! lines follow each other. If there are several such places, the one nearest to its line number is
+//! used.
 
 use super::Wrong;
 use crate::model::tree::{self, Files};

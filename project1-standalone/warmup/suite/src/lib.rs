@@ -1,8 +1,8 @@
 //! The tests of stage 0. They do not link any student code.
 //!
-//! This suite is small, but it is built like all others of the course. [`harness::protocol`] defines the
-//! messages between the tests and the board. The tests send plain values and compare plain values.
-//! So the same tests run in the student's own process and in a separate judge.
+//! This suite is small, but it is built like all others of the course. [`harness::protocol`]
+//! defines the messages between the tests and the board. The tests send plain values and compare
+//! plain values. So the same tests run in the student's own process and in a separate judge.
 
 mod former;
 pub mod harness;

@@ -1,16 +1,17 @@
 //! The graded tests of the Raft core. They do not link the student's code.
 //!
-//! - [`harness::protocol`]: the inputs that a suite sends to one Raft node, and the node's answers. Any Raft
-//!   with the Ready interface of raft-rs can take part: ours, the student's, or raft-rs itself (in
-//!   `grader/oracle`).
+//! - [`harness::protocol`]: the inputs that a suite sends to one Raft node, and the node's answers.
+//!   Any Raft with the Ready interface of raft-rs can take part: ours, the student's, or raft-rs
+//!   itself (in `grader/oracle`).
 //! - [`harness::hooks`]: a second protocol, for options and calls that only `raftcore` has.
-//! - [`harness::world`]: the test environment: a node, scripted peers around it, a group on a network that
-//!   is controlled step by step, and a group under random faults.
+//! - [`harness::world`]: the test environment: a node, scripted peers around it, a group on a
+//!   network that is controlled step by step, and a group under random faults.
 //! - [`harness::monitor`]: the rules that hold across all nodes, checked after every event.
-//! - [`harness::notation`], [`harness::messages`], [`harness::members`]: helpers to print and to build messages and groups.
+//! - [`harness::notation`], [`harness::messages`], [`harness::members`]: helpers to print and to
+//!   build messages and groups.
 //! - [`harness::counts`]: the ticks and messages that a Raft spends. It is not a test.
-//! - `stage2aa`, `stage2ab`, `stage2ac`, `stage2ca`, `stage2x`: the tests, one module per stage. The
-//!   doc comment of a test explains its failure.
+//! - `stage2aa`, `stage2ab`, `stage2ac`, `stage2ca`, `stage2x`: the tests, one module per stage.
+//!   The doc comment of a test explains its failure.
 //!
 //! The tests do not prescribe *when* a leader sends a message, except where the paper does.
 //! raft-rs, etcd and TinyKV differ there, and all are correct. The tests check promises: an

@@ -1,4 +1,5 @@
-//! The subject of the seam tests: handles the inputs of `raft_suite::harness::hooks` with a `Raft`.
+//! The subject of the `hooks` tests: handles the inputs of `raft_suite::harness::hooks` with a
+//! `Raft`.
 
 use raft_suite::harness::hooks::{Effect, Input, Seams, Setting};
 use raft_suite::harness::messages::voters;

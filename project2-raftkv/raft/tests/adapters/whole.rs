@@ -1,4 +1,5 @@
-//! Answers the suite's inputs with a `RawNode`. The adapters of stages 3A and 3X use this file, too.
+//! Answers the suite's inputs with a `RawNode`. The adapters of stages 3A and 3X use this file,
+//! too.
 
 use std::fmt::Display;
 

@@ -18,7 +18,7 @@
 //!   depend on the number of regions.
 //! - `neighbours`: the addresses of other stores, and the check that they belong to the cluster.
 //! - `pd`: the connection to the scheduler, which checks every answer.
-//! - `reports`: heartbeats to the scheduler, and its operators.
+//! - `pd_client`: heartbeats to the scheduler, and its operators.
 //! - `start`: starts the server. [`StoreServer::start`] gets a function that builds the service for
 //!   clients on the replicated storage. So project 4 can serve more than raw calls.
 //! - `leave`: hands the leaderships over before the server stops.

@@ -234,8 +234,8 @@ fn destroying_a_peer_waits_for_its_split(run: &mut Run<'_, Cluster>) -> Outcome 
 /// the parts of a snapshot, or a tombstone. A job that started at once could install parts that are
 /// not there, or delete the data of a peer that a power cut brings back.
 ///
-/// Hint: `PendingCommit::jobs` start when their commit is done, and after the changes that this commit
-/// makes to the log.
+/// Hint: `PendingCommit::jobs` start when their commit is done, and after the changes that this
+/// commit makes to the log.
 fn a_region_job_waits_until_its_data_is_durable(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = StoreConfig::new(3, 3).setup();
     setup.times.apply = (100 * MS, 200 * MS);

@@ -129,8 +129,8 @@ pub enum Input {
     /// The timestamp oracle has handed out a timestamp since the leadership began.
     ///
     /// If the storage has a term, the store acts as a replica of this region from now on. It
-    /// accepts only the [context of the region](crate::harness::world::region_context), and checks each
-    /// secondary key of an async commit as if it had a region of its own.
+    /// accepts only the [context of the region](crate::harness::world::region_context), and checks
+    /// each secondary key of an async commit as if it had a region of its own.
     Sync {
         region: u64,
         /// The number of the leadership.

@@ -1,9 +1,10 @@
-//! The protocol of the tests in the stages' `hooks` modules, which use options and calls that only `raftcore` has.
+//! The protocol of the tests in the stages' `hooks` modules, which use options and calls that only
+//! `raftcore` has.
 //!
 //! Later stages depend on these seams: the campaign gate, announced entries, the driver's clock. A
 //! mistake would show there, far from its cause. So these tests use the seams themselves. They
-//! drive one node, n1, with the inputs of [`crate::harness::protocol`] and a few more. They do not run
-//! against raft-rs.
+//! drive one node, n1, with the inputs of [`crate::harness::protocol`] and a few more. They do not
+//! run against raft-rs.
 
 use proto::eraftpb::{Entry, Message};
 use serde::{Deserialize, Serialize};
@@ -19,7 +20,7 @@ use crate::harness::world::{Setup, expect};
 /// The number of Readys after which [`Driver::settle`] gives up. The tests need fewer than five.
 const MAX_READYS: usize = 50;
 
-/// The protocol of the seam tests.
+/// The protocol of the `hooks` tests.
 pub struct Seams;
 
 impl Protocol for Seams {

@@ -1,9 +1,9 @@
 //! The trace of a test, for the viewer: starts and crashes of nodes, messages, disk writes, and the
 //! state of each node after each event.
 //!
-//! With a clock ([`chaos`](crate::harness::world::chaos)), one tick is 100 ms in the trace. Without a clock,
-//! each event is one step. A recorded run also requests the state of each node. These requests do
-//! not count as inputs of the test.
+//! With a clock ([`chaos`](crate::harness::world::chaos)), one tick is 100 ms in the trace. Without
+//! a clock, each event is one step. A recorded run also requests the state of each node. These
+//! requests do not count as inputs of the test.
 
 use std::collections::{BTreeMap, BTreeSet};
 
