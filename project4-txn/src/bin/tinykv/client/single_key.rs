@@ -6,10 +6,10 @@
 
 use std::time::Duration;
 
+use multiraft::raftstore::keys;
 use proto::kvrpcpb::{CommitRequest, GetRequest, KeyError, Mutation, Op, PrewriteRequest};
 use tokio::time::{Instant, sleep};
 use txn::TimeStamp;
-use txn::mvcc::key;
 
 use super::Client;
 use super::transaction::{Committed, Failed, TIMEOUT, still_locked};
@@ -31,7 +31,7 @@ pub async fn get(client: &Client, key: &[u8]) -> Result<Option<Vec<u8>>, AnyErro
     let (version, deadline) = (client.timestamp().await?.get(), Instant::now() + TIMEOUT);
     loop {
         let ask = GetRequest { key: key.to_vec().into(), version, ..Default::default() };
-        let answer = client.ask(&key::encode(key), ask).await?;
+        let answer = client.ask(&keys::encode(key), ask).await?;
         match answer.error {
             None => return Ok((!answer.not_found).then(|| answer.value.to_vec())),
             Some(error) => pass_lock(client, key, &error, deadline).await?,
@@ -63,7 +63,7 @@ pub async fn write(
             txn_size: 1,
             ..Default::default()
         };
-        match client.ask(&key::encode(key), ask).await?.errors.pop() {
+        match client.ask(&keys::encode(key), ask).await?.errors.pop() {
             None => return Ok(Committed { start, commit: commit(client, key, start).await? }),
             Some(error) => pass_lock(client, key, &error, began + TIMEOUT).await?,
         }
@@ -80,7 +80,7 @@ async fn commit(client: &Client, key: &[u8], start: TimeStamp) -> Result<TimeSta
         ..Default::default()
     };
     // A store accepts a repeated commit, so an error in an answer is final.
-    match client.ask(&key::encode(key), ask).await {
+    match client.ask(&keys::encode(key), ask).await {
         Ok(answer) => answer.error.map_or(Ok(commit), |error| Err(refused(key, &error))),
         Err(super::Failed::GaveUp(why) | super::Failed::Refused(why)) => Err(Failed::Unknown(why)),
     }

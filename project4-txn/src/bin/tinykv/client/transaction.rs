@@ -18,6 +18,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use multiraft::raftstore::keys;
 use proto::kvrpcpb::{KeyError, LockInfo, ScanRequest};
 use tokio::time::{Instant, sleep_until};
 use txn::TimeStamp;
@@ -224,7 +225,7 @@ impl Txn {
                 version: self.start.get(),
                 ..Default::default()
             };
-            let (answer, region) = self.shared.ask_region(&key::encode(&from), ask).await?;
+            let (answer, region) = self.shared.ask_region(&keys::encode(&from), ask).await?;
             if let Some(error) = answer.error {
                 // The lock blocks the whole range. After it is resolved, scan again.
                 self.read(&[lock(&error)?.key.to_vec()]).await?;

@@ -2,9 +2,9 @@
 
 use std::fmt::Write as _;
 
+use multiraft::raftstore::keys;
 use proto::kvrpcpb::{MvccGetByKeyRequest, MvccInfo, Op};
 use txn::TimeStamp;
-use txn::mvcc::key;
 
 use super::Session;
 use crate::AnyError;
@@ -14,7 +14,7 @@ impl Session {
     pub(super) async fn mvcc(&self, wanted: Vec<u8>) -> Result<(), AnyError> {
         let now = self.client.timestamp().await?;
         let ask = MvccGetByKeyRequest { key: wanted.clone().into(), ..Default::default() };
-        let answer = self.client.ask(&key::encode(&wanted), ask).await?;
+        let answer = self.client.ask(&keys::encode(&wanted), ask).await?;
         if !answer.error.is_empty() {
             return Err(answer.error.into());
         }

@@ -1,6 +1,7 @@
 //! The search for old locks in all regions. Unlike the collectors of official clients, it never
 //! rolls back a live transaction. The safe point stays below such a transaction instead.
 
+use multiraft::raftstore::keys;
 use proto::kvrpcpb::{
     CheckTxnStatusRequest, KeyError, LockInfo, Op, PessimisticRollbackRequest, ResolveLockRequest,
     ScanLockRequest,
@@ -40,7 +41,7 @@ impl Search {
         loop {
             let (start_key, max_version) = (from.clone().into(), search.resolved_to.get());
             let ask = ScanLockRequest { start_key, max_version, limit: PAGE, ..Default::default() };
-            let (page, region) = client.ask_region(&key::encode(&from), ask).await?;
+            let (page, region) = client.ask_region(&keys::encode(&from), ask).await?;
             if let Some(error) = page.error {
                 // A lock is being written. It does not block a scan below its start timestamp.
                 let lock = error.locked.as_ref().filter(|_| max_version > 0);
@@ -95,7 +96,7 @@ pub async fn resolve(
         verify_is_primary: true,
         ..Default::default()
     };
-    let status = client.ask(&key::encode(primary), ask).await?;
+    let status = client.ask(&keys::encode(primary), ask).await?;
     let is_alive = match &status.error {
         None => status.lock_info.is_some(),
         Some(error) if is_pessimistic && error.primary_mismatch.is_some() => !is_expired,
@@ -104,7 +105,7 @@ pub async fn resolve(
     if is_alive {
         return Ok(false);
     }
-    let position = key::encode(&locks[0].key);
+    let position = keys::encode(&locks[0].key);
     let keys = locks.iter().map(|lock| lock.key.clone()).collect();
     let error = if is_pessimistic {
         // These locks may name an outdated primary, so the status must not decide prewritten keys.
