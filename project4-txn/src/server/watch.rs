@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 
 use super::leaderships::{Leaderships, context};
 use super::regions::bounds;
+use super::stages::Part;
 use super::tracked::Tracked;
 use crate::{TimeStamp, TxnApi};
 
@@ -66,6 +67,10 @@ impl Watch {
     /// leads. Their clients are probably gone. The count covers at most 64 regions and 256 locks in
     /// each, and may be a few seconds old.
     pub async fn old_locks(&self) -> u64 {
+        // Until these holes are written, there are no locks, and no way to look for them.
+        if Part::Transactions.require().is_err() {
+            return 0;
+        }
         let known = *self.counted.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((at, count)) = known
             && at.elapsed() < COUNTED
