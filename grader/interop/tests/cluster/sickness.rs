@@ -192,6 +192,5 @@ async fn deleted_and_expired_values_leave_the_sizes_and_the_files() {
     }
     let len = || cluster.disk(0).join("store/kv.redb").metadata().unwrap().len();
     until("a large file", async || (len() > 16 << 20).then_some(())).await;
-    // redb may cut the file a little by itself, and a file of up to 16 MiB is never copied.
-    until("a small file", async || (len() <= 16 << 20).then_some(())).await;
+    until("a small file", async || (len() < 8 << 20).then_some(())).await;
 }
