@@ -189,7 +189,7 @@ pub struct MultiStore<N: MembershipNode> {
     upkeep: Upkeep,
 }
 
-/// What the store needs to create peers.
+/// The state that the store needs to create peers.
 struct Creation<N> {
     make: MakeNode<N>,
     /// The number of peers so far. Each has its number, so that a late result of a destroyed peer

@@ -37,15 +37,33 @@ fn opens_at(bench: &mut Bench<'_, '_>, last: u64, term: u64) -> Outcome {
     same(broke, fact("term"), &Ok(term), &bench.term(last)?)
 }
 
-// graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
-/// Every range of appended entries can be read back.
+// graded: 2B after 2B.log_append, since 0.1.11, chapter-2b.md#the-log-on-disk
+/// Replaced entries never come back, even when the log becomes longer again.
+///
+/// Hint: a shorter new round does not hide the old ones forever.
+fn replaced_entries_are_not_read_again(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::new(run)?;
+    for old in 6..=12u64 {
+        bench.commit(vec![append(entries(old..=old, 6))])?;
+    }
+    bench.commit(vec![append(entries(7..=8, 7))])?;
+    for new in 9..=14u64 {
+        let wanted = [vec![entry(6, 6)], entries(7..=new - 1, 7)].concat();
+        expect(&mut bench, 6, &wanted, &format!("the log up to {} is", new - 1))?;
+        bench.commit(vec![append(entries(new..=new, 7))])?;
+    }
+    expect(&mut bench, 6, &[vec![entry(6, 6)], entries(7..=14, 7)].concat(), "the whole log is")
+}
+
+// graded: 2B after 2B.restart, chapter-2b.md#the-log-on-disk
+/// Every range of appended entries can be read back, and a restarted peer finds the last one.
 ///
 /// A range may begin and end anywhere, even within a round or across several. A size limit returns
 /// as many entries as fit, but at least one.
 ///
-/// Hint: store one value per round, under the key of its first entry.
+/// Hint: where does `open` get the last index and its term?
 fn appended_entries_are_read_back(run: &mut Tester<'_>) -> Outcome {
-    let mut bench = Bench::new(run)?;
+    let mut bench = Bench::region(run, 3)?;
     bench.commit(vec![append(entries(6..=9, 6))])?;
     bench.commit(vec![append(entries(10..=10, 6)), append(entries(11..=12, 7))])?;
     let all = [entries(6..=10, 6), entries(11..=12, 7)].concat();
@@ -58,7 +76,8 @@ fn appended_entries_are_read_back(run: &mut Tester<'_>) -> Outcome {
         }
     }
     let found = bench.read_log(6, 13, 1)?;
-    same("a limit of 1 byte fails", "it must return one entry", &Ok(entries(6..=6, 6)), &found)
+    same("a limit of 1 byte fails", "it must return one entry", &Ok(entries(6..=6, 6)), &found)?;
+    restarts_at(&mut bench, 12, 7)
 }
 
 // graded: 2B after 2B.restart, chapter-2b.md#the-log-on-disk
@@ -94,12 +113,10 @@ fn a_new_tail_replaces_the_old_one(run: &mut Tester<'_>) -> Outcome {
     }
 }
 
-// graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk
-/// Replaced entries never come back, even when the log becomes longer again.
-///
-/// Hint: a shorter new round does not hide the old ones forever.
+// graded: 2B after 2B.restart, chapter-2b.md#the-log-on-disk
+/// Replaced entries never come back, even when the log becomes longer again or the peer restarts.
 fn the_old_tail_never_comes_back(run: &mut Tester<'_>) -> Outcome {
-    let mut bench = Bench::new(run)?;
+    let mut bench = Bench::region(run, 3)?;
     for old in 6..=12u64 {
         bench.commit(vec![append(entries(old..=old, 6))])?;
     }
@@ -109,7 +126,8 @@ fn the_old_tail_never_comes_back(run: &mut Tester<'_>) -> Outcome {
         expect(&mut bench, 6, &wanted, &format!("the log up to {} is", new - 1))?;
         bench.commit(vec![append(entries(new..=new, 7))])?;
     }
-    expect(&mut bench, 6, &[vec![entry(6, 6)], entries(7..=14, 7)].concat(), "the whole log is")
+    expect(&mut bench, 6, &[vec![entry(6, 6)], entries(7..=14, 7)].concat(), "the whole log is")?;
+    restarts_at(&mut bench, 14, 7)
 }
 
 // graded: 2B after 2B.restart, chapter-2b.md#the-log-on-disk
