@@ -5,14 +5,17 @@
 //! checksum. So the engine remembers a CRC-32 of each block that it writes, and compares it at each
 //! read. That covers keys, values and inner pages, and also a write that the disk has lost.
 //!
-//! The checksums are kept in memory only: 1 MiB for each GiB of the file. At the start, redb reads
-//! every page in use and verifies it ([`Options::verify`](super::Options::verify)). That first read
-//! supplies the checksums of the existing blocks. So the file's format does not change.
+//! The checksums take 1 MiB of memory for each GiB of the file. At the start, redb reads every page
+//! in use and verifies it ([`Options::verify`](super::Options::verify)). That first read supplies
+//! the checksums of the existing blocks, unless they were [saved](super::saved).
 
-use std::io;
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::mem;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
+use super::saved::{self, Entry, Saved};
 use crate::Error;
 
 /// The unit of a checksum in bytes. redb's pages are multiples of it. Only the file's header is
@@ -31,12 +34,34 @@ pub(super) struct Checksums {
     /// The name of the database, for errors.
     path: PathBuf,
     damage: Damage,
-    by_block: Mutex<Vec<u32>>,
+    /// The length in bytes from which the checksums are saved.
+    large: u64,
+    /// `None` until the database is open, and after it was replaced. Locked before `known`.
+    saved: Mutex<Option<Saved>>,
+    known: Mutex<Known>,
+}
+
+#[derive(Debug, Default)]
+struct Known {
+    by_block: Vec<u32>,
+    /// The checksum of the last header.
+    header: u32,
+    /// The blocks that were written since then.
+    changed: Vec<Entry>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Returns the checksum of the file's first block, which has zeros after these bytes.
+fn of_header(header: &[u8]) -> u32 {
+    crc32fast::hash(&[header, &[0; BLOCK][header.len().min(BLOCK)..]].concat())
 }
 
 /// Returns the number and the checksum of each block in these bytes of the file.
-fn blocks(offset: u64, bytes: &[u8]) -> impl Iterator<Item = (usize, u32)> {
-    let first = usize::try_from(offset / BLOCK as u64).expect("a file has less than 16 TiB");
+fn blocks(offset: u64, bytes: &[u8]) -> impl Iterator<Item = Entry> {
+    let first = u32::try_from(offset / BLOCK as u64).expect("a file has less than 16 TiB");
     let is_whole = offset.is_multiple_of(BLOCK as u64) && bytes.len().is_multiple_of(BLOCK);
     assert!(is_whole || (first == 0 && bytes.len() < BLOCK), "redb reads and writes whole pages");
     let checksum = |block| crc32fast::hash(block).max(UNKNOWN + 1);
@@ -44,7 +69,8 @@ fn blocks(offset: u64, bytes: &[u8]) -> impl Iterator<Item = (usize, u32)> {
 }
 
 /// Returns the place of a block's checksum.
-fn slot(by_block: &mut Vec<u32>, block: usize) -> &mut u32 {
+fn slot(by_block: &mut Vec<u32>, block: u32) -> &mut u32 {
+    let block = block as usize;
     if block >= by_block.len() {
         by_block.resize(block + 1, UNKNOWN);
     }
@@ -52,24 +78,34 @@ fn slot(by_block: &mut Vec<u32>, block: usize) -> &mut u32 {
 }
 
 impl Checksums {
-    pub(super) fn new(path: PathBuf, damage: Damage) -> Self {
-        Checksums { path, damage, by_block: Mutex::default() }
+    pub(super) fn new(path: PathBuf, damage: Damage, large: u64) -> Arc<Self> {
+        Arc::new(Checksums {
+            path,
+            damage,
+            large,
+            saved: Mutex::default(),
+            known: Mutex::default(),
+        })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Vec<u32>> {
-        self.by_block.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Returns empty checksums for a file that will replace this one.
+    pub(super) fn for_copy(&self) -> Arc<Self> {
+        Self::new(self.path.clone(), self.damage.clone(), self.large)
     }
 
     /// Remembers the bytes that were written at `offset`.
     pub(super) fn written(&self, offset: u64, bytes: &[u8]) {
         for (block, checksum) in blocks(offset, bytes) {
-            *slot(&mut self.lock(), block) = checksum;
+            let mut known = lock(&self.known);
+            *slot(&mut known.by_block, block) = checksum;
+            known.changed.push((block, checksum));
         }
     }
 
     /// Forgets the blocks beyond the file's new length.
     pub(super) fn resized(&self, len: u64) {
-        self.lock().truncate(usize::try_from(len / BLOCK as u64).unwrap_or(usize::MAX));
+        let blocks = usize::try_from(len / BLOCK as u64).unwrap_or(usize::MAX);
+        lock(&self.known).by_block.truncate(blocks);
     }
 
     /// Checks the bytes that were read at `offset`.
@@ -77,18 +113,87 @@ impl Checksums {
     /// # Errors
     /// An I/O error around [`Error::Corrupt`], because redb passes on no other kind.
     pub(super) fn verify(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        for (block, found) in blocks(offset, bytes) {
-            let mut by_block = self.lock();
-            let known = slot(&mut by_block, block);
-            if *known != UNKNOWN && *known != found {
-                let at = block as u64 * BLOCK as u64;
-                let what = format!("the page at byte {at} has changed on the disk");
-                let error = Error::Corrupt { file: self.path.display().to_string(), what };
-                return Err(io::Error::other(self.damage.get_or_init(|| error).clone()));
+        let is_damaged = |&(block, found): &Entry| {
+            let mut known = lock(&self.known);
+            let known = slot(&mut known.by_block, block);
+            if *known == UNKNOWN {
+                *known = found;
             }
-            *known = found;
+            *known != found
+        };
+        let Some((block, _)) = blocks(offset, bytes).find(is_damaged) else { return Ok(()) };
+        // The next start must find the damage, too.
+        lock(&self.saved).take().iter_mut().for_each(Saved::remove);
+        let at = u64::from(block) * BLOCK as u64;
+        let what = format!("the page at byte {at} has changed on the disk");
+        let error = Error::Corrupt { file: self.path.display().to_string(), what };
+        Err(io::Error::other(self.damage.get_or_init(|| error).clone()))
+    }
+
+    /// Reads the saved checksums. Returns `None` if there are none for the file's last commit.
+    pub(super) fn load(&self) -> Option<()> {
+        let (mut file, mut first) = (File::open(&self.path).ok()?, [0; BLOCK]);
+        let len = file.metadata().ok()?.len();
+        file.read_exact(&mut first).ok().filter(|()| len >= self.large)?;
+        let entries = saved::load(&self.path, of_header(&first))?;
+        let by_block = &mut lock(&self.known).by_block;
+        for (block, checksum) in entries {
+            if u64::from(block) * (BLOCK as u64) < len {
+                *slot(by_block, block) = checksum;
+            }
         }
-        Ok(())
+        Some(())
+    }
+
+    /// Saves the checksums from now on, while the file is large. All blocks in use must be known.
+    pub(super) fn start_saving(&self) {
+        let mut saved = lock(&self.saved);
+        if saved.is_none() && self.large < u64::MAX && self.damage.get().is_none() {
+            let saved = saved.insert(Saved::of(&self.path));
+            if self.is_large() { self.save_all(saved) } else { saved.remove() }
+        }
+    }
+
+    /// Leaves the saved file to another database.
+    pub(super) fn stop_saving(&self) {
+        *lock(&self.saved) = None;
+    }
+
+    /// Returns true if the checksums of the next commit will be saved.
+    pub(super) fn are_saved(&self) -> bool {
+        lock(&self.saved).is_some() && self.is_large()
+    }
+
+    fn is_large(&self) -> bool {
+        self.path.metadata().is_ok_and(|file| file.len() >= self.large)
+    }
+
+    fn save_all(&self, saved: &mut Saved) {
+        let known = lock(&self.known);
+        let all = (0..).zip(known.by_block.iter().copied()).filter(|&(_, sum)| sum != UNKNOWN);
+        let (header, all): (_, Vec<_>) = (known.header, all.collect());
+        // Readers must not wait for the disk.
+        drop(known);
+        saved.replace(header, &all);
+    }
+
+    /// Saves the changed checksums. Call this before `header` is written.
+    pub(super) fn before_header(&self, header: &[u8]) {
+        let (mut saved, header) = (lock(&self.saved), of_header(header));
+        let mut known = lock(&self.known);
+        let (changed, blocks) = (mem::take(&mut known.changed), known.by_block.len());
+        drop(known);
+        match &mut *saved {
+            Some(saved) if self.is_large() => {
+                if saved.is_due(blocks) {
+                    self.save_all(saved);
+                }
+                saved.append(header, &changed);
+            }
+            Some(saved) => saved.remove(),
+            None => {}
+        }
+        lock(&self.known).header = header;
     }
 }
 

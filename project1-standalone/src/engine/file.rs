@@ -8,6 +8,7 @@
 
 use std::io;
 use std::ops::Bound;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use redb::backends::FileBackend;
@@ -19,7 +20,7 @@ use super::checksums::Checksums;
 #[derive(Debug)]
 pub(super) struct CheckedFile {
     file: FileBackend,
-    checksums: Checksums,
+    checksums: Arc<Checksums>,
     /// The size of a portion in bytes.
     portion: usize,
     /// Bytes written since the last sync.
@@ -27,7 +28,7 @@ pub(super) struct CheckedFile {
 }
 
 impl CheckedFile {
-    pub(super) fn new(file: FileBackend, checksums: Checksums, portion: usize) -> Self {
+    pub(super) fn new(file: FileBackend, checksums: Arc<Checksums>, portion: usize) -> Self {
         CheckedFile { file, checksums, portion, unsynced: AtomicUsize::new(0) }
     }
 }
@@ -44,6 +45,9 @@ impl StorageBackend for CheckedFile {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        if offset == 0 {
+            self.checksums.before_header(data);
+        }
         self.file.write(offset, data)?;
         self.checksums.written(offset, data);
         let before = self.unsynced.fetch_add(data.len(), Ordering::Relaxed);

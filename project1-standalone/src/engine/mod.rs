@@ -36,6 +36,7 @@ mod file;
 mod measure;
 mod open;
 mod replace;
+mod saved;
 mod shrink;
 mod snapshot;
 
@@ -123,11 +124,13 @@ struct Shared {
     next_expiry: AtomicU64,
 }
 
-/// The database that new snapshots read.
+/// The database that new snapshots read, or the copy that will replace it.
 struct Current {
     db: redb::Database,
     /// Counts the database's snapshots and cursors: each has a clone.
     readers: Arc<()>,
+    /// The checksums of its file, if it has one.
+    checksums: Option<Arc<checksums::Checksums>>,
 }
 
 impl Engine {
@@ -165,7 +168,7 @@ impl Engine {
         if let Shrink::Broken(what) = &*shrink {
             return Err(Error::Io { doing: "sync the data directory", what: what.clone() });
         }
-        self.commit(&self.current().db, batch, durability)?;
+        self.commit(&self.current(), batch, durability)?;
         self.shared.next_expiry.fetch_min(expiry::first_of(batch.puts()), Ordering::SeqCst);
         if let Shrink::Copying(copy) = &*shrink
             && let Err(error) = self.commit(copy, batch, Durability::None)
@@ -175,14 +178,13 @@ impl Engine {
         Ok(())
     }
 
-    fn commit(
-        &self,
-        db: &redb::Database,
-        batch: &WriteBatch,
-        durability: Durability,
-    ) -> Result<()> {
+    fn commit(&self, to: &Current, batch: &WriteBatch, durability: Durability) -> Result<()> {
         let failed = |e: redb::Error| open::storage_error("commit a batch", e);
-        let mut transaction = db.begin_write().map_err(|e| failed(e.into()))?;
+        let mut transaction = to.db.begin_write().map_err(|e| failed(e.into()))?;
+        if durability == Durability::Immediate {
+            // Otherwise redb reads every page after a crash, to find the free ones.
+            transaction.set_quick_repair(to.checksums.as_ref().is_some_and(|c| c.are_saved()));
+        }
         transaction
             .set_durability(match durability {
                 Durability::Immediate => redb::Durability::Immediate,

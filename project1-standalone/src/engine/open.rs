@@ -13,6 +13,10 @@ use super::shrink::copy_of;
 use super::{CfName, Current, DATA_CFS, Engine, MAX_CFS, Shared, definition};
 use crate::{Error, Result};
 
+/// The length of a file from which [`Engine::open_lazily`] saves its checksums, in bytes. Verifying
+/// a shorter one takes about a tenth of a second.
+const LARGE_BYTES: u64 = 64 << 20;
+
 /// Options for opening an [`Engine`].
 #[derive(Debug, Clone)]
 pub struct Options {
@@ -22,7 +26,8 @@ pub struct Options {
     /// runs three stores.
     pub cache_bytes: usize,
     /// Verifies the checksum of every page while opening. This reads the whole file once. Without
-    /// it, a page that was damaged before the start may be believed.
+    /// it, a page that was damaged before the start may be believed. See also
+    /// [`Engine::open_lazily`].
     pub verify: bool,
     /// Syncs the file after this many bytes while a commit is written, so that a large commit does
     /// not block other users of the disk. `usize::MAX` means one sync at the end.
@@ -48,12 +53,31 @@ impl Options {
     }
 
     /// Opens an existing file. An empty one becomes a new database.
-    pub(super) fn open_file(&self, path: &Path, checksums: Checksums) -> Result<redb::Database> {
+    pub(super) fn open_file(&self, path: &Path, checksums: Arc<Checksums>) -> Result<Current> {
+        self.open_with(&self.builder(), path, checksums)
+    }
+
+    /// Opens a file without reading its pages, if their checksums were saved.
+    fn open_saved(&self, path: &Path, checksums: Arc<Checksums>) -> Option<Current> {
+        checksums.load()?;
+        let mut builder = self.builder();
+        // A repair may read pages that are newer than the saved checksums.
+        builder.set_check_integrity_on_open(false).set_repair_callback(redb::RepairSession::abort);
+        self.open_with(&builder, path, checksums).ok()
+    }
+
+    fn open_with(
+        &self,
+        builder: &redb::Builder,
+        path: &Path,
+        checksums: Arc<Checksums>,
+    ) -> Result<Current> {
         let file = fs::File::options().read(true).write(true).open(path);
         let file = file.map_err(|e| open_error(path, redb::StorageError::Io(e).into()))?;
         let file = FileBackend::new(file).map_err(|e| open_error(path, e))?;
-        let file = CheckedFile::new(file, checksums, self.portion_bytes);
-        self.builder().create_with_backend(file).map_err(|e| open_error(path, e))
+        let file = CheckedFile::new(file, checksums.clone(), self.portion_bytes);
+        let db = builder.create_with_backend(file).map_err(|e| open_error(path, e))?;
+        Ok(Current { db, readers: Arc::default(), checksums: Some(checksums) })
     }
 
     // Creates the missing tables, because a snapshot cannot. redb creates a table when a write
@@ -85,6 +109,25 @@ impl Engine {
     /// [`Error::NotADirectory`], [`Error::InUse`], [`Error::Corrupt`] or [`Error::Unusable`], each
     /// with the path. [`Error::Io`] if the disk fails while the tables are created.
     pub fn open(dir: &Path, name: &str, options: &Options) -> Result<Self> {
+        Self::open_saving_from(u64::MAX, dir, name, options)
+    }
+
+    /// Works like [`Engine::open`], but takes no longer for a large file. From 64 MiB on, the
+    /// checksums of its pages are saved, and a page is verified only when it is read. In return, a
+    /// durable commit needs four syncs. So this suits an engine that makes few of them.
+    ///
+    /// # Errors
+    /// Those of [`Engine::open`].
+    pub fn open_lazily(dir: &Path, name: &str, options: &Options) -> Result<Self> {
+        Self::open_saving_from(LARGE_BYTES, dir, name, options)
+    }
+
+    pub(super) fn open_saving_from(
+        large: u64,
+        dir: &Path,
+        name: &str,
+        options: &Options,
+    ) -> Result<Self> {
         let unusable = |e: io::Error| Error::Unusable { path: dir.to_owned(), what: e.to_string() };
         if dir.exists() && !dir.is_dir() {
             return Err(Error::NotADirectory(dir.to_owned()));
@@ -101,11 +144,19 @@ impl Engine {
             let what = "it is empty".into();
             return Err(Error::Corrupt { file: path.display().to_string(), what });
         }
-        let damage = Damage::default();
-        let db = options.open_file(&path, Checksums::new(path.clone(), damage.clone()))?;
+        let mut damage = Damage::default();
+        let checksums = |damage: &Damage| Checksums::new(path.clone(), damage.clone(), large);
+        let current = if let Some(current) = options.open_saved(&path, checksums(&damage)) {
+            current
+        } else {
+            // If that attempt has met damage, redb's own checksums decide.
+            damage = Damage::default();
+            options.open_file(&path, checksums(&damage))?
+        };
+        current.checksums.iter().for_each(|checksums| checksums.start_saving());
         // Usually there is no copy. If it cannot be removed, the next shrink overwrites it.
         let _ = fs::remove_file(copy_of(&path));
-        Self::new(db, options, Some(path), damage)
+        Self::new(current, options, Some(path), damage)
     }
 
     // redb's commits survive a power failure, but its first write to a new file does not: redb
@@ -142,18 +193,19 @@ impl Engine {
             .builder()
             .create_with_backend(backend)
             .map_err(|e| open_error(Path::new("in memory"), e))?;
-        Self::new(db, options, None, Damage::default())
+        let current = Current { db, readers: Arc::default(), checksums: None };
+        Self::new(current, options, None, Damage::default())
     }
 
     fn new(
-        db: redb::Database,
+        current: Current,
         options: &Options,
         path: Option<PathBuf>,
         damage: Damage,
     ) -> Result<Self> {
-        options.create_tables(&db)?;
+        options.create_tables(&current.db)?;
         let shared = Shared {
-            current: RwLock::new(Current { db, readers: Arc::default() }),
+            current: RwLock::new(current),
             shrink: Mutex::default(),
             shrinking: false.into(),
             file: path.map(|path| (path, options.clone())),

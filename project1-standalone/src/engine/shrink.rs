@@ -19,9 +19,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
-use redb::{Database, ReadableTableMetadata as _};
+use redb::ReadableTableMetadata as _;
 
-use super::checksums::Checksums;
 use super::open::{storage_error, sync_dir};
 use super::{CfName, Current, Durability, Engine, Options, WriteBatch, replace};
 use crate::{Error, Result};
@@ -43,7 +42,7 @@ pub(super) enum Shrink {
     #[default]
     Idle,
     /// Every batch must also be written to this database.
-    Copying(Database),
+    Copying(Current),
     /// A write to the copy has failed, so the copy is incomplete.
     Failed(Error),
     /// The rename may not be durable, so no later write can be made durable.
@@ -157,9 +156,10 @@ impl Engine {
     ) -> Result<Option<Current>> {
         let copy = copy_of(path);
         replace::create_like(&copy, path).map_err(failed)?;
-        let checksums = Checksums::new(path.to_owned(), self.shared.damage.clone());
-        let db = options.open_file(&copy, checksums)?;
-        options.create_tables(&db)?;
+        let old_checksums = self.current().checksums.clone().expect("a file has checksums");
+        let checksums = old_checksums.for_copy();
+        let db = options.open_file(&copy, checksums.clone())?;
+        options.create_tables(&db.db)?;
         match &mut *self.lock_writers() {
             Shrink::Broken(why) => return Err(failed(why)),
             shrink => *shrink = Shrink::Copying(db),
@@ -181,11 +181,15 @@ impl Engine {
         };
         self.commit(&db, &WriteBatch::new(), Durability::Immediate)?;
         replace::rename_over(&copy, path).map_err(failed)?;
+        old_checksums.stop_saving();
+        checksums.start_saving();
         if let Err(error) = sync_dir(path.parent().unwrap_or(path)) {
             *shrink = Shrink::Broken(error.to_string());
         }
+        // Only such a commit can be opened with the saved checksums. If it fails, so does the next.
+        let _ = self.commit(&db, &WriteBatch::new(), Durability::Immediate);
         let mut current = self.shared.current.write().unwrap_or_else(PoisonError::into_inner);
-        Ok(Some(mem::replace(&mut current, Current { db, readers: Arc::default() })))
+        Ok(Some(mem::replace(&mut current, db)))
     }
 
     /// Copies the next piece of a column family. Returns its last key if more pairs may follow.

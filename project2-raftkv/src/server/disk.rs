@@ -103,7 +103,7 @@ fn open_in<S>(
         portion_bytes: PORTION_BYTES,
         ..Options::default()
     };
-    let kv = Engine::open(dir, DATA, &options)?;
+    let kv = Engine::open_lazily(dir, DATA, &options)?;
     super::stages::check_data(&kv)?;
     let options =
         Options { cfs: vec![CF_DEFAULT], cache_bytes: budget.log_pages, ..Options::default() };
