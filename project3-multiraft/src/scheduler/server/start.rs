@@ -1,6 +1,7 @@
 //! Starts and stops the scheduler's process.
 
 use std::net::SocketAddr;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -33,6 +34,10 @@ pub struct Scheduler {
     /// The reason why a member has stopped by itself.
     failure: Arc<OnceLock<String>>,
 }
+
+// Programs may rely on both. `pages` lacks them, but only shares what the server's tasks use anyway.
+impl UnwindSafe for Scheduler {}
+impl RefUnwindSafe for Scheduler {}
 
 impl Scheduler {
     /// Opens the data directory, listens on both addresses and starts to serve. Stores and clients
