@@ -13,8 +13,8 @@ use super::shrink::copy_of;
 use super::{CfName, Current, DATA_CFS, Engine, MAX_CFS, Shared, definition};
 use crate::{Error, Result};
 
-/// The length of a file from which [`Engine::open_lazily`] saves its checksums, in bytes. Verifying
-/// a shorter one takes about a tenth of a second.
+/// The length of a file from which [`Engine::open_lazily`] saves its checksums, in bytes. A shorter
+/// one is verified at the start, and keeps its cheaper commits.
 const LARGE_BYTES: u64 = 64 << 20;
 
 /// Options for opening an [`Engine`].
