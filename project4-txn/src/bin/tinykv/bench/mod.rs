@@ -27,6 +27,7 @@
 //! - [`report`]: the progress line and the final table.
 
 mod bank;
+mod fill;
 mod operations;
 mod records;
 mod report;

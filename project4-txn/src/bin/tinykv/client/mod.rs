@@ -353,19 +353,24 @@ impl Client {
         });
     }
 
+    /// Returns the number of regions in the client's map.
+    pub fn known_regions(&self) -> usize {
+        self.map().regions.len()
+    }
+
     /// Groups keys by their current region, so that each region gets one request. The keys must be
-    /// sorted. A part has at most `most` bytes, unless a single key is larger.
+    /// sorted. Each key comes after its position. A part has at most `most` keys.
     ///
     /// # Errors
     /// Errors of PD.
     pub async fn parts<K>(
         &self,
-        keys: impl IntoIterator<Item = (Vec<u8>, K, usize)>,
+        keys: Vec<(Vec<u8>, K)>,
         most: usize,
     ) -> Result<Vec<(Vec<u8>, Vec<K>)>, Failed> {
         let mut parts: Vec<(Vec<u8>, Vec<K>)> = Vec::new();
-        let mut last: Option<(u64, usize)> = None;
-        for (position, key, bytes) in keys {
+        let mut last = None;
+        for (position, key) in keys {
             let mut backoff = Backoff::new();
             let region = loop {
                 match self.route(&position).await {
@@ -373,18 +378,11 @@ impl Client {
                     Err(attempt) => Again(attempt).wait(&mut backoff).await?,
                 }
             };
-            match (&mut last, parts.last_mut()) {
-                (Some((same, held)), Some((_, part)))
-                    if *same == region && *held + bytes <= most =>
-                {
-                    *held += bytes;
-                    part.push(key);
-                }
-                _ => {
-                    last = Some((region, bytes));
-                    parts.push((position, vec![key]));
-                }
+            match parts.last_mut() {
+                Some((_, part)) if last == Some(region) && part.len() < most => part.push(key),
+                _ => parts.push((position, vec![key])),
             }
+            last = Some(region);
         }
         Ok(parts)
     }
