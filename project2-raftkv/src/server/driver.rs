@@ -60,6 +60,12 @@ pub trait Driven: Send + 'static {
         false
     }
 
+    /// Returns true if the store wants a round even without an input. The answers of the last round
+    /// leave first. A round that is `idle` must end this state.
+    fn has_idle_work(&self) -> bool {
+        false
+    }
+
     /// Shuts down the store. All waiting callers get an answer first.
     ///
     /// # Errors
@@ -114,7 +120,7 @@ async fn run<D: Driven>(
         || Micros::try_from(uptime().saturating_sub(began).as_micros()).unwrap_or(Micros::MAX);
     let mut backlog = Backlog::new();
     loop {
-        let has_work = !backlog.is_empty() && !driven.is_behind();
+        let has_work = (!backlog.is_empty() && !driven.is_behind()) || driven.has_idle_work();
         // Handle finished work first, because other work may wait for it.
         let mut goes_on = tokio::select! {
             biased;

@@ -159,6 +159,18 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
+    /// Returns true if applied data waits, although no commit is under way.
+    #[cfg(feature = "server")]
+    pub(super) fn postpones_commit(&self) -> bool {
+        self.writes.committing.is_none() && !self.data.is_empty()
+    }
+
+    /// Lets the next round commit the data, as if a reader waited for it.
+    #[cfg(feature = "server")]
+    pub(super) fn commit_early(&mut self) {
+        self.resting.needed = true;
+    }
+
     /// Makes the next commit a synced one. An empty batch is never committed, so one region adds
     /// its apply state to it. That must not be a region whose data a snapshot is replacing.
     fn prepare_sync(&mut self) {

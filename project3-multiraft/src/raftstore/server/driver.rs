@@ -73,6 +73,8 @@ pub(super) struct Driver {
     pub(super) counts: watch::Sender<Counts>,
     pub(super) links: Links,
     pub(super) ticks: u64,
+    /// True if a step of a transaction has arrived since the last early commit; see `has_idle_work`.
+    pub(super) expects_reader: bool,
     /// Thrown when the store must hand over its leaderships.
     pub(super) stopping: Stop,
 }
@@ -207,6 +209,11 @@ fn about(request: &Request) -> (&'static str, u64) {
     }
 }
 
+/// Returns true for a write that was decided from a read. Such a write carries the reader's term.
+fn depends_on_read(request: &Request) -> bool {
+    matches!(request, Request::Write(write, _) if write.header.as_ref().is_some_and(|h| h.term > 0))
+}
+
 /// Returns the label under which TiKV's metrics count an effect.
 fn kind(effect: &Effect) -> Option<&'static str> {
     match effect {
@@ -238,6 +245,7 @@ impl Driven for Driver {
             Input::Request(request, since) => {
                 self.metrics.propose.observe(since.elapsed().as_secs_f64());
                 let (kind, region) = about(&request);
+                self.expects_reader |= depends_on_read(&request);
                 self.metrics.proposals.with_label_values(&[kind]).inc();
                 self.store.request(request, now, now + TIMEOUT)?;
                 self.commits.asked(&self.store, region);
@@ -266,6 +274,10 @@ impl Driven for Driver {
 
     fn round(&mut self, now: Micros, idle: bool) -> Result<()> {
         self.store.set_now(now);
+        if idle && self.has_idle_work() {
+            self.expects_reader = false;
+            self.store.commit_early();
+        }
         loop {
             let effects = self.store.poll()?;
             if effects.is_empty() && !self.store.has_work() {
@@ -290,6 +302,12 @@ impl Driven for Driver {
 
     fn is_stuck(&self) -> bool {
         self.executor.is_stuck()
+    }
+
+    /// Each step of a transaction reads the data of the step before it. So the store commits that
+    /// data while the client is busy with the answer, and not when the next request waits for it.
+    fn has_idle_work(&self) -> bool {
+        self.expects_reader && self.store.postpones_commit()
     }
 
     fn close(&mut self) -> Result<()> {

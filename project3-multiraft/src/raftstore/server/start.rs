@@ -206,6 +206,7 @@ impl StoreServer {
             counts,
             links: settings.links.clone(),
             ticks: 0,
+            expects_reader: false,
             stopping: stopping.clone(),
         };
         let ended = server::spawn(driver, incoming, dones)?;

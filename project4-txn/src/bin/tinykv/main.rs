@@ -95,7 +95,8 @@ fn run(command: Command) -> Result<(), AnyError> {
             let collector = gc::Collector::new(&gc, &file.unwrap_or_default())?;
             let settings = scheduler::Settings::read(flags)?;
             log_to_stderr(&settings.log)?;
-            runtime()?.block_on(process::scheduler(&settings, &options, collector))
+            // On two cores, a second worker would be woken for each timestamp and find no work.
+            raftkv::server::runtime()?.block_on(process::scheduler(&settings, &options, collector))
         }
         Command::Store { flags, options } => {
             let options = options.read(&flags)?;
