@@ -5,16 +5,17 @@
 //! | `cluster` | puts and reads of one Raft group with etcd |
 //! | `regions` | puts into many regions with etcd; it also measures idle regions |
 //! | `txn` | a bank with etcd, and one store with bare redb |
+//! | `clients` | puts, gets and transfers with etcd, through each system's official Go client |
 //! | `engine` | the storage engine with bare redb |
 //!
-//! `RIVALS_PARTS` selects the parts ("cluster,regions,txn,engine"). Each part is a module in
+//! `RIVALS_PARTS` selects the parts ("cluster,regions,txn,clients,engine"). Each part is a module in
 //! `tables/`, which describes its load and its own variables.
 
 mod common;
 mod tables;
 
 fn main() {
-    for part in common::wanted("RIVALS_PARTS", "cluster,regions,txn,engine") {
+    for part in common::wanted("RIVALS_PARTS", "cluster,regions,txn,clients,engine") {
         tables::run(&part);
     }
 }

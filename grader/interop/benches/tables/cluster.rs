@@ -18,7 +18,7 @@ use proto::tikvpb::tikv_client::TikvClient;
 use tempfile::TempDir;
 use tonic::transport::Channel;
 
-use super::etcd::Etcd;
+use super::etcd::{Etcd, beside};
 use super::measure::{
     Calls, Connection, Point, READ_KEYS, Reader, TURN, VALUE, connect_to_leader, fdatasync, pair,
     turn,
@@ -64,8 +64,10 @@ pub async fn run() {
         our_connections = connect_to_leader(ours.addresses(), connection).await;
     }
 
-    table("puts", &our_connections, &etcds_connections).await;
-    table("reads", &readers(our_connections).await, &readers(etcds_connections).await).await;
+    let title = |calls| format!("{calls} of {VALUE}-byte values, {}", beside(etcd.as_ref()));
+    table(&title("puts"), &our_connections, &etcds_connections).await;
+    table(&title("reads"), &readers(our_connections).await, &readers(etcds_connections).await)
+        .await;
 }
 
 /// Writes the keys that will be read, and turns the connections into readers.
@@ -82,9 +84,7 @@ async fn readers<C: Calls>(mut connections: Vec<C>) -> Vec<Reader<C>> {
 async fn table(title: &str, our_connections: &[impl Calls], etcds_connections: &[impl Calls]) {
     let rounds: usize = numbers("CLUSTER_ROUNDS", "5")[0];
     let disk = TempDir::new().expect("a temporary directory can be created");
-    println!(
-        "\n{title} of {VALUE}-byte values, medians of {rounds} turns of {TURN:?} each; times in ms"
-    );
+    println!("\n{title}; medians of {rounds} turns of {TURN:?} each; times in ms");
     println!(
         "clients  who        per s     p50     p99    ratio   one fdatasync: p50   p99  {HEADING}"
     );

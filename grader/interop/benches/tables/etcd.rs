@@ -1,5 +1,6 @@
 //! Starts three etcd processes, and makes the same calls to them as to our stores.
 
+use std::path::Path;
 use std::process::Command;
 
 use interop::group::addresses;
@@ -103,6 +104,8 @@ impl Connection for EtcdConnection {
 
 /// Three etcd processes.
 pub struct Etcd {
+    /// The name and the version, such as "etcd 3.7.4".
+    pub version: String,
     pub addresses: Vec<String>,
     /// The connections to the leader.
     pub connections: Vec<EtcdConnection>,
@@ -113,13 +116,24 @@ pub struct Etcd {
 impl Etcd {
     /// Starts three members and waits for a leader. Returns `None` if etcd is not installed.
     pub async fn start() -> Option<Etcd> {
+        Etcd::start_program(Path::new("etcd")).await
+    }
+
+    /// Works like [`Etcd::start`], with this build of etcd.
+    pub async fn start_program(program: &Path) -> Option<Etcd> {
+        let Ok(said) = Command::new(program).arg("--version").output() else {
+            println!("etcd is not installed: `apt-get install etcd-server` to compare");
+            return None;
+        };
+        let said = String::from_utf8_lossy(&said.stdout);
+        let version = said.lines().next().unwrap_or_default().replace("Version: ", "");
         let dir = TempDir::new().expect("a temporary directory can be created");
         let (clients, peers) = (addresses(3, 2379), addresses(3, 2380));
         let named = |n: usize| format!("n{n}=http://{}", peers[n]);
         let group = (0..3).map(named).collect::<Vec<_>>().join(",");
         let members = (0..3).map(|n| {
             let (client, peer) = (format!("http://{}", clients[n]), format!("http://{}", peers[n]));
-            let mut command = Command::new("etcd");
+            let mut command = Command::new(program);
             command
                 .args(["--name", &format!("n{n}"), "--initial-cluster", &group])
                 .args(["--listen-client-urls", &client, "--advertise-client-urls", &client])
@@ -127,13 +141,16 @@ impl Etcd {
                 .args(["--log-level", "error", "--quota-backend-bytes", "8589934592", "--data-dir"])
                 .arg(dir.path().join(n.to_string()));
             let mut member = Process::default();
-            member.spawn(&mut command).map(|()| member)
+            member.spawn(&mut command).expect("it has just printed its version");
+            member
         });
-        let Ok(members) = members.collect() else {
-            println!("etcd is not installed: `apt-get install etcd-server` to compare");
-            return None;
-        };
+        let members = members.collect();
         let connections = connect_to_leader(&clients, EtcdConnection::new).await;
-        Some(Etcd { addresses: clients, connections, _members: members, _dir: dir })
+        Some(Etcd { version, addresses: clients, connections, _members: members, _dir: dir })
     }
+}
+
+/// Returns the words that name the peer in the title of a table.
+pub fn beside(etcd: Option<&Etcd>) -> String {
+    etcd.map_or("without etcd".into(), |etcd| format!("beside {}", etcd.version))
 }

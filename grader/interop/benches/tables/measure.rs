@@ -82,6 +82,13 @@ pub async fn connect_to_leader<D: Connection>(
     panic!("{addresses:?} found no leader in twenty seconds");
 }
 
+/// Returns the median, or 0 if there are no values.
+pub fn median(values: impl Iterator<Item = f64>) -> f64 {
+    let mut values: Vec<f64> = values.collect();
+    values.sort_by(f64::total_cmp);
+    values.get(values.len() / 2).copied().unwrap_or_default()
+}
+
 /// The measurements of one system with one number of clients.
 #[derive(Default)]
 pub struct Point {
@@ -106,9 +113,7 @@ impl Point {
 
     /// Returns the median rate of the turns.
     pub fn rate(&self) -> f64 {
-        let mut rates = self.rates.clone();
-        rates.sort_by(f64::total_cmp);
-        rates.get(rates.len() / 2).copied().unwrap_or(0.)
+        median(self.rates.iter().copied())
     }
 
     pub fn quantile(&self, of_hundred: usize) -> f64 {
@@ -143,11 +148,7 @@ impl Turn {
     }
 
     pub fn median(turns: &[Turn]) -> Turn {
-        let median = |of: fn(&Turn) -> f64| {
-            let mut values: Vec<f64> = turns.iter().map(of).collect();
-            values.sort_by(f64::total_cmp);
-            values.get(values.len() / 2).copied().unwrap_or_default()
-        };
+        let median = |of: fn(&Turn) -> f64| median(turns.iter().map(of));
         Turn {
             per_second: median(|turn| turn.per_second),
             p50: median(|turn| turn.p50),

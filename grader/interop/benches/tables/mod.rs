@@ -1,6 +1,7 @@
 //! The parts of the bench `rivals`, and the systems that they compare ours with.
 
 mod bare;
+mod clients;
 mod cluster;
 mod engine;
 mod etcd;
@@ -24,7 +25,8 @@ pub fn run(part: &str) {
         "cluster" => run_if_measuring(cluster::run()),
         "regions" => run_if_measuring(regions::run()),
         "txn" => run_if_measuring(txn::run()),
+        "clients" => run_if_measuring(clients::run()),
         "engine" => engine::run(),
-        other => panic!("RIVALS_PARTS: `{other}` is not cluster, regions, txn or engine"),
+        other => panic!("RIVALS_PARTS: `{other}` is not cluster, regions, txn, clients or engine"),
     }
 }

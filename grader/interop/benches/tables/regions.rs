@@ -26,7 +26,7 @@ use proto::kvrpcpb::RawPutRequest;
 use tempfile::TempDir;
 use tokio::time::sleep;
 
-use super::etcd::Etcd;
+use super::etcd::{Etcd, beside};
 use super::measure::{Calls, Point, TURN, VALUE, fdatasync, pair, turn};
 use super::processor::HEADING;
 use crate::common::{Cluster, numbers};
@@ -137,9 +137,8 @@ async fn puts(regions: &[usize], rounds: usize) {
     let etcd = Etcd::start().await;
     let signal_stores =
         |signal| (0..STORES).for_each(|store| cluster.processes().store(store).signal(signal));
-    println!(
-        "{CLIENTS} clients, {VALUE}-byte values, {rounds} turns of {TURN:?} each; times in ms"
-    );
+    print!("{CLIENTS} clients, {VALUE}-byte values, {}; ", beside(etcd.as_ref()));
+    println!("{rounds} turns of {TURN:?} each; times in ms");
     println!(
         "regions  who       puts/s     p50     p99    ratio  fsyncs/put   one fdatasync: p50   p99  {HEADING}"
     );

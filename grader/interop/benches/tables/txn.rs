@@ -39,7 +39,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::bare::Bare;
-use super::etcd::Etcd;
+use super::etcd::{Etcd, beside};
 use super::etcd_bank::{ACCOUNTS, EtcdBank, etcd_turn};
 use super::measure::{Dice, Point, Turn, fdatasync};
 use crate::common::{Cluster, numbers, wanted};
@@ -154,7 +154,8 @@ async fn bank(plan: &Plan, disk: &TempDir) {
     }
     // This opens the accounts.
     bench(&cluster.pd_addr, "bank", 1, 1, &[]);
-    println!("\na bank of {ACCOUNTS} accounts on three stores: transfers; {}", plan.says());
+    let (beside, plan_says) = (beside(etcd.as_ref()), plan.says());
+    println!("\ntransfers among {ACCOUNTS} accounts on three stores, {beside}; {plan_says}");
     println!("{HEAD}");
     for &clients in &plan.clients {
         let mut rows = vec![("tinykv", vec![]), ("tinykv --one-pc", vec![]), ("etcd", vec![])];

@@ -1,0 +1,211 @@
+// Command rivals puts the same load on TinyKV or on etcd, through each system's official Go client
+// with its default settings. It prints the rate and the latencies as JSON. The bench `rivals`
+// starts the servers and runs it in turns.
+//
+// Usage: rivals [-clients N] [-seconds N] [-seed N] tinykv|etcd LOAD ADDRESS[,...]
+//
+// The loads:
+//
+//	fill          writes the keys and opens the accounts; the other loads need it
+//	put, get      write or read one of 1,000 keys, with values of 256 bytes
+//	transfer      moves money between two of 1,000 accounts, and starts again after a conflict
+//	transfer-1pc  does the same with one-phase commit; etcd has only one kind of commit
+//
+// Any error ends the run, and so does a wrong total of the accounts.
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	keys      = 1000
+	valueSize = 256
+	accounts  = 1000
+	balance   = 100
+	// warmUp is the time before the measurement, in which the client connects and finds leaders.
+	warmUp = 500 * time.Millisecond
+)
+
+// A system is a database behind its official client.
+type system interface {
+	put(ctx context.Context, key string, value []byte) error
+	get(ctx context.Context, key string) ([]byte, error)
+	// open sets the balance of an account.
+	open(ctx context.Context, account string, balance []byte) error
+	// transfer makes one attempt to move one unit. It returns false after a conflict.
+	transfer(ctx context.Context, from, to string, onePhase bool) (bool, error)
+	// balances reads all accounts in one snapshot.
+	balances(ctx context.Context) ([][]byte, error)
+}
+
+// The range of the accounts' keys.
+const bankStart, bankEnd = "bank/", "bank0"
+
+func key(n int) string     { return fmt.Sprintf("key/%06d", n) }
+func account(n int) string { return fmt.Sprintf("%s%06d", bankStart, n) }
+
+// add returns a balance after a change.
+func add(balance []byte, amount int) ([]byte, error) {
+	n, err := strconv.Atoi(string(balance))
+	return []byte(strconv.Itoa(n + amount)), err
+}
+
+// result is the output. Latencies are in milliseconds, and include the retries.
+type result struct {
+	PerSecond float64 `json:"per_second"`
+	P50       float64 `json:"p50"`
+	P99       float64 `json:"p99"`
+	// The number of conflicts per second.
+	Conflicts float64 `json:"conflicts"`
+}
+
+type run struct {
+	system    system
+	load      string
+	clients   int
+	duration  time.Duration
+	seed      uint64
+	conflicts atomic.Int64
+}
+
+var value = bytes.Repeat([]byte("v"), valueSize)
+
+func main() {
+	var r run
+	flag.IntVar(&r.clients, "clients", 1, "the number of concurrent clients")
+	flag.Uint64Var(&r.seed, "seed", 1, "the seed for the choice of keys")
+	seconds := flag.Int("seconds", 2, "how long to measure")
+	flag.Parse()
+	connect := map[string]func([]string) (system, error){"tinykv": newTinyKV, "etcd": newEtcd}[flag.Arg(0)]
+	if flag.NArg() != 3 || connect == nil {
+		fmt.Fprintln(os.Stderr, "Usage: rivals [-clients N] [-seconds N] [-seed N] tinykv|etcd LOAD ADDRESS[,...]")
+		os.Exit(2)
+	}
+	r.load, r.duration = flag.Arg(1), time.Duration(*seconds)*time.Second
+	// A server that hangs must not hang the bench.
+	ctx, cancel := context.WithTimeout(context.Background(), r.duration+time.Minute)
+	defer cancel()
+	var err error
+	if r.system, err = connect(strings.Split(flag.Arg(2), ",")); err == nil {
+		if r.load == "fill" {
+			err = r.fill(ctx)
+		} else {
+			err = r.measure(ctx)
+		}
+	}
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "FAILED: %s on %s: %v\n", r.load, flag.Arg(0), err)
+		os.Exit(1)
+	}
+}
+
+func (r *run) fill(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(16)
+	for n := range keys {
+		group.Go(func() error { return r.system.put(ctx, key(n), value) })
+	}
+	for n := range accounts {
+		group.Go(func() error { return r.system.open(ctx, account(n), []byte(strconv.Itoa(balance))) })
+	}
+	return group.Wait()
+}
+
+// measure counts the operations that end within the measured time, and prints the result.
+func (r *run) measure(ctx context.Context) error {
+	start := time.Now().Add(warmUp)
+	end := start.Add(r.duration)
+	times := make([][]time.Duration, r.clients)
+	group, working := errgroup.WithContext(ctx)
+	for client := range r.clients {
+		dice := rand.New(rand.NewPCG(r.seed, uint64(client)))
+		group.Go(func() error {
+			for began := time.Now(); began.Before(end); began = time.Now() {
+				conflicts, err := r.operation(working, dice)
+				if err != nil {
+					return err
+				}
+				if now := time.Now(); now.After(start) && now.Before(end) {
+					times[client] = append(times[client], now.Sub(began))
+					r.conflicts.Add(conflicts)
+				}
+			}
+			return nil
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	// This read also resolves the locks that commits in the background have not removed yet.
+	if err := r.checkTotal(ctx); err != nil {
+		return err
+	}
+	all := slices.Sorted(slices.Values(slices.Concat(times...)))
+	if len(all) == 0 {
+		return fmt.Errorf("no operation ended within %v", r.duration)
+	}
+	percentile := func(n int) float64 { return all[len(all)*n/100].Seconds() * 1000 }
+	return json.NewEncoder(os.Stdout).Encode(result{
+		PerSecond: float64(len(all)) / r.duration.Seconds(),
+		P50:       percentile(50),
+		P99:       percentile(99),
+		Conflicts: float64(r.conflicts.Load()) / r.duration.Seconds(),
+	})
+}
+
+// operation executes one operation of the load, and returns the number of its conflicts.
+func (r *run) operation(ctx context.Context, dice *rand.Rand) (int64, error) {
+	switch r.load {
+	case "put":
+		return 0, r.system.put(ctx, key(dice.IntN(keys)), value)
+	case "get":
+		found, err := r.system.get(ctx, key(dice.IntN(keys)))
+		if err == nil && !bytes.Equal(found, value) {
+			err = fmt.Errorf("read %q instead of the value that `fill` writes", found)
+		}
+		return 0, err
+	case "transfer", "transfer-1pc":
+		from := dice.IntN(accounts)
+		to := (from + 1 + dice.IntN(accounts-1)) % accounts
+		for conflicts := int64(0); ; conflicts++ {
+			done, err := r.system.transfer(ctx, account(from), account(to), r.load == "transfer-1pc")
+			if done || err != nil {
+				return conflicts, err
+			}
+		}
+	}
+	return 0, fmt.Errorf("%q is not fill, put, get, transfer or transfer-1pc", r.load)
+}
+
+func (r *run) checkTotal(ctx context.Context) error {
+	balances, err := r.system.balances(ctx)
+	if err != nil {
+		return err
+	}
+	total := 0
+	for _, text := range balances {
+		n, err := strconv.Atoi(string(text))
+		if err != nil {
+			return err
+		}
+		total += n
+	}
+	if len(balances) != accounts || total != accounts*balance {
+		return fmt.Errorf("%d accounts hold %d, but %d should hold %d", len(balances), total, accounts, accounts*balance)
+	}
+	return nil
+}
