@@ -9,7 +9,8 @@
 //! | needed none, like a follower | [`LARGE_BYTES`], or a tick without new data |
 //!
 //! Work that needs the data starts the commit at once, and so does a due sync (R5). The price is
-//! that the first reader after a long pause may wait for one large commit.
+//! that the first reader after a long pause may wait for one large commit. Project 3's server also
+//! commits when it is idle after a step of a transaction, because the next step will read.
 
 use standalone::engine::WriteBatch;
 
