@@ -60,8 +60,8 @@ pub trait Driven: Send + 'static {
         false
     }
 
-    /// Returns true if the store wants a round even without an input. The answers of the last round
-    /// leave first. A round that is `idle` must end this state.
+    /// Returns true if the store wants a round even without an input. After a round that is `idle`,
+    /// it must return false until there is new work. Otherwise the loop never sleeps.
     fn has_idle_work(&self) -> bool {
         false
     }

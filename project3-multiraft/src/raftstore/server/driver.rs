@@ -73,7 +73,7 @@ pub(super) struct Driver {
     pub(super) counts: watch::Sender<Counts>,
     pub(super) links: Links,
     pub(super) ticks: u64,
-    /// True if a step of a transaction has arrived since the last early commit; see `has_idle_work`.
+    /// True if a step of a transaction has arrived since the last early commit.
     pub(super) expects_reader: bool,
     /// Thrown when the store must hand over its leaderships.
     pub(super) stopping: Stop,

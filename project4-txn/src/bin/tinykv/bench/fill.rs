@@ -1,8 +1,8 @@
 //! Loads the records before a run.
 //!
 //! A request goes to one region, and the keys are scattered over all of them. If a loader took a
-//! fixed number of records at a time, its requests would shrink as the regions multiply. So it takes
-//! one batch for each known region, and sends the parts in random order.
+//! fixed number of records at a time, its requests would shrink as the regions multiply. So it
+//! takes one batch for each known region, and sends the parts in random order.
 
 use std::ops::Range;
 use std::sync::Arc;

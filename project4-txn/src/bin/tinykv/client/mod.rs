@@ -354,12 +354,12 @@ impl Client {
     }
 
     /// Returns the number of regions in the client's map.
-    pub fn known_regions(&self) -> usize {
+    pub(crate) fn known_regions(&self) -> usize {
         self.map().regions.len()
     }
 
     /// Groups keys by their current region, so that each region gets one request. The keys must be
-    /// sorted. Each key comes after its position. A part has at most `most` keys.
+    /// sorted. Each pair is a position and its key. A part has at most `most` keys.
     ///
     /// # Errors
     /// Errors of PD.
