@@ -271,6 +271,17 @@ impl RaftNode for Node {
     }
 
     fn status(&self) -> NodeStatus {
-        RaftNode::status(&self.raw)
+        // `RawNode` is not a `RaftNode` if a student's own Raft drives the store of project 2.
+        let status = self.raw.status();
+        let slowest = status.progress.and_then(|all| all.values().map(|p| p.match_index).min());
+        NodeStatus {
+            role: status.soft_state.role,
+            term: status.hard_state.term,
+            vote: status.hard_state.vote,
+            leader_id: status.soft_state.leader_id,
+            committed: status.hard_state.commit,
+            last_index: status.last_index,
+            slowest_match: slowest.unwrap_or(0),
+        }
     }
 }
