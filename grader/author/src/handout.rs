@@ -30,6 +30,7 @@ use grader::generate::markers;
 use grader::grading::cargo_build;
 use grader::model::base::{BASE, Base};
 use grader::model::course::{Course, Stage};
+use grader::model::dependencies;
 use grader::model::guides;
 use grader::model::manifest;
 use grader::model::track;
@@ -51,6 +52,10 @@ const TRACK: &str = "
 You are on the track \"Raft from a blank file\": you design Raft yourself, in
 `project2-raftkv/own-raft`. Leave the holes in `project2-raftkv/raft` alone. `docs/src/own-raft.md`
 replaces chapters 2AA to 2AC, and the first half of 2C.";
+
+/// Gives the editor's checks a target folder of their own. Cargo locks that folder during a build,
+/// so every `cargo grade` would wait for them.
+const EDITOR: &str = "{\n  \"rust-analyzer.cargo.targetDir\": true\n}\n";
 
 /// The stages whose guides every starter shows.
 const GUIDED: [&str; 3] = ["0", "1", "2AA"];
@@ -202,11 +207,14 @@ fn make(workspace: &Workspace, course: &Course, scope: &Scope, guided: bool) -> 
             leaks.join("\n")
         );
     }
+    dependencies::record(&mut files, &sources)?;
     files.extend(zoo_of(workspace, solved)?);
     // The templates have the line ends with which they were compiled.
     files.values_mut().for_each(|content| *content = grader::model::given::plain(content));
     let base = Base::of(&course.version, &files, &sources);
     files.insert(BASE.into(), base.json().into());
+    // This file belongs to the student, so it is not in the record, and no upgrade replaces it.
+    files.insert(".vscode/settings.json".into(), EDITOR.into());
     Ok(files)
 }
 
@@ -275,6 +283,11 @@ fn settle_lock(workspace: &Workspace, files: &mut Files) -> Result<()> {
         return Ok(());
     }
     let folder = workspace.scratch().join("handout");
+    // Another command may make a starter at the same time.
+    let _lock = fs::create_dir_all(&folder)
+        .and_then(|()| fs::File::create(folder.with_extension("lock")))
+        .and_then(|file| file.lock().map(|()| file))
+        .with_context(|| format!("cannot lock {}", folder.display()))?;
     tree::sync(&folder, files)?;
     let output = cargo_build::command(&folder)
         .args(["update", "--workspace", "--offline"])

@@ -393,7 +393,7 @@ impl Workshop {
 }
 
 /// For each student package, returns the student packages that it depends on, in course order.
-fn below(
+pub(crate) fn below(
     course: &Course,
     folders: &BTreeMap<String, String>,
     files: &Files,

@@ -4,6 +4,8 @@
 //! compiler. A submission's record of its starter is untrusted, too: it only decides how the
 //! student's files are merged with our starter, which contains no solutions.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context, Result};
 use grader::model::base::{BASE, Base};
 use grader::model::course::{Course, Stage};
@@ -11,7 +13,9 @@ use grader::model::given::{self, Given, some};
 use grader::model::releases::{self, Moves};
 use grader::model::tree::{self, Files};
 use grader::model::workspace::{COURSE, Workspace};
+use grader::model::{holes, track};
 
+use crate::builder;
 use crate::inbox::Entry;
 use crate::seeds;
 use crate::text::printable;
@@ -28,6 +32,8 @@ pub(crate) struct Intake {
     base: Base,
     /// The package, its source folder with a slash, and its files with graded holes.
     graded: Vec<(String, String, Vec<String>)>,
+    /// The files with the holes of the ungraded stages that the graded ones build on.
+    earlier: Vec<String>,
 }
 
 /// A submission that can be graded.
@@ -67,7 +73,8 @@ impl Intake {
         let example = required.flat_map(|stage| &stage.holes).next().map(|hole| hole.file.clone());
         let layout = Layout::new(folders, sources.collect(), example.unwrap_or_default());
         let (given, moves) = (Given::of(workspace, course), Moves::read(workspace)?);
-        Ok(Intake { layout, given, moves, base, graded })
+        let earlier = earlier_files(workspace, course, stages, starter, &base)?;
+        Ok(Intake { layout, given, moves, base, graded, earlier })
     }
 
     /// Reads an entry. The error is the reason for a refusal.
@@ -83,7 +90,7 @@ impl Intake {
         let mut found = Accepted { sources, notes, flags };
         let record = others.get(BASE).map(|text| given::plain(text));
         let record: Option<Base> = record.and_then(|text| serde_json::from_slice(&text).ok());
-        let is_on_track = |base: &Base| base.others.contains_key(grader::model::track::FILE);
+        let is_on_track = |base: &Base| base.others.contains_key(track::FILE);
         match record.as_ref().map(is_on_track) {
             Some(true) if !is_on_track(&self.base) => found.flags.push(
                 "it is on the track \"Raft from a blank file\", so its Raft was not graded; grade it with --own-raft".into(),
@@ -148,6 +155,13 @@ impl Intake {
 
     fn note_missing(&self, found: &mut Accepted, base: &Base) {
         let is_missing = |path: &&String| !found.sources.contains_key(*path);
+        let earlier: Vec<&String> = self.earlier.iter().filter(is_missing).collect();
+        if !earlier.is_empty() {
+            found.flags.push(format!(
+                "it lacks earlier work that the graded stages build on: {}. The unsolved starter's version was used, which costs points; please hand in the `src` folders of all projects",
+                some(&earlier)
+            ));
+        }
         for (package, folder, holes) in &self.graded {
             let ours = self.layout.starter.keys().filter(|path| path.starts_with(folder));
             let ours = ours.filter(|path| base.sources.contains_key(*path));
@@ -166,6 +180,34 @@ impl Intake {
             }
         }
     }
+}
+
+/// Returns the files with holes that `stages` need, but that are not graded with them.
+fn earlier_files(
+    workspace: &Workspace,
+    course: &Course,
+    stages: &[&Stage],
+    starter: &Files,
+    base: &Base,
+) -> Result<Vec<String>> {
+    let folders = workspace.student_folders(course)?;
+    let below = builder::below(course, &folders, starter)?;
+    let is_ungraded = |stage: &&Stage| !stage.extra && stages.iter().all(|s| s.id != stage.id);
+    let mut files = BTreeSet::new();
+    for stage in stages {
+        let is_used =
+            |package: &String| *package == stage.package || below[&stage.package].contains(package);
+        let before = course.stages.iter().take_while(|earlier| earlier.id != stage.id);
+        let before = before.filter(is_ungraded).filter(|earlier| is_used(&earlier.package));
+        files.extend(before.flat_map(|earlier| &earlier.holes).map(|hole| &hole.file));
+    }
+    // On the track, no stage has the holes of the course's Raft, but project 3 builds on them.
+    if track::is_on(workspace) && stages.iter().any(|stage| stage.id.as_str() >= "3") {
+        let core = base.sources.iter().filter(|(path, _)| path.starts_with(track::CORE_SOURCES));
+        let is_needed = |text: &str| holes::calls(text).iter().any(|(id, _)| track::replaces(id));
+        files.extend(core.filter(|(_, text)| is_needed(text)).map(|(path, _)| path));
+    }
+    Ok(files.into_iter().cloned().collect())
 }
 
 impl Accepted {

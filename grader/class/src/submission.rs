@@ -55,6 +55,8 @@ struct Ready {
     subject: PathBuf,
     /// The sources that it was built from, with replaced files if there were any.
     sources: Files,
+    /// The earlier packages that it was built on.
+    base: Base,
 }
 
 /// A build that did not produce a program.
@@ -96,6 +98,18 @@ impl Grading<'_> {
                     score.result = GradingResult::Void { why };
                 }
                 times.stages.push((stage.id.clone(), running.elapsed().as_secs_f64()));
+            }
+            let mut tests =
+                self.stages_of(package).into_iter().flat_map(|at| &score.stages[at].tests);
+            let is_theirs = |hole: &str| {
+                self.workshop.course.hole(hole).is_ok_and(|(stage, _)| stage.package == package)
+            };
+            if matches!(ready.base, Base::Own)
+                && tests.any(|t| !t.ours.passed() && !t.ours.hole.as_deref().is_some_and(is_theirs))
+            {
+                score.flags.push(format!(
+                    "{package} compiles only on the student's own earlier packages, and fails tests there; a mistake in those may have cost more than a tenth"
+                ));
             }
             stack.insert(package.to_owned(), ready.sources);
         }
@@ -164,7 +178,7 @@ impl Grading<'_> {
             return Ok(Err(Failure { text, briefs, cut_short: built.cut_short }));
         };
         let subject = self.workshop.subject(base, package, program)?;
-        Ok(Ok(Ready { subject, sources: sources[package].clone() }))
+        Ok(Ok(Ready { subject, sources: sources[package].clone(), base }))
     }
 
     fn programs(&self, stage: &Stage, subject: &Path) -> Programs {
@@ -302,7 +316,7 @@ impl Grading<'_> {
                 }
                 continue;
             };
-            let ready = Ready { subject, sources: Files::new() };
+            let ready = Ready { subject, sources: Files::new(), base: Base::Own };
             for at in self.stages_of(package) {
                 let running = Instant::now();
                 let stage = self.stages[at];

@@ -243,20 +243,29 @@ pub struct Upgrade {
     /// Where you and the release changed the same lines, write both versions with conflict marks
     #[arg(long)]
     with_conflicts: bool,
+    /// DIR is a checkpoint: take its solutions instead of yours, and keep yours in old-code
+    #[arg(long)]
+    checkpoint: bool,
+    /// Change from "Raft from a blank file" to Raft's holes; your own Raft stays in its folder
+    #[arg(long)]
+    leave_track: bool,
 }
 
 impl Upgrade {
     pub(super) fn run(self, app: &App) -> Result<ExitCode> {
-        let mut plan =
-            app.during("merging", || upgrade::plan(&app.workspace, &app.here.join(&self.dir)))?;
-        say(&upgrade::render(&plan));
+        let choices =
+            upgrade::Choices { checkpoint: self.checkpoint, leave_track: self.leave_track };
+        let dir = app.here.join(&self.dir);
+        let (mut plan, notes) =
+            app.during("merging", || upgrade::plan_with(&app.workspace, &dir, choices))?;
+        say(&(upgrade::render(&plan) + &notes));
         if self.dry_run {
             say("Nothing was changed: this was a dry run.\n");
             return Ok(success(plan.conflicts.is_empty()));
         }
         if !plan.conflicts.is_empty() && !self.with_conflicts {
             say(
-                "Nothing was changed because of these conflicts. Move your lines elsewhere, or use --with-conflicts to write both versions with conflict marks.\n",
+                "Nothing was changed because of these conflicts. To resolve them by hand, use --with-conflicts, which writes both versions with conflict marks.\n",
             );
             return Ok(ExitCode::FAILURE);
         }

@@ -21,6 +21,7 @@ use serde::Deserialize;
 use crate::grading::build_progress::BuildProgress;
 use crate::grading::process::{self, ProcessTree};
 use crate::grading::report::progress::Progress;
+use crate::model::build_folders::BuildFolders;
 use crate::model::workspace::Workspace;
 
 pub use crate::model::cargo::command;
@@ -202,6 +203,12 @@ pub(crate) fn servers(
     progress: &Progress,
 ) -> Result<Built> {
     let mut command = command(&workspace.root);
+    if workspace.shared_target.is_some() {
+        // A copy shares the compiled dependencies. Its finished programs need another folder,
+        // because they have the same names as the original's.
+        let target = workspace.root.join("target");
+        BuildFolders { target, ..workspace.build_folders().clone() }.set(&mut command);
+    }
     command.args(["build", "--profile", "test"]);
     command.args(names.iter().flat_map(|name| ["--bin", name]));
     run(command, colours, None, progress)

@@ -73,6 +73,13 @@ impl Base {
         serde_json::from_str(&text).with_context(|| format!("{BASE} is damaged"))
     }
 
+    /// Returns the folders of all student packages. A starter with fewer stages has them too,
+    /// although its course names only some.
+    pub(crate) fn folders(&self) -> BTreeSet<String> {
+        let folders = self.sources.keys().filter_map(|path| path.split_once("/src/"));
+        folders.map(|(folder, _)| folder.to_owned()).collect()
+    }
+
     /// The record as JSON.
     pub fn json(&self) -> String {
         serde_json::to_string_pretty(self).unwrap_or_default() + "\n"
@@ -83,28 +90,32 @@ impl Base {
     pub fn bodies(&self, id: &str) -> Vec<CutBody> {
         let mut bodies = Vec::new();
         for (file, text) in &self.sources {
-            let lines: Vec<usize> = holes::calls(text)
-                .into_iter()
-                .filter(|(of, _)| of == id)
-                .map(|(_, at)| at)
-                .collect();
-            if lines.is_empty() {
-                continue;
-            }
-            let functions = cut::functions(text).unwrap_or_default();
-            for line in lines {
-                let Some(f) = functions.iter().find(|f| f.open < line && line < f.close) else {
-                    continue;
-                };
-                let before = functions.iter().take_while(|other| other.body < f.body);
-                bodies.push(CutBody {
-                    file: file.clone(),
-                    path: f.path.clone(),
-                    nth: before.filter(|other| other.path == f.path).count(),
-                    body: text[f.body..f.end].to_owned(),
-                });
+            let mut calls = holes::calls(text);
+            calls.retain(|(of, _)| of == id);
+            if !calls.is_empty() {
+                bodies.extend(bodies_at(file, text, calls.iter().map(|(_, line)| *line)));
             }
         }
         bodies
     }
+}
+
+/// Returns the functions around these lines of a file.
+pub(crate) fn bodies_at(
+    file: &str,
+    text: &str,
+    lines: impl Iterator<Item = usize>,
+) -> Vec<CutBody> {
+    let functions = cut::functions(text).unwrap_or_default();
+    let body = |line| {
+        let f = functions.iter().find(|f| f.open < line && line < f.close)?;
+        let before = functions.iter().take_while(|other| other.body < f.body);
+        Some(CutBody {
+            file: file.to_owned(),
+            path: f.path.clone(),
+            nth: before.filter(|other| other.path == f.path).count(),
+            body: text[f.body..f.end].to_owned(),
+        })
+    };
+    lines.filter_map(body).collect()
 }

@@ -61,7 +61,7 @@ pub(super) fn functions(text: &str) -> Vec<Function<'_>> {
 }
 
 /// Returns the name of the function whose signature begins in this line.
-fn declared(line: &str) -> Option<&str> {
+pub(crate) fn declared(line: &str) -> Option<&str> {
     let is_qualifier = |word: &&str| word.starts_with("pub") || *word == "async";
     let mut words = line.split_whitespace().skip_while(is_qualifier);
     words.next().filter(|word| *word == "fn")?;

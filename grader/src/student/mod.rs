@@ -11,6 +11,7 @@ pub mod list;
 pub mod pack;
 pub mod reset;
 pub mod solution;
+mod solved;
 pub(crate) mod take_raft;
 pub mod tidy;
 pub(crate) mod tryout;

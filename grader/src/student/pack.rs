@@ -1,8 +1,9 @@
 //! `cargo grade pack`: makes the archive that a student hands in.
 //!
-//! The archive has the files that a class reads: the Rust files in the `src` folders of the project
-//! crates, the files there that they include, and the starter's record. Work in any other file is
-//! lost in a class, so the command warns of it. It runs no tests, and says nothing about points.
+//! The archive has the files that a class reads: the Rust files in the `src` folders of all project
+//! crates, the files there that they include, and the starter's record. Crates without a stage in
+//! this starter count too, because a class also tests a project on the student's earlier ones. Work
+//! in any other file is lost in a class, so the command warns of it. It runs no tests.
 //!
 //! The zip file is not compressed. That takes a few lines here, whereas every student would wait
 //! for a zip library to build before the first verdict.
@@ -17,15 +18,16 @@ use crate::generate::submission::LARGEST;
 use crate::model::base::{BASE, Base};
 use crate::model::course::Course;
 use crate::model::given::{self, some};
-use crate::model::included;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
+use crate::model::{dependencies, included};
 use crate::student::list::count;
 
 /// Writes the archive to `out`. Returns the text for the student.
 ///
 /// # Errors
 /// `out` does not end with `.zip`, a source is too large for a class, or a file cannot be used.
+/// Also if a source uses an added dependency; the archive is written then.
 pub fn pack(workspace: &Workspace, course: &Course, out: &Path) -> Result<String> {
     ensure!(
         out.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("zip")),
@@ -35,7 +37,9 @@ pub fn pack(workspace: &Workspace, course: &Course, out: &Path) -> Result<String
     let (root, base) = (&workspace.root, Base::read(workspace).ok());
     let is_new = |path: &str| base.as_ref().is_some_and(|base| !base.others.contains_key(path));
     let (mut files, mut ignored) = (Files::new(), BTreeSet::new());
-    for folder in workspace.student_folders(course)?.values() {
+    let mut folders = base.as_ref().map(Base::folders).unwrap_or_default();
+    folders.extend(workspace.student_folders(course)?.into_values());
+    for folder in folders {
         let source = format!("{folder}/src");
         let mut open = tree::rust_files(root, &source)?;
         while let Some(path) = open.pop() {
@@ -66,6 +70,13 @@ pub fn pack(workspace: &Workspace, course: &Course, out: &Path) -> Result<String
     fs::write(out, zip(&files).context("the sources are too large; remove generated files")?)
         .with_context(failed)?;
 
+    let uses = dependencies::added_uses(workspace, &files);
+    ensure!(
+        uses.is_empty(),
+        "your code will not compile in a class, which has only the course's dependencies: it uses {}\nRemove that dependency, and pack again. {} was written, but the files that do not compile would earn no points.",
+        some(&uses),
+        out.display()
+    );
     let mut text = given::notes(workspace, course);
     if !ignored.is_empty() {
         text += &format!(

@@ -61,3 +61,15 @@ fn included_paths_never_leave_the_course() {
         }
     }
 }
+
+#[test]
+fn pack_fails_if_a_source_uses_an_added_dependency() {
+    let course = Course::toy_starter("pack-dependency");
+    course.append("kv/Cargo.toml", "[dependencies]\nkv-suite = { path = \"../kv-suite\" }\n");
+    course.append("kv/src/lib.rs", "use my_kv_suite::Test; // not kv_suite::Test\n");
+    course.grade(&["pack"]).ends(0);
+    course.append("kv/src/lib.rs", "use kv_suite::TESTS;\n");
+    let ran = course.grade(&["pack", "work.zip"]);
+    ran.ends(2).omits("Hand in").complains("it uses kv_suite in kv/src/lib.rs:");
+    assert!(course.root.join("work.zip").is_file());
+}

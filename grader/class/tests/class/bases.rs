@@ -118,6 +118,13 @@ fn a_mistake_costs_its_own_stage_and_a_tenth_of_later_ones() {
         .says("total: 17.50 of 20");
     assert!(!class.path("course/target/grade/class/one").exists());
     assert!(fs::read_dir(class.path("in")).unwrap().count() == 4);
+
+    // With both, the mistake below costs the whole upper project, so a person must decide.
+    let wrong = inject(tree::text(&files, LIB).unwrap(), "Store::len", "return 7;");
+    files.insert(LIB.into(), wrong.into());
+    class.hand_in("both", &files);
+    class.grade(&[]).ends(1);
+    assert!(class.score("both").flags[0].contains("may have cost more than a tenth"));
 }
 
 /// Cargo compares modification times. A build script that watches a folder runs again if the folder

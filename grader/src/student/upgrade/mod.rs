@@ -9,7 +9,9 @@
 //! Invariants:
 //!
 //! - *Conflicts are reported, never resolved.* If there is one, no file changes, unless
-//!   `--with-conflicts` asks for conflict marks in the files.
+//!   `--with-conflicts` asks for conflict marks in the files, or `--checkpoint` for the course's
+//!   solutions.
+//! - *Solutions are never taken away.* Those of an earlier checkpoint count as the student's work.
 //! - *All or nothing.* The new files are prepared in another folder, the old ones are copied, and a
 //!   journal is written. Only then do files change, each by a single rename. An error undoes all
 //!   changes. After an interruption, such as a power failure, the next command finds the journal
@@ -18,10 +20,12 @@
 
 mod apply;
 pub mod carried;
+mod checkpoint;
 mod plan;
 mod settle;
 
 pub use apply::{apply, finish, prepare};
+pub(crate) use plan::{Choices, plan_with};
 pub use plan::{Conflict, Plan, plan};
 pub(crate) use settle::settle;
 

@@ -4,13 +4,16 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 
+use super::checkpoint::{self, Taken};
+use crate::generate::cut::{self, Cut};
 use crate::model::base::{BASE, Base};
 use crate::model::track;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 use crate::student::list::count;
+use crate::student::solved;
 
 /// The effects of an upgrade.
 #[derive(Debug, Default)]
@@ -54,18 +57,41 @@ impl fmt::Display for Conflict {
     }
 }
 
+/// The steps of an upgrade that a student must ask for, because they set written code aside.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Choices {
+    /// Take the solutions of the newer starter.
+    pub checkpoint: bool,
+    /// Change from the [track] to Raft's holes.
+    pub leave_track: bool,
+}
+
 /// Compares the old starter, this workspace, and the newer starter in `folder`.
 ///
 /// # Errors
 /// One of them cannot be read, or the newer one is not a starter.
 pub fn plan(workspace: &Workspace, folder: &Path) -> Result<Plan> {
+    plan_with(workspace, folder, Choices::default()).map(|(plan, _)| plan)
+}
+
+/// Works like [`plan`], and also returns notes for the student.
+pub(crate) fn plan_with(
+    workspace: &Workspace,
+    folder: &Path,
+    choices: Choices,
+) -> Result<(Plan, String)> {
     let newer = Workspace::find(folder).context("the newer release cannot be used")?;
     let old = Base::read(workspace)?;
     let new = Base::read(&newer)
         .context("the folder of the newer release is not a starter; `cargo grade handout` makes one from a clone")?;
-    if track::is_on(workspace) && !track::is_on(&newer) {
+    let leaves_track = track::is_on(workspace) && !track::is_on(&newer);
+    ensure!(
+        leaves_track || !choices.leave_track,
+        "--leave-track needs a workspace on the track \"Raft from a blank file\", and a starter that was made without --own-raft"
+    );
+    if leaves_track && !choices.leave_track {
         bail!(
-            "this workspace is on the track \"Raft from a blank file\", but {} is a starter with Raft's holes; get the one from `cargo grade handout --own-raft`",
+            "this workspace is on the track \"Raft from a blank file\", but {} is a starter with Raft's holes; get the one from `cargo grade handout --own-raft`, or add --leave-track to change to the holes",
             newer.root.display()
         );
     }
@@ -85,16 +111,42 @@ pub fn plan(workspace: &Workspace, folder: &Path) -> Result<Plan> {
     let mut plan = Plan { from: old.course.clone(), to: new.course.clone(), ..Plan::default() };
     let paths: BTreeSet<&String> =
         old.sources.keys().chain(old.others.keys()).chain(theirs.keys()).collect();
-    for path in paths {
+    let taken = if choices.checkpoint { checkpoint::choose(&new, &mine)? } else { Taken::new() };
+    for path in paths.into_iter().filter(|path| !taken.contains_key(*path)) {
         let (mine, theirs) =
             (mine.get(path).map(Vec::as_slice), theirs.get(path).map(Vec::as_slice));
         if old.sources.contains_key(path) || new.sources.contains_key(path) {
-            plan.source(path, old.sources.get(path).map(String::as_bytes), mine, theirs);
+            let original = ancestor(path, &old, &new, mine.is_some());
+            plan.source(path, original.as_ref().map(String::as_bytes), mine, theirs);
         } else {
             plan.other(path, old.others.get(path).copied(), mine, theirs);
         }
     }
-    Ok(plan)
+    let mut notes = checkpoint::take(workspace, &old, &mine, &taken, &mut plan);
+    let is_solved = |path| new.sources.get(path).is_some_and(|t| !solved::holes_in(t).is_empty());
+    if plan.conflicts.iter().any(|conflict| is_solved(&conflict.file)) {
+        notes += "This starter is a checkpoint, and solves holes that you have written. To take its solutions, add --checkpoint; a copy of your code is kept. To keep your solutions, use a starter without a checkpoint.\n";
+    }
+    if leaves_track {
+        notes += &format!(
+            "Your own Raft stays in {}, but is no longer built or graded. Go on with cargo grade 2aa.\n",
+            track::FOLDER
+        );
+    }
+    Ok((plan, notes))
+}
+
+/// Returns the version of a source that both the student's and the newer one derive from.
+fn ancestor(path: &str, old: &Base, new: &Base, is_present: bool) -> Option<String> {
+    let newer = new.sources.get(path);
+    let Some(original) = old.sources.get(path) else {
+        // A student who returns to the track still has their Raft.
+        return newer.filter(|_| is_present && path.starts_with(track::FOLDER)).cloned();
+    };
+    // With the solutions of an earlier checkpoint in this version, a merge would cut them out.
+    let still_solved = solved::holes_in(newer.unwrap_or(original));
+    let cut = cut::cut_some(original, Cut::Starter, &|id| !still_solved.contains(id));
+    Some(cut.unwrap_or_else(|_| original.clone()))
 }
 
 impl Plan {
