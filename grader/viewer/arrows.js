@@ -25,7 +25,7 @@ export function drawArrows(lanes) {
   for (let k = sent; k < stop; k++) frame.add(model.arrows[k]);
   for (let k = arrived; k < model.ends.length && model.ends[k].end < end; k++) frame.add(model.ends[k]);
   const shown = [...frame].filter((arrow) => !lanes.hidden.has(arrow.family));
-  shown.sort((a, b) => RANK[a.family] - RANK[b.family] || a.i - b.i);
+  shown.sort((a, b) => !a.altered - !b.altered || RANK[a.family] - RANK[b.family] || a.i - b.i);
   for (const arrow of shown) drawArrow(lanes, arrow);
   const named = shown.filter((arrow) => lanes.wanted(arrow.i) || lanes.wanted(arrow.end));
   if (named.length > NAMED) return;
@@ -54,7 +54,7 @@ function drawArrow(lanes, arrow) {
   const { g } = lanes;
   let { x, y, x2, y2, lost, open, nowhere } = shape(lanes, arrow);
   if (nowhere) return;
-  g.strokeStyle = lanes.colour(`--${arrow.family}`);
+  g.strokeStyle = lanes.colour(arrow.altered ? "--bad" : `--${arrow.family}`);
   g.fillStyle = g.strokeStyle;
   g.lineWidth = arrow.family === "beat" ? 0.8 : 1.4;
   g.globalAlpha = lanes.wanted(arrow.i) || lanes.wanted(arrow.end) ? (arrow.family === "beat" ? 0.7 : 1) : 0.12;
@@ -103,8 +103,10 @@ function nameArrow(lanes, arrow, lines) {
   const { g, left, right, labels } = lanes;
   const { x, y, x2, y2, lost, open, nowhere } = shape(lanes, arrow);
   if (nowhere) return;
-  g.fillStyle = lanes.colour(lost ? "--bad" : `--${arrow.family}`);
-  const text = `${arrow.kind} ${words(lanes, arrow)}`.trim() + (lost ? ` \u2717 ${arrow.why}` : "") + (arrow.twice ? " (twice)" : "");
+  g.fillStyle = lanes.colour(lost || arrow.altered ? "--bad" : `--${arrow.family}`);
+  // The change comes first, because a long label loses its end.
+  const kind = arrow.altered ? `${arrow.kind} (${arrow.altered})` : arrow.kind;
+  const text = `${kind} ${words(lanes, arrow)}`.trim() + (lost ? ` \u2717 ${arrow.why}` : "") + (arrow.twice ? " (twice)" : "");
   // Try the lines that the arrow crosses, from its middle outwards. A lost arrow ends on the way.
   const reach = lost || open ? LOST : 1;
   const places = lines

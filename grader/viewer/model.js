@@ -37,7 +37,7 @@ export function family(kind) {
   if (/vote|timeoutnow|transfer/i.test(kind)) return "vote";
   if (/snap|chunk|^part$/i.test(kind)) return "snapshot";
   if (/beat/i.test(kind)) return "beat";
-  if (/append/i.test(kind)) return "append";
+  if (/append|^accepted$|^refused$/i.test(kind)) return "append";
   return "other";
 }
 
@@ -173,7 +173,8 @@ const readers = {
     if (line.ch === "Scheduler") model.names[line.to] = line.kind.toLowerCase();
     if (line.ch === "Client" && !line.text?.startsWith("answer")) model.names[line.n] = `entry n${line.n}`;
     const kind = family(line.kind);
-    const arrow = { i, end: -1, from: line.n, to: line.to, kind: line.kind, family: kind, text: line.text ?? "",
+    const [, text, altered] = /^(.*?)(?: \(altered: (.*)\))?$/s.exec(line.text ?? "");
+    const arrow = { i, end: -1, from: line.n, to: line.to, kind: line.kind, family: kind, text, altered,
       region: line.region, why: "", twice: false };
     sent.set(line.id, arrow);
     model.familyOf.set(line.id, kind);
@@ -321,6 +322,7 @@ export function changeOf(model, states, k, many) {
     const place = `${through(last + 1, before.last)}@${termAt(before, before.last)}`;
     say(`${how} ${place}`, "--bad");
   }
+  if (!came && state.truncated[0] > before.truncated[0]) say(`compacts up to ${state.truncated[0]}`, "--snapshot");
   if (state.term < before.term) say(`forgot term ${before.term}`, "--bad");
   const { vote, peer, term } = state;
   if (vote > 0 && vote !== peer && (vote !== before.vote || term !== before.term)) {
@@ -337,7 +339,7 @@ export function changeOf(model, states, k, many) {
     say(`voters: ${state.voters.map((n) => `n${n}`).join(" ") || "none"}`, "--fg");
   }
   if (words.length === 0) return null;
-  const colour = ["--bad", "--good", "--vote", "--fg"].find((one) => colours.includes(one));
+  const colour = ["--bad", "--good", "--vote", "--snapshot", "--fg"].find((one) => colours.includes(one));
   return { text: r + words.join(", "), colour };
 }
 

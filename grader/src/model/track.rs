@@ -31,6 +31,7 @@ pub(crate) const FOLDER: &str = "project2-raftkv/own-raft";
 /// The name of the reference's copy, and so the mark in the versions of its packages.
 pub(super) const COPY: &str = "own-raft";
 const NODE: &str = "project2-raftkv/own-raft/src/node.rs";
+const JUDGE: &str = "own-raft-judge";
 const CHAPTER: &str = "own-raft.md";
 const STORE: &str = "project2-raftkv/Cargo.toml";
 
@@ -61,8 +62,15 @@ const SWITCH: [(&str, &str, &str); 5] = [
     // Of the course's Raft, the servers then need only the holes of stage 2X.
     (
         "project2-raftkv/src/server/stages.rs",
-        "\"raft/src\",",
-        "\"own-raft/src\", \"raft/src/pre_vote.rs\", \"raft/src/check_quorum.rs\", \"raft/src/lease.rs\",",
+        r#""../project1-standalone/src", "raft/src", "src""#,
+        r#"
+    "../project1-standalone/src",
+    "own-raft/src",
+    "raft/src/pre_vote.rs",
+    "raft/src/check_quorum.rs",
+    "raft/src/lease.rs",
+    "src"
+"#,
     ),
 ];
 
@@ -136,6 +144,7 @@ pub fn apply(workspace: &Workspace, course: &mut Course) -> Result<Vec<String>> 
         let milestone = milestone.with_context(|| format!("{FILE} lacks stage {}", stage.id))?;
         stage.title.clone_from(&milestone.title);
         (stage.package, stage.chapter) = (PACKAGE.into(), CHAPTER.into());
+        stage.judge = JUDGE.into();
         stage.weights.clear();
         stage.holes = milestone.rule.iter().map(Rule::hole).collect();
         for rule in &milestone.rule {
@@ -178,10 +187,20 @@ impl Rule {
         Hole { id, file: NODE.into(), minutes: self.minutes, hints }
     }
 
-    /// Makes a test one of this rule. Its own hint names parts of the course's Raft, so it goes.
+    /// Makes a test one of this rule. Its hint stays up to the first sentence that names code or a
+    /// Ready, because those belong to the course's Raft.
     fn adopt(&self, test: Test, origin: &str) -> Test {
-        let why = test.doc.split("Hint:").next().unwrap_or_default().trim();
-        let hint = format!("Hint: cargo grade hint {}", self.id);
+        let (why, own) = test.doc.split_once("Hint:").unwrap_or((&test.doc, ""));
+        let foreign = ["`", "Ready"].iter().filter_map(|word| own.find(word)).min();
+        let end = foreign.map_or(own.len(), |at| {
+            let ends = [". ", ".\n", "? ", "?\n"].iter().filter_map(|end| own[..at].rfind(end));
+            ends.max().map_or(0, |end| end + 1)
+        });
+        let hint = match own[..end].trim() {
+            "" => format!("Hint: cargo grade hint {}", self.id),
+            own => format!("Hint: {own}\nFor the whole milestone: cargo grade hint {}", self.id),
+        };
+        let why = why.trim();
         let paragraphs: Vec<&str> =
             [origin, why, &hint].into_iter().filter(|p| !p.is_empty()).collect();
         let chapter = Some(format!("{CHAPTER}#{}", self.section));

@@ -6,7 +6,7 @@ use std::fs;
 use grader::grading::viewer::{Shown, page};
 use serde_json::json;
 use sim_base::cluster::protocol::{Channel, Role};
-use sim_base::trace::{Event, Line};
+use sim_base::trace::{Event, Line, Trace};
 
 use crate::browser::{Browser, chromium};
 
@@ -120,4 +120,34 @@ fn labels_use_the_height_and_do_not_overlap() {
     browser.until("page.lanes.canvas.clientHeight > 550");
     let hidden = "(({ scrollHeight, clientHeight }) => scrollHeight - clientHeight)(lanebox)";
     assert_eq!(browser.eval(hidden), json!(0), "the lanes must not scroll");
+}
+
+#[test]
+fn an_altered_message_and_a_compaction_have_labels() {
+    let Some(program) = chromium() else {
+        crate::skip::skip("there is no chromium on the PATH (or TINYKV_CHROMIUM)");
+        return;
+    };
+    let mut trace = Trace::new(true);
+    broadcasts(2, 1).into_iter().take(9).for_each(|line| trace.line(line.t, || line.event));
+    trace.alter(2, "the test removes [1@1]");
+    let mut compacted = state(2, 1, 1);
+    if let Event::State { truncated, kept, log, .. } = &mut compacted {
+        (*truncated, *kept, *log) = ((1, 1), 1, Vec::new());
+    }
+    trace.line(900, || compacted);
+    assert!(trace.text().ends_with("last=1 compacted=1\n"), "{}", trace.text());
+
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("altered.html");
+    fs::write(&file, page(&Shown { lines: trace.lines().to_vec(), ..Shown::default() })).unwrap();
+    let mut browser = Browser::start(&program, 1366, 768);
+    browser.open(&format!("file://{}", file.display()));
+    browser.until("window.page !== undefined && window.page.frames > 0");
+    let draw = "(() => { const texts = []; page.lanes.g.fillText = (text) => texts.push(text);
+        page.lanes.show(0, 14); page.lanes.draw(page.cursor, page.node); return texts; })()";
+    let texts = browser.eval(draw).to_string();
+    for label in ["Append (the test removes [1@1])", "compacts up to 1"] {
+        assert!(texts.contains(label), "{texts}");
+    }
 }

@@ -22,6 +22,11 @@ pub trait Protocol: 'static {
     /// An effect of the subject. The order of effects matters: a reply may depend on the disk sync
     /// before it.
     type Effect: Serialize + DeserializeOwned + Debug + Send + 'static;
+
+    /// Describes an input in one line, as the call into the student's code that it causes.
+    fn describe(input: &Self::Input) -> String {
+        crate::harness::exchange_trace::short(input)
+    }
 }
 
 /// The code under test. It takes an input, changes its state, and returns its effects.

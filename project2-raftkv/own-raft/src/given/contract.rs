@@ -107,6 +107,21 @@ pub struct Config {
     pub max_size_per_msg: u64,
 }
 
+impl Config {
+    /// Returns settings for your own unit tests: an election timeout of 10 to 19 ticks, a heartbeat
+    /// in each tick, and a fixed seed. `example.rs` in this folder has such a test.
+    pub fn for_test(id: u64, members: &[u64]) -> Config {
+        Config {
+            id,
+            members: members.to_vec(),
+            election_tick: 10,
+            heartbeat_tick: 1,
+            random: Random(Rng::new(1, id)),
+            max_size_per_msg: u64::MAX,
+        }
+    }
+}
+
 /// Random numbers that depend only on the seed of a test and the id of the node.
 #[derive(Debug, Clone)]
 pub struct Random(pub(super) Rng);
@@ -119,7 +134,7 @@ impl Random {
 }
 
 /// The state that has survived on disk. All of it is 0 or empty in a new node.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Saved {
     /// The current term.

@@ -5,6 +5,8 @@
 pub mod contract;
 mod disk;
 pub mod driver;
+#[cfg(test)]
+mod example;
 pub mod message;
 #[path = "../../../raft/src/rng.rs"]
 mod rng;

@@ -73,6 +73,18 @@ pub struct Cluster;
 impl Protocol for Cluster {
     type Input = Input;
     type Effect = Effect;
+
+    fn describe(input: &Input) -> String {
+        let what = match &input.event {
+            Event::Open(_) => "its start".into(),
+            Event::Tick => "a tick".into(),
+            Event::Message { from, .. } => format!("a message from n{from}"),
+            Event::Request { method, .. } => format!("the request {method}"),
+            Event::RunJob { id } => format!("its background job {id}"),
+            other => crate::harness::exchange_trace::short(other),
+        };
+        format!("a store handled {what} at {}", crate::notation::at(input.now))
+    }
 }
 
 /// The id of a store, never 0. Schedulers and other helpers are nodes of the world, too.

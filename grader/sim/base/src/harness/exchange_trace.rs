@@ -60,7 +60,7 @@ impl<P: Protocol> Link<P> for TracedLink<P> {
     }
 }
 
-fn short(value: &impl Debug) -> String {
+pub(crate) fn short(value: &impl Debug) -> String {
     let text = format!("{value:?}");
     match text.char_indices().nth(WIDTH) {
         Some((at, _)) => format!("{}...", &text[..at]),

@@ -21,8 +21,10 @@
 //! from the source file. So students see exactly the text that the author wrote above the function.
 
 mod args;
-mod exchange_trace;
+pub(crate) mod exchange_trace;
 pub mod former_names;
+mod open_call;
+pub mod output;
 pub mod panics;
 mod report;
 mod run;
@@ -37,6 +39,7 @@ use crate::seam::{Protocol, Subject};
 use crate::trace::{first_difference, render};
 use args::Command;
 pub use args::{SECRET_ARGS, Show};
+pub use open_call::OPEN_CALL;
 pub use run::{Findings, Run};
 
 /// A graded test: a rule, and a function that checks it through the seam.
@@ -371,7 +374,10 @@ fn grade<P: Protocol>(
     let test = tests.iter().find(|test| test.name == current)?;
     let mut total = report::Total::default();
     let mut ended = Ended::default();
-    for &seed in seeds {
+    for (at, &seed) in seeds.iter().enumerate() {
+        if at > 0 {
+            output::next_run();
+        }
         ended = run_to_the_end(test, seed, launch, show);
         total.add(&ended.findings);
         if ended.outcome.is_err() {
@@ -417,13 +423,18 @@ fn run_to_the_end<P: Protocol>(
     if !failed || show.brief || first.findings.hash.is_none() {
         return first;
     }
+    output::next_run();
     let second = run_once(test, seed, launch, true, true);
     if second.outcome.is_err() && second.findings.hash == first.findings.hash {
         return second;
     }
+    output::next_run();
     let (trace, third) = (second.findings.trace, run_once(test, seed, launch, true, false));
     let where_ = first_difference(&trace, &third.findings.trace);
-    let differs = where_.unwrap_or_else(|| "the runs had different lengths".into());
+    let passed = (second.outcome.is_ok() || third.outcome.is_ok())
+        .then(|| "The test passed when it ran again with this seed.".to_owned());
+    let differs = passed.into_iter().chain(where_).reduce(|passed, place| passed + "\n" + &place);
+    let differs = differs.unwrap_or_else(|| "the runs had different lengths".into());
     Ended { findings: Findings { trace, ..first.findings }, differs: Some(differs), ..first }
 }
 

@@ -10,7 +10,7 @@ use crate::seam::Protocol;
 use crate::trace::Trace;
 
 use super::exchange_trace::ExchangeTrace;
-use super::former_names;
+use super::{former_names, open_call, output};
 
 /// The environment of a test: its seed, a random number generator, and a function that starts
 /// subjects.
@@ -83,6 +83,9 @@ impl<'a, P: Protocol> Run<'a, P> {
     pub fn aside<T>(&mut self, record: bool, work: impl FnOnce(&mut Self) -> T) -> (T, Findings) {
         let kept = (std::mem::take(&mut self.findings), self.record, self.rng.clone());
         self.record = record;
+        if self.shrink {
+            output::next_run();
+        }
         let result = work(self);
         let found = std::mem::replace(&mut self.findings, kept.0);
         self.findings.inputs += found.inputs;
@@ -100,7 +103,7 @@ impl<'a, P: Protocol> Run<'a, P> {
 
     /// Starts a new subject. To restart a subject, drop the old one first.
     pub fn start(&mut self) -> Outcome<Box<dyn Link<P>>> {
-        let link = self.launch.launch()?;
+        let link = open_call::record(self.launch.launch()?, self.seed);
         if !self.record {
             return Ok(link);
         }

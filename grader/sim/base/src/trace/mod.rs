@@ -10,7 +10,8 @@
 //! lines:
 //!
 //! - A message has an `id`: `send` -> `deliver` or `drop` (two `deliver` after a `duplicate`). The
-//!   viewer draws an arrow.
+//!   viewer draws an arrow. If the test has changed the message, its `text` ends with
+//!   `(altered: HOW)`.
 //! - An attempt has an `op`: `call` -> `return`, or no `return` if it stays open. The viewer shows
 //!   how long the `client` waited.
 //! - A job has (`n`, `life`, `job`): `job` -> `run`. This is work on another thread.
@@ -405,6 +406,18 @@ impl Trace {
     pub fn line(&mut self, t: Micros, event: impl FnOnce() -> Event) {
         if self.recording && self.lines.len() < MAX_LINES {
             self.lines.push(Line { t, event: event() });
+        }
+    }
+
+    /// Notes that the test has changed a message on its way. The viewer marks its arrow.
+    pub fn alter(&mut self, message: u64, how: &str) {
+        for line in self.lines.iter_mut().rev() {
+            if let Event::Send { id, text, .. } = &mut line.event
+                && *id == message
+            {
+                let _ = write!(text, " (altered: {how})");
+                return;
+            }
         }
     }
 

@@ -21,6 +21,8 @@ pub fn moment(clock: Option<&str>, t: Micros) -> String {
 #[derive(Default)]
 pub(super) struct Writer {
     terms: BTreeMap<NodeId, u64>,
+    /// The index before the log of each store and region.
+    compacted: BTreeMap<(NodeId, u64), u64>,
     messages: BTreeMap<u64, String>,
     calls: BTreeMap<usize, String>,
     faults: BTreeMap<usize, String>,
@@ -80,12 +82,17 @@ impl Writer {
                 commit,
                 applied,
                 persisted,
+                truncated,
                 last,
                 kept,
                 log,
                 ..
             } => {
                 self.terms.insert(*n, *term);
+                let compacted = match self.compacted.insert((*n, *region), truncated.0) {
+                    Some(before) if before < truncated.0 => format!(" compacted={}", truncated.0),
+                    _ => String::new(),
+                };
                 let region = if *region > 1 { format!(" r{region}") } else { String::new() };
                 let vote = if *vote > 0 { format!(" vote={vote}") } else { String::new() };
                 let log: Vec<String> =
@@ -96,7 +103,7 @@ impl Writer {
                     format!(" {kept}+[{}]", log.join(" "))
                 };
                 format!(
-                    "n{n}@{term}{region} {role}{vote} commit={commit} applied={applied} persisted={persisted} last={last}{log}"
+                    "n{n}@{term}{region} {role}{vote} commit={commit} applied={applied} persisted={persisted} last={last}{log}{compacted}"
                 )
             }
             Event::Gone { n, region } => format!("{} r{region} destroyed", self.node(*n)),

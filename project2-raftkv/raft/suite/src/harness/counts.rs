@@ -28,7 +28,10 @@ pub fn print_if_asked<S: Subject<RaftNode> + 'static>(subject: fn() -> S) -> Opt
     }
     let launch = InProcess(subject);
     let one = |seed| count(&Lab::new(&mut Run::new(seed, "counts", &launch)));
-    let runs = match (1..=SEEDS).map(one).collect::<Outcome<Vec<_>>>() {
+    let runs = (1..=SEEDS).map(one).collect::<Outcome<Vec<_>>>();
+    // The grader leaves out what the nodes have printed.
+    sim::harness::output::next_run();
+    let runs = match runs {
         Ok(runs) => runs,
         Err(failure) => {
             eprintln!(

@@ -5,10 +5,23 @@
 //! term 3. Entries are always written as `index@term`.
 
 use std::fmt::Write;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use proto::eraftpb::{Entry, HardState, Message, MessageType};
 
 use crate::harness::protocol::{Role, Status};
+
+static OWN_RAFT: AtomicBool = AtomicBool::new(false);
+
+/// Makes this program name messages as the track "Raft from a blank file" does. There, `Vote` is the
+/// answer and not the request.
+pub fn use_names_of_own_raft() {
+    OWN_RAFT.store(true, Ordering::Relaxed);
+}
+
+pub(crate) fn is_own_raft() -> bool {
+    OWN_RAFT.load(Ordering::Relaxed)
+}
 
 /// Formats a node's id: `n1`, or `none` for 0.
 pub fn node(id: u64) -> String {
@@ -49,9 +62,13 @@ fn terms(places: impl IntoIterator<Item = (u64, u64)>) -> String {
     format!("[{}]", runs.join(" "))
 }
 
-/// Returns the name of a message kind, the same as in `raftcore::fmt`.
+/// Returns the name of a message kind, the same as in `raftcore::fmt` or `ownraft::Body`.
 pub fn kind(kind: MessageType) -> &'static str {
     match kind {
+        MessageType::MsgRequestVote if is_own_raft() => "RequestVote",
+        MessageType::MsgRequestVoteResponse if is_own_raft() => "Vote",
+        MessageType::MsgAppendResponse if is_own_raft() => "Accepted or Refused",
+        MessageType::MsgHeartbeatResponse if is_own_raft() => "HeartbeatAnswer",
         MessageType::MsgAppend => "Append",
         MessageType::MsgAppendResponse => "AppendResp",
         MessageType::MsgRequestVote => "Vote",
@@ -74,9 +91,19 @@ pub fn kind(kind: MessageType) -> &'static str {
     }
 }
 
+/// Returns the name of a message. The track has two names for the answers to an append.
+pub(crate) fn name(m: &Message) -> &'static str {
+    match m.msg_type() {
+        MessageType::MsgAppendResponse if is_own_raft() && m.reject => "Refused",
+        MessageType::MsgAppendResponse if is_own_raft() => "Accepted",
+        other => kind(other),
+    }
+}
+
 /// Formats a message on one line.
 pub fn message(m: &Message) -> String {
-    let mut text = format!("n{}@{} -> n{} {}", m.from, m.term, m.to, kind(m.msg_type()));
+    let mut text = format!("n{}@{} -> n{} {}", m.from, m.term, m.to, name(m));
+    let (ok, no) = if is_own_raft() { ("index", "base") } else { ("ok", "no") };
     // Writing to a String cannot fail.
     let _ = match m.msg_type() {
         MessageType::MsgAppend => {
@@ -84,9 +111,9 @@ pub fn message(m: &Message) -> String {
             write!(text, " base={base} {} commit={}", entries(&m.entries), m.commit)
         }
         MessageType::MsgAppendResponse if m.reject => {
-            write!(text, " no={} hint={}", m.index, at(m.reject_hint, m.log_term))
+            write!(text, " {no}={} hint={}", m.index, at(m.reject_hint, m.log_term))
         }
-        MessageType::MsgAppendResponse => write!(text, " ok={}", m.index),
+        MessageType::MsgAppendResponse => write!(text, " {ok}={}", m.index),
         MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => {
             write!(text, " last={}", at(m.index, m.log_term))
         }

@@ -48,6 +48,10 @@ pub struct RaftNode;
 impl Protocol for RaftNode {
     type Input = Input;
     type Effect = Effect;
+
+    fn describe(input: &Input) -> String {
+        crate::harness::world::node::call(input)
+    }
 }
 
 /// The configuration of a node. Times are in ticks, sizes in bytes. The names are those of

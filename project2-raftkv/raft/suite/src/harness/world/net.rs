@@ -288,17 +288,13 @@ impl<'l> Net<'l> {
         let _ = self.order(id, Input::MakeSnapshot(index, data.clone().into()))?;
         let _ = self.order(id, Input::Compact(index))?;
         self.node(id)?.disk.compact(index, &data);
+        self.node(id)?.show();
         Ok(())
     }
 
     fn deliver_all(&mut self) -> Outcome {
         for _ in 0..DELIVERIES {
             let Some(mut packet) = self.queue.pop_front() else { return Ok(()) };
-            if let Some(shorten) = self.shorten.filter(|_| packet.kind() == MessageType::MsgAppend)
-            {
-                shorten(&mut packet.msg);
-                packet = Packet { number: packet.number, ..packet.msg.into() };
-            }
             let (from, to) = (packet.msg.from, packet.msg.to);
             let ignored = self.ignored.contains(&packet.msg.msg_type);
             if ignored || self.cut.contains(&(from, to)) {
@@ -312,6 +308,13 @@ impl<'l> Net<'l> {
             if !self.nodes.contains_key(&to) {
                 self.lab.tell(|told, now| told.lost(now, &packet, "there is no such node"));
                 continue;
+            }
+            if let Some(shorten) = self.shorten.filter(|_| packet.kind() == MessageType::MsgAppend)
+            {
+                let mut shorter = packet.msg.clone();
+                shorten(&mut shorter);
+                self.lab.tell(|told, _| told.shortened(&packet, &shorter.entries));
+                packet = Packet { number: packet.number, ..shorter.into() };
             }
             self.node(to)?.deliver(&packet)?;
             self.after(to)?;

@@ -18,6 +18,7 @@ use serde_bytes::ByteBuf;
 use sim::failure::{Failure, Outcome};
 use sim::link::Link;
 
+pub(crate) use describe::call;
 pub use describe::self_check;
 pub use discipline::Discipline;
 
@@ -236,7 +237,7 @@ impl<'l> Node<'l> {
 
     // This request is only for the trace and is not an input of the test. Wrong answers are found
     // elsewhere.
-    fn show(&mut self) {
+    pub(super) fn show(&mut self) {
         if !self.lab.recording() {
             return;
         }

@@ -112,7 +112,7 @@ impl Recorder {
         self.messages += 1;
         packet.number = self.messages;
         let text = packet.show();
-        let kind = notation::kind(packet.kind());
+        let kind = notation::name(&packet.msg);
         // `n1@3 -> n2 Append base=...`: the event has its own fields for the sender and the kind.
         // It has none for the term, which may differ from the sender's current term.
         let rest = text.split_once(kind).map_or("", |(_, rest)| rest);
@@ -142,6 +142,16 @@ impl Recorder {
     pub fn lost(&mut self, now: Option<u64>, packet: &Packet, why: &str) {
         if packet.number > 0 {
             self.line(now, Event::Drop { id: packet.number, why: why.to_owned() });
+        }
+    }
+
+    /// Records that only the entries `kept` of an append will arrive.
+    pub fn shortened(&mut self, packet: &Packet, kept: &[Entry]) {
+        let mut removed = packet.msg.entries.clone();
+        removed.retain(|entry| !kept.contains(entry));
+        if !removed.is_empty() {
+            let how = format!("the test removes {}", notation::entries(&removed));
+            self.trace.alter(packet.number, &how);
         }
     }
 

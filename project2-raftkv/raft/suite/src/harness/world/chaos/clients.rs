@@ -54,6 +54,7 @@ impl Chaos<'_> {
             let data = format!("state at {index}").into_bytes();
             if let Some(node) = self.nodes.get_mut(&id) {
                 node.disk.compact(index, &data);
+                node.show();
             }
             self.coverage.compactions += 1;
         }

@@ -52,6 +52,23 @@ pub(super) fn describe(input: &Input) -> String {
     }
 }
 
+/// Names the function of the node that handles an input.
+pub(crate) fn call(input: &Input) -> String {
+    let (core, own) = match input {
+        Input::Tick => return "`tick`".into(),
+        Input::Campaign => return "`campaign`".into(),
+        Input::Ready => return "`ready`".into(),
+        Input::Start(..) => ("new", "start"),
+        Input::Step(_) => ("step", "step"),
+        Input::Propose(_) => ("propose", "propose"),
+        Input::ReadIndex(_) => ("read_index", "read"),
+        Input::Persisted(_) => ("on_persist_ready", "on_durable"),
+        Input::ReportSnapshot(..) => ("report_snapshot", "on_snapshot_sent"),
+        other => return describe(other),
+    };
+    format!("`{}`, for {}", if notation::is_own_raft() { own } else { core }, describe(input))
+}
+
 impl Taken {
     /// Formats the parts of the Ready that are not empty.
     pub fn show(&self) -> String {
