@@ -3,17 +3,22 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Args;
+use sim_base::harness::output::MARK_RUNS;
 
 use super::{App, code, say};
 use crate::class;
 use crate::generate::submission;
+use crate::grading::determinism::Earlier;
 use crate::grading::focus::{self, Focused};
 use crate::grading::grade::{self, Options, Programs};
 use crate::grading::report::{Standing, explain, json, table};
-use crate::grading::{cargo_build, debugger, demo, failures, lint, replay, watch};
+use crate::grading::{
+    cargo_build, debugger, demo, failures, lint, one_run, process, replay, watch,
+};
 use crate::model::course::Course;
 use crate::model::holes::Holes;
 use crate::model::workspace::Workspace;
@@ -186,7 +191,8 @@ fn tell(app: &App, workspace: &Workspace, course: &Course, focused: &Focused) ->
     let holes = Holes::find(workspace, course)?;
     if report.passed()
         && !report.partial
-        && let Some((stage, _)) = holes.next(course)
+        && let Some((stage, _)) =
+            holes.next_from(course, report.last_passed().map(|s| s.id.as_str()))
     {
         text += &paint.dim(format!(
             "Next: stage {}, {}. Read docs/src/{}, then run cargo grade {}.\n",
@@ -284,6 +290,7 @@ impl Replay {
             ..Options::default()
         };
         let progress = app.progress();
+        let earlier = Earlier::load(&app.workspace);
         let (report, docs) =
             replay::replay(&app.workspace, &course, &self.test, &options, progress)?;
         let holes = Holes::find(&app.workspace, &course)?;
@@ -299,6 +306,7 @@ impl Replay {
         failures::record(&app.workspace, &course, &report);
         let explanation = focus::explain(&app.workspace, &context, &report, 0);
         say(&format!("\n{}{explanation}", replay::sentence(&report)));
+        say(&earlier.compare(&app.workspace, &course, &report).unwrap_or_default());
         Ok(code(&report))
     }
 }
@@ -314,7 +322,14 @@ pub(super) fn counts(app: &App) -> Result<ExitCode> {
     let built = cargo_build::build(workspace, &wanted, app.paint().colours(), &app.progress())?;
     let folder = workspace.root.join(&workspace.student_folders(&course)?[&stage.package]);
     let programs = Programs::of(stage, &folder, &built, false).map_err(anyhow::Error::msg)?;
-    let counted = std::process::Command::new(programs.test).arg("--counts").status()?.success();
+    let mut command = std::process::Command::new(programs.test);
+    command.arg("--counts").env(MARK_RUNS, "1");
+    let backstop = Duration::from_secs(10 * course.limits.backstop_seconds);
+    let finished = one_run::last(app.during("counting", || process::run(command, backstop))?);
+    ensure!(!finished.timed_out, "the count did not end; cargo grade 2a finds an endless loop");
+    say(&finished.stdout);
+    eprint!("{}", finished.stderr);
+    let counted = finished.status.success();
     if counted {
         say("\nThe reference's counts, and what they mean: docs/src/ending.md#compare-your-raft\n");
     }

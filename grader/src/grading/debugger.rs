@@ -15,9 +15,10 @@ use crate::grading::cargo_build;
 use crate::grading::grade::{Programs, wanted};
 use crate::grading::report::progress::Progress;
 use crate::grading::run::arguments;
-use crate::model::base::Base;
+use crate::model::base::{Base, CutBody};
 use crate::model::course::{Course, Hole};
 use crate::model::holes::{Holes, Spot};
+use crate::model::track;
 use crate::model::workspace::Workspace;
 
 /// Builds the test and returns the commands that run it in a debugger.
@@ -93,7 +94,13 @@ fn launch(root: &Path, program: &Path, arguments: &[String]) -> String {
 /// its functions.
 fn spots(workspace: &Workspace, course: &Course, hole: &Hole) -> Result<Vec<Spot>> {
     let mut spots = Vec::new();
-    for body in Base::read(workspace).map(|base| base.bodies(&hole.id)).unwrap_or_default() {
+    let mut bodies = Base::read(workspace).map(|base| base.bodies(&hole.id)).unwrap_or_default();
+    // On the track, every message goes through one function.
+    let path = "Node::step".to_owned();
+    if track::is_rule(hole) && bodies.iter().all(|body| body.path != path) {
+        bodies.insert(0, CutBody { file: hole.file.clone(), path, nth: 0, body: String::new() });
+    }
+    for body in bodies {
         let functions = cut::functions(&workspace.read(&body.file).unwrap_or_default());
         let functions = functions.unwrap_or_default();
         if let Some(f) = functions.iter().filter(|f| f.path == body.path).nth(body.nth) {

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result};
 
+use crate::grading::determinism::{self, Earlier};
 use crate::grading::grade::{self, Graded, Options, Programs};
 use crate::grading::report::explain::Context;
 use crate::grading::report::paint::Paint;
@@ -36,6 +37,8 @@ pub struct Focused {
     pub graded: Graded,
     /// The report of the stage to explain, if it is not the first stage that did not pass.
     other: Option<Report>,
+    /// The warning about passed tests that do not repeat.
+    warning: Option<String>,
 }
 
 /// Runs the selected tests, and chooses the stage to explain.
@@ -52,12 +55,17 @@ pub fn grade(
         }
     };
     let early = (!progress.is_silent()).then_some(&early as _);
+    let earlier = Earlier::load(workspace);
     let (graded, programs) = grade::with_programs(workspace, course, options, progress, early)?;
     let other = match graded.report.first_open().and_then(|open| programs.get(&open.id)) {
         Some(open) => other_stage(workspace, course, &graded.report, open, options, progress)?,
         None => None,
     };
-    Ok(Focused { graded, other })
+    let (report, runner) = (&graded.report, grade::runner(course, options)?);
+    let warning = earlier
+        .compare(workspace, course, report)
+        .or_else(|| determinism::compare_runs(workspace, course, report, &programs, &runner));
+    Ok(Focused { graded, other, warning })
 }
 
 /// Explains the first failure of an unfinished run. `hint` and `list` know of it afterwards, even
@@ -109,7 +117,8 @@ fn other_stage(
     let probe = |stage: &Stage| {
         let tests: Vec<&Test> = stage.tests.iter().filter(|test| test.seeds <= 1).collect();
         let mut found = grade::stage_report(stage, &tests, &carried);
-        StageRun { programs, runner: &runner, seed: options.seed, progress, early: None }
+        let scratch = &workspace.scratch();
+        StageRun { programs, runner: &runner, seed: options.seed, progress, early: None, scratch }
             .run(&mut found, &tests);
         found
     };
@@ -159,7 +168,16 @@ impl Focused {
         let docs = &self.graded.docs;
         let context = Context { course, holes, docs, paint, suspects: &suspects, in_full: false };
         let note = self.note().filter(|_| number == 0).unwrap_or_default();
-        let text = note + &explain(workspace, &context, report, number);
+        let mut text = note + &explain(workspace, &context, report, number);
+        let is_told = |test: &TestReport| {
+            test.outcome.status == Status::Fail && test.outcome.world.deterministic == Some(false)
+        };
+        if let Some(warning) = &self.warning
+            && !self.first_failure().is_some_and(is_told)
+        {
+            text += if text.is_empty() { "" } else { "\n" };
+            text += &paint.open(warning);
+        }
         match tryout::offer(workspace, course, holes, &self.graded.report) {
             Some(offer) if text.is_empty() => paint.good(offer),
             Some(offer) => format!("{}\n{text}", paint.good(offer)),

@@ -22,6 +22,7 @@ use crate::grading::cargo_build::{self, Built, Wanted};
 use crate::grading::failures;
 use crate::grading::focus;
 use crate::grading::limits;
+use crate::grading::milestones;
 use crate::grading::process;
 use crate::grading::report::progress::Progress;
 use crate::grading::report::{Report, StageReport, TestReport};
@@ -171,7 +172,8 @@ pub(crate) fn with_programs(
         warnings: built.warnings.len(),
         stages: Vec::new(),
     };
-    let carried = Carried::read(workspace)?.still_valid(course, &Holes::find(workspace, course)?);
+    let (holes, scratch) = (Holes::find(workspace, course)?, &workspace.scratch());
+    let carried = Carried::read(workspace)?.still_valid(course, &holes);
     let mut used = BTreeMap::new();
     let mut stopped = false;
     for (stage, tests) in &selected {
@@ -182,15 +184,26 @@ pub(crate) fn with_programs(
                 Ok(programs) => {
                     let tell = early.filter(|_| !report.stages.iter().any(StageReport::holds_up));
                     let tell = tell.map(|early| {
-                        |found| {
+                        |mut found| {
+                            if milestones::mark_unwritten(workspace, stage, &holes, &mut found) {
+                                return;
+                            }
                             let mut report = report.clone();
                             report.stages.push(found);
                             early(report, &programs);
                         }
                     });
                     let (early, seed) = (tell.as_ref().map(|tell| tell as _), options.seed);
-                    StageRun { programs: &programs, runner: &runner, seed, progress, early }
-                        .run(&mut found, tests);
+                    StageRun {
+                        programs: &programs,
+                        runner: &runner,
+                        seed,
+                        progress,
+                        early,
+                        scratch,
+                    }
+                    .run(&mut found, tests);
+                    milestones::mark_unwritten(workspace, stage, &holes, &mut found);
                     used.insert(stage.id.clone(), programs);
                 }
                 Err(text) => found.build_error = Some(text),

@@ -4,9 +4,10 @@
 //! [`verdict`] interprets its output. [`run`] runs many at once, [`grade`] combines them into
 //! stages, and [`results`] stores them. [`watch`] repeats this after each change.
 //!
-//! [`focus`] chooses the failure to explain, and [`failures`] remembers it for the hints. [`lint`]
-//! finds likely causes when two runs differ. [`report`] prints the table, the explanation and the
-//! JSON file.
+//! [`focus`] chooses the failure to explain, and [`failures`] remembers it for the hints.
+//! [`determinism`] compares runs, and [`lint`] finds likely causes when they differ. [`last_call`]
+//! finds an endless loop, and [`milestones`] the unwritten parts of a student's own Raft.
+//! [`report`] prints the table, the explanation and the JSON file.
 //!
 //! [`replay`] repeats one run, and [`debugger`] prepares it for a debugger. [`view`] and [`viewer`]
 //! show it as a page. [`demo`] plays a famous failure.
@@ -15,11 +16,15 @@ mod build_progress;
 pub mod cargo_build;
 pub mod debugger;
 pub mod demo;
+pub(crate) mod determinism;
 pub(crate) mod failures;
 pub(crate) mod focus;
 pub mod grade;
+mod last_call;
 pub mod limits;
 pub mod lint;
+mod milestones;
+pub(crate) mod one_run;
 pub mod process;
 pub mod replay;
 pub mod report;

@@ -34,13 +34,23 @@ pub struct Finished {
 ///
 /// # Errors
 /// The command cannot be started, or the system cannot wait for it.
-pub fn run(mut command: Command, backstop: Duration) -> io::Result<Finished> {
+pub fn run(command: Command, backstop: Duration) -> io::Result<Finished> {
+    run_until(command, backstop, &mut || false)
+}
+
+/// Works like [`run`], but the time is also up when `stop` returns true. It is asked often.
+pub(crate) fn run_until(
+    mut command: Command,
+    backstop: Duration,
+    stop: &mut dyn FnMut() -> bool,
+) -> io::Result<Finished> {
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let started = Instant::now();
     let mut tree = ProcessTree::spawn(&mut command)?;
     let stdout = collect(tree.child.stdout.take());
     let stderr = collect(tree.child.stderr.take());
-    let timed_out = wait(&mut tree.child, started + backstop)?.is_none();
+    let timed_out =
+        wait_until(&mut tree.child, || started.elapsed() >= backstop || stop())?.is_none();
     let status = tree.kill()?;
     let took = started.elapsed();
     Ok(Finished { status, timed_out, stdout: receive(&stdout), stderr: receive(&stderr), took })
@@ -154,12 +164,16 @@ fn start(command: &mut Command) -> io::Result<Child> {
 
 /// Waits until a process ends. Returns `None` if it still runs at the deadline.
 pub(crate) fn wait(child: &mut Child, deadline: Instant) -> io::Result<Option<ExitStatus>> {
+    wait_until(child, || Instant::now() >= deadline)
+}
+
+fn wait_until(child: &mut Child, mut stop: impl FnMut() -> bool) -> io::Result<Option<ExitStatus>> {
     let mut pause = Duration::from_micros(500);
     loop {
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status));
         }
-        if Instant::now() >= deadline {
+        if stop() {
             return Ok(None);
         }
         // Short tests end within milliseconds. For long tests, a longer pause is good enough.

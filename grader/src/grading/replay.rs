@@ -1,11 +1,10 @@
-//! `cargo grade replay TEST --seed N`: runs one test in the foreground and shows its output as it
-//! comes. `cargo grade explain TEST` also uses this module.
+//! `cargo grade replay TEST --seed N`: runs one test in the foreground and shows the output of
+//! [one run](super::one_run). `cargo grade explain TEST` also uses this module.
 //!
 //! The memory limit applies, but the time limit does not, because a person is watching and may use
 //! a debugger. The verdict line is not printed. At the end, the explanation is printed instead.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Write};
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -15,11 +14,12 @@ use anyhow::{Context, Result};
 use crate::grading::cargo_build;
 use crate::grading::grade::{Options, Programs, long_forms, runner, wanted};
 use crate::grading::limits::Limits;
+use crate::grading::one_run::Held;
 use crate::grading::process::Finished;
 use crate::grading::report::progress::Progress;
 use crate::grading::report::{Report, StageReport};
 use crate::grading::run::arguments;
-use crate::grading::verdict::{self, LINE, RunRequest, Status};
+use crate::grading::verdict::{self, RunRequest, Status};
 use crate::model::course::{Course, Stage, Test};
 use crate::model::workspace::Workspace;
 
@@ -48,29 +48,15 @@ pub fn replay(
     let progress = Progress::detect(true);
     progress.phase(&format!("replaying {} without a time limit", test.name), 0);
     let started = Instant::now();
-    let mut child = command
-        .args(arguments(&job))
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .spawn()
+    command.args(arguments(&job)).stdin(Stdio::null());
+    let (mut child, output) = Held::collect(command)
         .with_context(|| format!("{} cannot be run", job.program.display()))?;
-    let mut last = String::new();
-    if let Some(stdout) = child.stdout.take() {
-        for line in BufReader::new(stdout).split(b'\n').map_while(Result::ok) {
-            if line.starts_with(LINE.as_bytes()) {
-                last = String::from_utf8_lossy(&line).into_owned();
-            } else {
-                let mut out = std::io::stdout().lock();
-                let _ = out.write_all(&line).and_then(|()| out.write_all(b"\n"));
-            }
-        }
-    }
     let status = child.wait().context("cannot wait for the test")?;
     drop(progress);
     let finished = Finished {
         status,
         timed_out: false,
-        stdout: last,
+        stdout: output.verdict.clone(),
         stderr: String::new(),
         took: started.elapsed(),
     };
@@ -82,7 +68,10 @@ pub fn replay(
         backstop: Duration::ZERO,
     };
     let mut found = StageReport::new(stage, &[test]);
-    found.tests[0].outcome = verdict::read(&finished, asked);
+    let outcome = verdict::read(&finished, asked);
+    // A process without a verdict has died in its last run.
+    output.print(outcome.world.schedule.is_some() || outcome.seed.is_none());
+    found.tests[0].outcome = outcome;
     let report = Report {
         course: course.version.clone(),
         rustc: String::new(),

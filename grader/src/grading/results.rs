@@ -12,9 +12,9 @@ use anyhow::Result;
 use serde::{Deserialize, Serialize};
 use sim_base::harness::former_names;
 
-use crate::grading::failures;
 use crate::grading::report::Report;
 use crate::grading::verdict::Status;
+use crate::grading::{failures, milestones};
 use crate::model::course::{Course, Hole, Stage, Test};
 use crate::model::holes::{Holes, State};
 use crate::model::tree;
@@ -30,6 +30,12 @@ pub struct Results {
     /// Packages that did not compile, with the checksum of their sources.
     #[serde(default)]
     broken: BTreeMap<String, u32>,
+    /// The stage at which the last run of whole stages ended.
+    #[serde(default)]
+    stage: Option<String>,
+    /// The milestone of that stage that was not begun, although it has no call of `hole`.
+    #[serde(default)]
+    milestone: Option<String>,
     /// The checksum of the current sources.
     #[serde(skip)]
     now: u32,
@@ -71,11 +77,11 @@ impl Results {
     pub fn load(workspace: &Workspace, course: &Course) -> Result<Self> {
         let text = fs::read(workspace.scratch().join(FILE)).ok();
         let known = text.and_then(|text| serde_json::from_slice::<Results>(&text).ok());
-        let Results { tests, broken, .. } = known.unwrap_or_default();
+        let known = known.unwrap_or_default();
         let rename = |(name, found): (String, Found)| (former_names::current(&name).into(), found);
-        let tests = tests.into_iter().map(rename).collect();
+        let tests = known.tests.into_iter().map(rename).collect();
         let (now, open) = (checksum(workspace, course)?, failures::open(workspace));
-        Ok(Results { tests, broken, now, open })
+        Ok(Results { tests, now, open, ..known })
     }
 
     /// Adds the results of a run and saves them.
@@ -89,6 +95,12 @@ impl Results {
             return Ok(());
         }
         let mut results = Self::load(workspace, course)?;
+        if !report.partial {
+            let stage = report.first_open().or_else(|| report.last_passed());
+            let task = stage.and_then(|stage| stage.first_failure());
+            results.stage = stage.map(|stage| stage.id.clone());
+            results.milestone = task.filter(|t| milestones::is_marked(t)).map(|t| t.after.clone());
+        }
         for found in &report.stages {
             let Some(stage) = course.stages.iter().find(|s| s.id == found.id) else { continue };
             if found.build_error.is_some() {
@@ -116,6 +128,21 @@ impl Results {
         // An upgrade may have removed the test, and a reset may have emptied the hole.
         let mut tests = self.open.iter().filter_map(|name| Some(course.test(name).ok()?.1));
         tests.find(|test| holes.state(&test.after) != State::Unwritten)
+    }
+
+    /// Returns the next hole to write, seen from the stage that was graded last.
+    pub(crate) fn next_task<'a>(
+        &self,
+        course: &'a Course,
+        holes: &Holes,
+    ) -> Option<(&'a Stage, &'a Hole)> {
+        let milestone = self.milestone.as_ref().and_then(|id| course.hole(id).ok());
+        milestone.or_else(|| holes.next_from(course, self.stage.as_deref()))
+    }
+
+    /// Returns true if the last run has found that this milestone of the track is not begun.
+    pub(crate) fn is_not_begun(&self, hole: &Hole) -> bool {
+        self.milestone.as_ref() == Some(&hole.id)
     }
 
     /// Returns true if the test did not pass in its last run.

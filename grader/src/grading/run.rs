@@ -6,7 +6,10 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+use sim_base::harness::output::MARK_RUNS;
+
 use crate::grading::limits::Limits;
+use crate::grading::one_run;
 use crate::grading::process;
 use crate::grading::report::progress::Progress;
 use crate::grading::verdict::{self, Outcome, RunRequest, Status};
@@ -100,7 +103,7 @@ impl Runner {
                             return;
                         }
                         progress.begin(&job.test);
-                        let outcome = self.one(job);
+                        let outcome = self.unless_cancelled(job, progress);
                         if outcome.status == Status::Undecided {
                             hanging.fetch_add(1, Ordering::Relaxed);
                         }
@@ -136,7 +139,7 @@ impl Runner {
                 continue;
             }
             progress.begin(&job.test);
-            *outcome = self.one(job);
+            *outcome = self.unless_cancelled(job, progress);
             progress.end(&job.test);
             if outcome.status == Status::Undecided {
                 in_vain += 1;
@@ -146,6 +149,18 @@ impl Runner {
 
     /// Runs one test.
     pub fn one(&self, job: &Job) -> Outcome {
+        self.until(job, &mut || false)
+    }
+
+    /// Runs one test, which counts as not run if `progress` is cancelled.
+    pub(crate) fn unless_cancelled(&self, job: &Job, progress: &Progress) -> Outcome {
+        let mut stop = || progress.is_cancelled();
+        let outcome = (!stop()).then(|| self.until(job, &mut stop));
+        outcome.filter(|_| !stop()).unwrap_or_else(Outcome::not_run)
+    }
+
+    /// Runs one test, at most until `stop` returns true.
+    pub(crate) fn until(&self, job: &Job, stop: &mut dyn FnMut() -> bool) -> Outcome {
         let backstop = Duration::from_secs(self.limits.backstop_seconds.max(1));
         let mut command = self.limits().command(&self.helper, &job.program);
         // A backtrace would hide the relevant lines, because only the last lines are shown.
@@ -153,6 +168,7 @@ impl Runner {
         command
             .args(arguments(job))
             .env("RUST_BACKTRACE", "0")
+            .env(MARK_RUNS, "1")
             .envs(job.env.iter().map(|(k, v)| (k, v)));
         if let Some(secret_args) = secret_args(job) {
             command.env(SECRET_ARGS, secret_args);
@@ -164,8 +180,8 @@ impl Runner {
             memory_mib: self.limits.memory_mib,
             backstop,
         };
-        match process::run(command, backstop) {
-            Ok(finished) => verdict::read(&finished, asked),
+        match process::run_until(command, backstop, stop) {
+            Ok(finished) => verdict::read(&one_run::last(finished), asked),
             Err(e) => Outcome::without_line(
                 Status::Undecided,
                 format!("the grader could not start {}: {e}", shown(&job.program)),

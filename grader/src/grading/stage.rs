@@ -4,11 +4,14 @@
 //! a second thread follows the outcomes, and reports the first failure as soon as it is certain.
 
 use std::collections::BTreeSet;
+use std::mem;
+use std::path::Path;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::grading::grade::{Programs, seeds};
+use crate::grading::last_call;
 use crate::grading::report::progress::Progress;
 use crate::grading::report::{StageReport, TestReport};
 use crate::grading::run::{Job, Runner};
@@ -29,6 +32,8 @@ pub(crate) struct StageRun<'a> {
     pub seed: Option<u64>,
     pub progress: &'a Progress,
     pub early: Option<Early<'a>>,
+    /// The folder for temporary files.
+    pub scratch: &'a Path,
 }
 
 impl StageRun<'_> {
@@ -41,8 +46,8 @@ impl StageRun<'_> {
         let outcomes = thread::scope(|scope| {
             let (sender, receiver) = mpsc::channel();
             if let Some(early) = self.early {
-                let found = found.clone();
-                scope.spawn(move || self.until_certain(found, &receiver).map(early));
+                let (found, jobs) = (found.clone(), &jobs);
+                scope.spawn(move || self.until_certain(found, jobs, &receiver).map(early));
             }
             // Nothing listens after the early explanation, or without one.
             let observe = |at, outcome: &Outcome| drop(sender.send((at, outcome.clone())));
@@ -54,10 +59,12 @@ impl StageRun<'_> {
         // A storm that fails early looks small until its second run returns a schedule. Another
         // test may then come first.
         let mut repeated = BTreeSet::new();
-        while let Some(first) = found.first_failure().map(|test| test.name.clone())
-            && repeated.insert(first.clone())
+        while let Some(first) = job_of(&jobs, found.first_failure())
+            && repeated.insert(&first.test)
         {
-            in_full(found, &first, self.programs, self.runner, self.progress);
+            self.progress.begin(&first.test);
+            self.in_full(found, first);
+            self.progress.end(&first.test);
         }
         found.seconds = started.elapsed().as_secs_f64();
     }
@@ -67,6 +74,7 @@ impl StageRun<'_> {
     fn until_certain(
         &self,
         mut found: StageReport,
+        jobs: &[Job],
         outcomes: &Receiver<(usize, Outcome)>,
     ) -> Option<StageReport> {
         let started = Instant::now();
@@ -78,42 +86,47 @@ impl StageRun<'_> {
                 Err(RecvTimeoutError::Disconnected) => return None,
             }
             while started.elapsed() >= PATIENCE
-                && let Some(first) = found.certain_failure().map(|test| test.name.clone())
+                && let Some(first) = job_of(jobs, found.certain_failure())
             {
-                if !repeated.insert(first.clone()) {
+                if !repeated.insert(&first.test) {
                     return Some(found);
                 }
-                in_full(&mut found, &first, self.programs, self.runner, &Progress::silent());
+                self.in_full(&mut found, first);
             }
+        }
+    }
+
+    /// Repeats the test that the report will explain. This finds the shortest schedule that fails,
+    /// or the call that never returns, and shows whether the run is deterministic. The verdict stays
+    /// the same. After a long run, the explanation is replaced by the one that `cargo grade replay`
+    /// would show: how the shortest schedule breaks the rule.
+    fn in_full(&self, found: &mut StageReport, job: &Job) {
+        let Some(test) = found.tests.iter_mut().find(|test| test.name == job.test) else { return };
+        let first = &mut test.outcome;
+        if last_call::never_returned(first) && !self.progress.is_cancelled() {
+            return last_call::add(first, job.clone(), self.runner, self.scratch);
+        }
+        let Some(seed) = first.seed.filter(|_| first.status == Status::Fail) else { return };
+        let job = self.programs.job(&job.test, vec![seed]);
+        let again = self.runner.unless_cancelled(&job, self.progress);
+        if again.status == Status::Pass {
+            first.world.deterministic = Some(false);
+            first.world.differs = Some("The test passed when it ran again with this seed.".into());
+        } else if again.status == Status::Fail && (first.virtual_ms > 0 || first.came_in_a_storm())
+        {
+            let world = World { coverage: mem::take(&mut first.world.coverage), ..again.world };
+            // A search that finds no shorter schedule has the inputs and the output of its attempts.
+            let inputs = again.inputs.min(first.inputs);
+            let said =
+                if world.schedule.is_some() { again.said } else { mem::take(&mut first.said) };
+            *first = Outcome { world, inputs, said, seconds: first.seconds, ..again };
+        } else if again.world.deterministic == Some(false) {
+            (first.world.deterministic, first.world.differs) = (Some(false), again.world.differs);
         }
     }
 }
 
-/// Repeats the failed test that the report will explain. This finds the shortest schedule that
-/// fails, and shows whether the run is deterministic. The verdict stays the same. The explanation
-/// is replaced by the one that `cargo grade replay` would show: how the shortest schedule breaks
-/// the rule.
-fn in_full(
-    found: &mut StageReport,
-    told: &str,
-    programs: &Programs,
-    runner: &Runner,
-    progress: &Progress,
-) {
-    let failed = |t: &&mut TestReport| t.name == told && t.outcome.status == Status::Fail;
-    let Some(test) = found.tests.iter_mut().find(failed) else { return };
-    let simulated = test.outcome.virtual_ms > 0 || test.outcome.came_in_a_storm();
-    let Some(seed) = test.outcome.seed.filter(|_| simulated) else { return };
-    progress.begin(&test.name);
-    let again = runner.one(&programs.job(&test.name, vec![seed]));
-    progress.end(&test.name);
-    let coverage = std::mem::take(&mut test.outcome.world.coverage);
-    if again.status == Status::Fail {
-        let world = World { coverage, ..again.world };
-        // A search that finds no shorter schedule reports the inputs of all its attempts.
-        let inputs = again.inputs.min(test.outcome.inputs);
-        test.outcome = Outcome { world, inputs, seconds: test.outcome.seconds, ..again };
-    } else {
-        test.outcome.world = World { coverage, ..again.world };
-    }
+/// Returns the job of a test.
+fn job_of<'a>(jobs: &'a [Job], test: Option<&TestReport>) -> Option<&'a Job> {
+    jobs.iter().find(|job| test.is_some_and(|test| test.name == job.test))
 }

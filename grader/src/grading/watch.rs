@@ -3,16 +3,18 @@
 //! There are three kinds of events: a file changes, the student types a key, or the input ends. All
 //! of them arrive in one channel. Saving a file causes several events, and some editors write a
 //! temporary file first. So the loop waits until no event has arrived for 300 ms. Only the stages
-//! that depend on the changed files run again.
+//! that depend on the changed files run again. A change during a run ends that run, because its
+//! result would be out of date, and a test may hang.
 //!
 //! Input is read line by line: type `h`, `n` or `q`, then press Enter. This works in every terminal
 //! and in a pipe. The terminal never enters raw mode, so an interrupt cannot leave it in that
 //! state.
 
+use std::collections::VecDeque;
 use std::fs;
 use std::io::{BufRead, Write, stdin};
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
@@ -24,9 +26,8 @@ use crate::grading::grade::Options;
 use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;
 use crate::grading::report::table;
-use crate::grading::verdict::Status;
 use crate::model::course::Course;
-use crate::model::holes::{Holes, State};
+use crate::model::holes::Holes;
 use crate::model::workspace::Workspace;
 use crate::student::hint;
 
@@ -51,28 +52,32 @@ pub fn watch(workspace: &Workspace, options: &Options, plain: bool) -> Result<()
     let mut asked = options.stages.clone();
     let mut shown = 0;
     let mut course = workspace.course()?;
-    let mut graded = round(workspace, &course, options, &asked, plain);
+    let mut events = Events { channel: events, waiting: VecDeque::new() };
+    let mut graded = round(workspace, &course, options, &asked, plain, &mut events);
     loop {
-        match next(&events) {
+        match events.next() {
+            Event::Changed(paths) if !paths.iter().any(|path| is_relevant(path)) => {}
             Event::Changed(paths) => {
                 // If the course cannot be read, it is being edited. Keep the old one.
                 if let Ok(fresh) = workspace.course() {
                     course = fresh;
                 }
-                asked = affected(workspace, &course, options, &paths);
+                // A run without a result may not have reached the stages of an earlier change.
+                asked = match graded {
+                    Some(_) => affected(workspace, &course, options, &paths),
+                    None => options.stages.clone(),
+                };
                 shown = 0;
-                if !asked.is_empty() {
-                    graded = round(workspace, &course, options, &asked, plain);
-                }
+                graded = round(workspace, &course, options, &asked, plain, &mut events);
             }
             Event::Key(key) => match key.trim() {
                 "q" | "quit" => return Ok(()),
-                "h" | "hint" => say(&hint_for(workspace, &course, graded.as_ref(), paint)),
+                "h" | "hint" => say(&hint_for(workspace, &course, paint)),
                 "n" | "next" => {
                     shown += 1;
                     say(&failure(workspace, &course, graded.as_ref(), shown, paint));
                 }
-                "" => graded = round(workspace, &course, options, &asked, plain),
+                "" => graded = round(workspace, &course, options, &asked, plain, &mut events),
                 other => say(&format!(
                     "`{other}` is not a key. Keys: h hint, n next failure, Enter grade again, q quit\n"
                 )),
@@ -139,27 +144,54 @@ fn keys(sender: Sender<Event>) {
     });
 }
 
-/// Returns the next event. Combines file changes that follow each other closely.
-fn next(events: &Receiver<Event>) -> Event {
-    let mut changed = match events.recv() {
-        Ok(Event::Changed(paths)) => paths,
-        Ok(key) => return key,
-        Err(_) => return Event::Key("q".into()),
-    };
-    loop {
-        match events.recv_timeout(QUIET) {
-            Ok(Event::Changed(paths)) => changed.extend(paths),
-            Ok(key) => return key,
-            Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {
-                return Event::Changed(changed);
+/// The events that are not handled yet.
+struct Events {
+    channel: Receiver<Event>,
+    /// Those that arrived during a run, or among the changes of one save.
+    waiting: VecDeque<Event>,
+}
+
+impl Events {
+    /// Returns the next event. Combines file changes that follow each other closely.
+    fn next(&mut self) -> Event {
+        let first = self.waiting.pop_front().or_else(|| self.channel.recv().ok());
+        let mut changed = match first {
+            Some(Event::Changed(paths)) => paths,
+            Some(key) => return key,
+            None => return Event::Key("q".into()),
+        };
+        loop {
+            match self.channel.recv_timeout(QUIET) {
+                Ok(Event::Changed(paths)) => changed.extend(paths),
+                Ok(key) => self.waiting.push_back(key),
+                Err(_) => return Event::Changed(changed),
             }
         }
     }
+
+    /// Waits until `is_done`, or until a source changes. Returns true in the second case.
+    fn changes_before(&mut self, is_done: impl Fn() -> bool) -> bool {
+        while !is_done() {
+            match self.channel.recv_timeout(QUIET / 10) {
+                Ok(Event::Changed(paths)) if paths.iter().any(|path| is_relevant(path)) => {
+                    self.waiting.push_front(Event::Changed(paths));
+                    return true;
+                }
+                Ok(key @ Event::Key(_)) => self.waiting.push_back(key),
+                _ => {}
+            }
+        }
+        false
+    }
+}
+
+/// Returns false for the other files in a watched folder, such as an editor's.
+fn is_relevant(path: &Path) -> bool {
+    path.extension().is_some_and(|e| e == "rs" || e == "toml")
 }
 
 /// Returns the selected stages, starting with the first one that depends on a changed package.
-/// Returns none if no file of the course changed. A change outside the students' sources, such as
-/// in a suite, affects all stages.
+/// A change outside the students' sources, such as in a suite, affects all stages.
 fn affected(
     workspace: &Workspace,
     course: &Course,
@@ -171,32 +203,35 @@ fn affected(
     else {
         return options.stages.clone();
     };
-    let relevant = |path: &&PathBuf| {
-        path.extension().is_some_and(|e| e == "rs" || e == "toml") && !path.ends_with("Cargo.lock")
-    };
-    let first = paths.iter().filter(relevant).map(|path| {
+    let first = paths.iter().filter(|path| is_relevant(path)).map(|path| {
         let of = |package: &str| {
             path.starts_with(workspace.root.join(Path::new(&folders[package])).join("src"))
         };
         stages.iter().position(|s| of(&s.package)).unwrap_or(0)
     });
-    match first.min() {
-        Some(first) => stages[first..].iter().map(|s| s.id.clone()).collect(),
-        None => Vec::new(),
-    }
+    stages[first.min().unwrap_or(0)..].iter().map(|s| s.id.clone()).collect()
 }
 
+/// Grades and prints the result. Returns `None` after an error, or if a change has ended the run.
 fn round(
     workspace: &Workspace,
     course: &Course,
     options: &Options,
     asked: &[String],
     plain: bool,
+    events: &mut Events,
 ) -> Option<Focused> {
     let paint = Paint::detect(plain);
     let options = Options { stages: asked.to_vec(), ..options.clone() };
     let progress = Progress::detect(plain);
-    let result = focus::grade(workspace, course, &options, &progress);
+    let result = thread::scope(|scope| {
+        let run = scope.spawn(|| focus::grade(workspace, course, &options, &progress));
+        if events.changes_before(|| run.is_finished()) {
+            progress.cancel();
+            return None;
+        }
+        run.join().ok()
+    })?;
     drop(progress);
     let clear = if paint.colours() { "\x1b[2J\x1b[3J\x1b[H" } else { "\n" };
     let focused = match result {
@@ -230,24 +265,9 @@ fn failure(
 }
 
 /// Returns a hint for the failure or the task on the screen.
-fn hint_for(
-    workspace: &Workspace,
-    course: &Course,
-    graded: Option<&Focused>,
-    paint: Paint,
-) -> String {
+fn hint_for(workspace: &Workspace, course: &Course, paint: Paint) -> String {
     let holes = Holes::find(workspace, course).unwrap_or_default();
-    let about = graded.and_then(|f| f.graded.report.first_open()).and_then(|open| {
-        let test = open.first_failure()?;
-        if test.outcome.status != Status::NotWritten {
-            // The default is the hole of the failure that was explained last.
-            return None;
-        }
-        let stage = course.stages.iter().find(|s| s.id == open.id)?;
-        let next = stage.holes.iter().find(|h| holes.state(&h.id) == State::Unwritten);
-        next.map(|hole| hole.id.clone())
-    });
-    let text = hint::next(workspace, course, &holes, about.as_deref(), paint);
+    let text = hint::next(workspace, course, &holes, None, paint);
     text.unwrap_or_else(|e| format!("{e:#}\n"))
 }
 

@@ -143,6 +143,20 @@ impl Holes {
         course.holes().find(|(stage, hole)| open(hole) && !left_out(stage))
     }
 
+    /// Works like [`next`](Self::next) for a student who is at `stage`. That stage and the next ones
+    /// of its crate come first, because Raft can be written before project 1.
+    pub(crate) fn next_from<'a>(
+        &self,
+        course: &'a Course,
+        stage: Option<&str>,
+    ) -> Option<(&'a Stage, &'a Hole)> {
+        let rest = || course.holes().skip_while(|(of, _)| Some(of.id.as_str()) != stage);
+        let package = rest().next().map(|(first, _)| &first.package);
+        let mut near = rest().take_while(|(of, _)| Some(&of.package) == package);
+        near.find(|(_, hole)| self.state(&hole.id) == State::Unwritten)
+            .or_else(|| self.next(course))
+    }
+
     /// Describes a hole: `hole 1.write in file:line (about 15 minutes)`.
     pub fn describe(&self, hole: &Hole) -> String {
         let place = self.spot(&hole.id).map_or_else(|| hole.file.clone(), Spot::to_string);

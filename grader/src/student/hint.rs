@@ -12,6 +12,7 @@ use std::fs;
 
 use anyhow::{Context, Result, bail};
 
+use crate::grading::lint;
 use crate::grading::report::explain::wrap;
 use crate::grading::report::paint::Paint;
 use crate::grading::results::{Progress, Results};
@@ -34,6 +35,13 @@ pub fn next(
     id: Option<&str>,
     paint: Paint,
 ) -> Result<String> {
+    if id.is_none()
+        && let Some(test) = Results::load(workspace, course)?.current_failure(course, holes)
+        && lint::is_about_determinism(&test.name)
+        && let lines @ [_, ..] = &lint::suspects(workspace, course, course.test(&test.name)?.0)[..]
+    {
+        return Ok(format!("{} did not pass. Look at:\n  {}\n", test.name, lines.join("\n  ")));
+    }
     let ((stage, hole), reason) = match id {
         Some(id) => (course.hole(id)?, String::new()),
         None => current(workspace, course, holes)?,
@@ -98,7 +106,7 @@ fn current<'a>(
         let reason = "Your code does not compile. The hint is for the last written hole.\n\n";
         return Ok((last, reason.into()));
     }
-    let next = holes.next(course).context(
+    let next = results.next_task(course, holes).context(
         "every hole is written, and no test is known to fail; name a hole: cargo grade hint HOLE",
     )?;
     Ok((next, String::new()))

@@ -6,6 +6,7 @@ use crate::grading::report::paint::Paint;
 use crate::grading::results::{Progress, Results};
 use crate::model::course::{Course, Hole, Stage};
 use crate::model::holes::{Holes, State};
+use crate::model::track;
 
 /// The known state of the holes.
 #[derive(Debug)]
@@ -73,6 +74,13 @@ fn state(stage: &Stage, hole: &Hole, known: &Known<'_>, paint: Paint) -> String 
     let mut text = match (known.holes.state(&hole.id), known.results.of(stage, hole)) {
         (State::Unwritten, _) => paint.open("not written yet"),
         (State::Reference, _) => paint.dim("reference"),
+        (State::Written, Progress::Rules { old: false, .. })
+            if known.results.is_not_begun(hole) =>
+        {
+            paint.open("not written yet")
+        }
+        // Only its tests show whether a milestone of the track is written.
+        (State::Written, Progress::Unknown) if track::is_rule(hole) => paint.open("not tested yet"),
         (State::Written, Progress::Unknown) => paint.good("written"),
         (State::Written, Progress::Broken) => paint.bad("written, does not compile"),
         (State::Written, Progress::Rules { green, of, old }) => {

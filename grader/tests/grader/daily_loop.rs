@@ -87,3 +87,12 @@ fn a_test_that_hangs_is_named_without_a_terminal() {
     let passed = children.map(|mut child| child.wait().unwrap().success());
     assert_eq!((named, passed), ([true; 2], [true; 2]));
 }
+
+#[test]
+fn a_hint_is_about_the_stage_that_was_graded_last() {
+    let course = Course::toy_starter("hint-of-stage");
+    course.grade(&["2"]).ends(1).says("first hole 2.scan");
+    course.grade(&["hint"]).says("hole 2.scan");
+    course.grade(&[]).ends(1);
+    course.grade(&["hint"]).says("hole 1.put");
+}

@@ -13,12 +13,12 @@ const NODE: &str = "project2-raftkv/own-raft/src/node.rs";
 const ELECTION: &str = "project2-raftkv/raft/src/election.rs";
 
 /// The reference, its starter, the track's reference, and the track's starter.
-struct Trees {
-    holes: (Workspace, Files),
+pub struct Trees {
+    pub holes: (Workspace, Files),
     track: (Workspace, Files),
 }
 
-fn trees() -> &'static Trees {
+pub fn trees() -> &'static Trees {
     static TREES: OnceLock<Trees> = OnceLock::new();
     TREES.get_or_init(|| {
         let cut = |workspace: Workspace| {
@@ -37,8 +37,9 @@ fn trees() -> &'static Trees {
     })
 }
 
-fn written(name: &str, files: &Files) -> Course {
+pub fn written(name: &str, files: &Files) -> Course {
     let root = scratch().join(format!("track-{name}"));
+    let _ = std::fs::remove_dir_all(&root);
     tree::sync(&root, files).unwrap();
     Course { root }
 }
@@ -117,13 +118,43 @@ fn taking_the_courses_raft_keeps_the_students_work() {
 }
 
 #[test]
-fn an_upgrade_enters_the_track_but_never_leaves_it() {
+fn an_upgrade_leaves_the_track_only_on_request_and_keeps_the_students_raft() {
     let course = written("upgrade", &trees().holes.1);
     let (holes, track) = (written("holes", &trees().holes.1), written("new", &trees().track.1));
     course.grade(&["list", "2aa", "--own-raft"]).ends(2).complains("clone of the whole course");
     course.grade(&["upgrade", track.root.to_str().unwrap()]).ends(0);
     course.grade(&["list", "2aa"]).ends(0).says("hole 2AA.votes  not written yet");
     course.grade(&["upgrade", holes.root.to_str().unwrap()]).ends(2).complains("--own-raft");
+
+    course.append(NODE, "// mine\n");
+    let node = course.read(NODE);
+    course.grade(&["upgrade", holes.root.to_str().unwrap(), "--leave-track"]).ends(0).says(NODE);
+    let mut files = tree::read_course(&course.root).unwrap();
+    assert_eq!(files.remove(NODE), Some(node.clone().into()));
+    assert!(files == tree::read_course(&holes.root).unwrap());
+    course.grade(&["upgrade", track.root.to_str().unwrap()]).ends(0);
+    assert_eq!(course.read(NODE), node);
+}
+
+#[test]
+fn taking_the_courses_raft_replaces_written_holes_and_keeps_a_copy() {
+    let course = written("take-written", &trees().track.1);
+    course.replace(ELECTION, "crate::hole(", "mine(");
+    let mine = course.read(ELECTION);
+    let take = ["take-raft", "--reference", trees().holes.0.root.to_str().unwrap()];
+    course.grade(&take).ends(0).says("Your versions are in old-code/1");
+    assert!(!course.read(ELECTION).contains("mine("));
+    assert_eq!(course.read(&format!("old-code/1/{ELECTION}.old")), mine);
+    course.grade(&take).ends(0).says("already here");
+}
+
+#[test]
+fn a_test_keeps_the_part_of_its_hint_that_fits_any_design() {
+    let course = written("hints", &trees().track.1);
+    let tests = "project2-raftkv/raft/suite/src/stage2aa/campaign.rs";
+    course.replace(tests, "/// Hint: ", "/// Hint: who has\n/// voted? See `votes`. ");
+    let ran = course.grade(&["explain", "a_duplicate_vote_counts_once"]);
+    ran.says("Hint: who has voted? For the whole milestone: cargo grade hint 2AA.election");
 }
 
 #[test]

@@ -22,7 +22,7 @@ fn wait_for(lines: &Receiver<String>, part: &str) {
 fn a_change_triggers_grading_and_keys_work() {
     let course = Course::toy_starter("watch");
     let mut child = course
-        .command(&["--watch"])
+        .command(&["--watch", "--backstop", "600"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -42,7 +42,15 @@ fn a_change_triggers_grading_and_keys_work() {
     wait_for(&lines, "`x` is not a key");
     course.inject("kv/src/lib.rs", "Store::put", "let wrong: u8 = \"\";");
     wait_for(&lines, "does not compile");
-    course.replace("kv/src/lib.rs", "let wrong: u8 = \"\";", "panic!(\"I am here\");");
+    // A save ends a run that hangs.
+    let hang = "std::fs::write(\"hangs\", \"\").unwrap(); loop { std::thread::park(); }";
+    course.replace("kv/src/lib.rs", "let wrong: u8 = \"\";", hang);
+    let hangs = (0..6_000).any(|_| {
+        std::thread::sleep(Duration::from_millis(10));
+        course.root.join("hangs").exists()
+    });
+    assert!(hangs, "the changed code did not run");
+    course.replace("kv/src/lib.rs", hang, "panic!(\"I am here\");");
     wait_for(&lines, "your code panicked: I am here");
     writeln!(keys, "n").unwrap();
     wait_for(&lines, "failed: stage1::get::the_last_put_wins");

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use super::paint::Paint;
 use super::{Report, StageReport, Standing, TestReport};
 use crate::grading::verdict::{Status, World};
+use crate::grading::{last_call, lint, milestones};
 use crate::model::course::Course;
 use crate::model::holes::{Holes, State};
 use crate::model::track;
@@ -93,13 +94,14 @@ impl Context<'_> {
         if undecided {
             text += &self.row(
                 "means",
-                "the test gave no verdict, even when it ran again alone. It counts neither as passed nor as failed. Run it again, or ask your instructor to look at it",
+                "the test gave no verdict, even when it ran again alone. It counts neither as passed nor as failed. To find an endless loop, start the test in a debugger, press Ctrl-C, and type bt. If your code is not the cause, ask your instructor",
             );
         }
         // A storm needs all holes, so its last one says nothing about the mistake.
         if let Ok((_, hole)) = self.course.hole(&test.after)
             && !undecided
             && !test.is_storm()
+            && !lint::is_about_determinism(&test.name)
         {
             let place = self.holes.spot(&hole.id).map_or(hole.file.clone(), ToString::to_string);
             text += &self.row("hole", &format!("{} in {place}, or an earlier one", hole.id));
@@ -111,7 +113,10 @@ impl Context<'_> {
         let judge = if report.judge { " --judge" } else { "" };
         text += &self
             .command("again", &format!("cargo grade replay {} --seed {seed}{judge}", test.name));
-        if outcome.seed.is_some() {
+        if last_call::never_returned(outcome) {
+            let command = format!("cargo grade replay {} --seed {seed} --debugger", test.name);
+            text += &self.command("debug", &command);
+        } else if outcome.seed.is_some() {
             text += &self
                 .command("see", &format!("cargo grade view {} --seed {seed}{judge}", test.name));
         }
@@ -178,6 +183,9 @@ impl Context<'_> {
                 "WARNING: your code is not deterministic. A second run with the same seed behaved differently.",
                 &told,
             );
+        } else {
+            let lines: Vec<&str> = self.suspects.iter().map(String::as_str).collect();
+            block("WARNING: these lines depend on more than the seed of the test:", &lines);
         }
         if self.in_full {
             let last: Vec<&str> = world.last.iter().map(String::as_str).collect();
@@ -195,6 +203,8 @@ impl Context<'_> {
             format!("not written yet: {}", test.name)
         } else if stage.standing() == Standing::NotStarted {
             format!("stage {}: {green} of {all} tests pass. Start here.", stage.id)
+        } else if stage.tests.iter().any(milestones::is_marked) {
+            format!("stage {}: {green} of {all} tests pass. The others need more code.", stage.id)
         } else {
             format!("stage {}: {green} of {all} tests pass, and none fails.", stage.id)
         };
@@ -208,7 +218,10 @@ impl Context<'_> {
         }
         let of_stage = self.course.stages.iter().find(|s| s.id == stage.id);
         let holes = of_stage.map(|s| s.holes.as_slice()).unwrap_or_default();
-        let next = holes.iter().find(|h| self.holes.state(&h.id) == State::Unwritten);
+        let is_marked = milestones::is_marked(test);
+        let next = holes.iter().find(|h| {
+            self.holes.state(&h.id) == State::Unwritten || is_marked && h.id == test.after
+        });
         let tripped = || {
             let id = test.outcome.hole.as_deref()?;
             self.course.hole(id).ok().map(|(_, hole)| hole)
@@ -237,6 +250,10 @@ impl Context<'_> {
             text += &self.row("test", &test.name);
         }
         text += &self.row("rule", &test.rule);
+        if is_marked {
+            text += &self.row("so far", &test.outcome.broke);
+            text.extend(test.outcome.facts.iter().map(|fact| self.row("fact", fact)));
+        }
         text += &self.row("read", &test.reading);
         text += &self.command("again", &format!("cargo grade {}", stage.id.to_lowercase()));
         // Nothing is wrong yet, so leave the hint out. `cargo grade hint` starts with a question.

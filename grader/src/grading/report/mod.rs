@@ -117,6 +117,11 @@ impl Report {
         stages.find(|stage| stage.holds_up()).or_else(|| self.stages.iter().find(open))
     }
 
+    /// The last stage that passed.
+    pub(crate) fn last_passed(&self) -> Option<&StageReport> {
+        self.stages.iter().rfind(|stage| stage.standing() == Standing::Passed)
+    }
+
     /// The points, without extra credit.
     pub fn points(&self) -> f64 {
         // The `sum` of an empty list of floats is -0.0, which would be printed as `-0.0`.

@@ -25,6 +25,7 @@ fn pause(elapsed: Duration) -> Duration {
 pub struct Progress {
     shared: Option<Arc<Shared>>,
     drawer: Option<JoinHandle<()>>,
+    cancelled: AtomicBool,
 }
 
 #[derive(Default)]
@@ -68,7 +69,7 @@ impl Progress {
                 draw("");
             }
         });
-        Progress { shared: Some(shared), drawer: Some(drawer) }
+        Progress { shared: Some(shared), drawer: Some(drawer), cancelled: AtomicBool::new(false) }
     }
 
     /// Starts a phase with `total` steps (0: unknown).
@@ -100,6 +101,15 @@ impl Progress {
             state.done += 1;
             state.running.retain(|(running, _)| running != what);
         });
+    }
+
+    /// Ends the tests that report to this line. They count as not run.
+    pub(crate) fn cancel(&self) {
+        self.cancelled.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_cancelled(&self) -> bool {
+        self.cancelled.load(Ordering::Relaxed)
     }
 
     /// Returns true if the line shows nothing.

@@ -6,6 +6,7 @@
 
 mod calls;
 mod solving;
+mod track;
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;

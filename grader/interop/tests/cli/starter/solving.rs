@@ -6,16 +6,22 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use grader::generate::cut::{Cut, cut_some};
 use grader::generate::markers;
 use grader::grading::cargo_build;
 use grader::model::course::Course;
+use grader::model::manifest;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 
 /// The function that a filled hole calls first.
 const GATE: &str = include_str!("../../../../src/generate/templates/gate.rs");
+
+/// All starters use one folder, one after the other, so cargo builds only their differences.
+/// `.ci/run` fills its target folder first.
+static FOLDER: Mutex<()> = Mutex::new(());
 
 /// A starter with a target folder of its own.
 pub struct Starter {
@@ -23,15 +29,21 @@ pub struct Starter {
     course: Course,
     /// The reference's sources with holes.
     solutions: Files,
+    _alone: MutexGuard<'static, ()>,
 }
 
 impl Starter {
     /// Hands out a starter. Builds of dependencies stay in the target folder for the next run.
     pub fn new() -> Starter {
-        let reference = Workspace::find(Path::new(env!("CARGO_MANIFEST_DIR"))).unwrap();
+        Starter::of(&reference())
+    }
+
+    /// Hands out a starter of this reference.
+    pub fn of(reference: &Workspace) -> Starter {
+        let alone = FOLDER.lock().unwrap_or_else(PoisonError::into_inner);
         let course = reference.course().unwrap();
         let scope = author::handout::Scope::default();
-        let mut files = author::handout::starter(&reference, &course, &scope).unwrap();
+        let mut files = author::handout::starter(reference, &course, &scope).unwrap();
         for (_, text) in files.iter_mut().filter(|(path, _)| path.ends_with("/src/hole.rs")) {
             text.extend(GATE.replace("//!", "//").bytes());
         }
@@ -46,7 +58,7 @@ impl Starter {
             let has_hole = |line: &str| markers::begin(line).is_some();
             path.starts_with("project") && String::from_utf8_lossy(text).lines().any(has_hole)
         });
-        Starter { root, course, solutions }
+        Starter { root, course, solutions, _alone: alone }
     }
 
     /// Fills the holes of all required stages up to this one, and no others.
@@ -97,11 +109,18 @@ impl Starter {
     }
 }
 
-/// Returns cargo's settings for the starter: its target folder, and no optimization.
+/// Returns this clone of the course.
+pub fn reference() -> Workspace {
+    Workspace::find(Path::new(env!("CARGO_MANIFEST_DIR"))).unwrap()
+}
+
+/// Returns cargo's settings for the starter: its target folder, and no optimization of its own
+/// packages. The dependencies keep their settings, so that the reference's builds of them fit.
 fn settings(files: &Files) -> String {
-    let manifest = tree::text(files, "Cargo.toml").unwrap();
-    let packages = manifest.lines().filter_map(|line| line.strip_prefix("[profile.dev.package."));
-    let plain = packages.map(|name| format!("[profile.dev.package.{name}\nopt-level = 0\n"));
+    let manifests = files.keys().filter(|path| path.ends_with("/Cargo.toml"));
+    let packages =
+        manifests.filter_map(|path| manifest::package_name(tree::text(files, path).ok()?));
+    let plain = packages.map(|name| format!("[profile.dev.package.{name}]\nopt-level = 0\n"));
     plain.chain(["[build]\ntarget-dir = \"target\"\n".to_owned()]).collect()
 }
 

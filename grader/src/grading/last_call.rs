@@ -1,0 +1,57 @@
+//! Finds the call into the student's code from which a test never returned.
+//!
+//! A process that loops, overflows its stack or runs out of memory reports nothing, not even its
+//! seed. So the test runs once more, and keeps its current call in a file. The verdict stays.
+
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use sim_base::harness::OPEN_CALL;
+
+use crate::grading::run::{Job, Runner};
+use crate::grading::verdict::{Outcome, Status};
+
+/// A call that takes this long counts as the endless one. The reference needs milliseconds.
+const ENDLESS: Duration = Duration::from_secs(2);
+
+const FACT: &str = "this call into your code never returned: ";
+
+/// Returns true if a test has hung or died.
+pub(crate) fn never_returned(outcome: &Outcome) -> bool {
+    outcome.status == Status::Undecided
+        || outcome.status == Status::Fail && outcome.seed.is_none()
+        || outcome.facts.iter().any(|fact| fact.starts_with(FACT))
+}
+
+/// Runs `job` again, and adds the call and its seed to the outcome if it finds them.
+pub(crate) fn add(outcome: &mut Outcome, mut job: Job, runner: &Runner, scratch: &Path) {
+    // The thread of the early explanation may do the same.
+    let thread = format!("{:?}", std::thread::current().id());
+    let file = scratch.join(format!("call-{}-{thread}.txt", std::process::id()));
+    if fs::create_dir_all(scratch).and_then(|()| fs::write(&file, "")).is_err() {
+        return;
+    }
+    let read = || {
+        let text = fs::read(&file).unwrap_or_default();
+        String::from_utf8_lossy(&text).lines().next().unwrap_or_default().to_owned()
+    };
+    job.env.push((OPEN_CALL.into(), file.display().to_string()));
+    let endless = ENDLESS.min(Duration::from_secs(runner.limits().cpu_seconds) / 2);
+    let (mut call, mut since) = (String::new(), Instant::now());
+    let again = runner.until(&job, &mut || {
+        if std::mem::replace(&mut call, read()) != call {
+            since = Instant::now();
+        }
+        since.elapsed() > endless
+    });
+    // A test that is only slow is stopped in the middle of an innocent call.
+    let has_died = again.status == Status::Fail && again.seed.is_none();
+    if let [seed, _, call] = read().splitn(3, ' ').collect::<Vec<_>>()[..]
+        && (has_died || since.elapsed() > endless)
+    {
+        outcome.seed = seed.parse().ok();
+        outcome.facts.push(format!("{FACT}{call}"));
+    }
+    let _ = fs::remove_file(file);
+}

@@ -1,0 +1,80 @@
+//! Tests a student who takes a checkpoint, and the upgrade after that. Most tests use the real
+//! course, without building it.
+
+use author::handout::{Scope, starter};
+use grader::model::holes;
+use grader::model::tree::{self, Files};
+
+use crate::support::{Course, scratch};
+use crate::track::{trees, written};
+
+const STORE: &str = "project1-standalone/src/storage/standalone.rs";
+const HELPERS: &str = "project1-standalone/src/helpers.rs";
+const LOG: &str = "project2-raftkv/raft/src/log.rs";
+const SNAPSHOT: &str = "project2-raftkv/raft/src/snapshot.rs";
+
+/// Replaces the calls of a stage's holes in a file with `code`.
+fn write_holes(course: &Course, file: &str, stage: &str, code: &str) {
+    let (text, call) = (course.read(file), format!("crate::hole(\"{stage}."));
+    assert!(text.contains(&call), "{file} has no hole of {stage}");
+    let lines = text.lines().map(|line| match line.split_once(&call) {
+        Some((indent, _)) => format!("{indent}{code}\n"),
+        None => format!("{line}\n"),
+    });
+    course.write(file, &lines.collect::<String>());
+}
+
+fn sources(course: &Course) -> Files {
+    let mut files = tree::read_course(&course.root).unwrap();
+    files.retain(|path, _| path.starts_with("project"));
+    files
+}
+
+#[test]
+fn a_checkpoint_replaces_earlier_work_and_keeps_later_work() {
+    let (reference, plain) = &trees().holes;
+    let scope = Scope { checkpoint: Some("2b".into()), ..Scope::default() };
+    let files = starter(reference, &reference.course().unwrap(), &scope).unwrap();
+    let (checkpoint, course) = (written("checkpoint", &files), written("behind", plain));
+    write_holes(&course, STORE, "1", "broken(");
+    course.write(HELPERS, "pub fn my_helper() {}\npub fn my_unused_helper() {}\n");
+    write_holes(&course, LOG, "2AB", "broken(");
+    write_holes(&course, LOG, "2CA", "later()");
+    write_holes(&course, SNAPSHOT, "2CA", "my_helper()");
+    let (before, dir) = (sources(&course), checkpoint.root.to_str().unwrap());
+
+    course.grade(&["upgrade", dir]).ends(1).says("add --checkpoint");
+    course.grade(&["upgrade", dir, "--checkpoint", "--dry-run"]).ends(0);
+    assert!(sources(&course) == before && !course.root.join("old-code").exists());
+
+    let ran = course.grade(&["upgrade", dir, "--checkpoint"]);
+    ran.ends(0).says("your code in 3 files").says("snapshot.rs calls `my_helper`").omits("unused");
+    write_holes(&checkpoint, LOG, "2CA", "later()");
+    write_holes(&checkpoint, SNAPSHOT, "2CA", "my_helper()");
+    assert!(sources(&course) == sources(&checkpoint), "{}", course.read(LOG));
+    for file in [STORE, HELPERS, LOG] {
+        assert_eq!(course.read(&format!("old-code/1/{file}.old")).as_bytes(), before[file]);
+    }
+
+    // The class's next hand-out has no checkpoint.
+    let (next, solved) = (written("next", plain), course.read(LOG));
+    let next = next.root.to_str().unwrap();
+    course.grade(&["upgrade", next, "--checkpoint"]).ends(2).complains("not a checkpoint");
+    course.grade(&["upgrade", next]).ends(0);
+    assert_eq!((course.read(LOG), holes::calls(&course.read(STORE))), (solved, vec![]));
+}
+
+#[test]
+fn the_work_passes_after_a_checkpoint_and_after_the_next_upgrade() {
+    let (reference, course) = (Course::toy("catch-up-course"), Course::toy_starter("catch-up"));
+    write_holes(&course, "kv/src/lib.rs", "1", "broken()");
+    write_holes(&course, "kv/src/lib.rs", "2", "Vec::from_iter(self.pairs.keys().cloned())");
+    let steps: [(&[&str], &[&str]); 2] = [(&["--checkpoint", "2"], &["--checkpoint"]), (&[], &[])];
+    for (handout, upgrade) in steps {
+        let dir = scratch().join("catch-up-handout");
+        let _ = std::fs::remove_dir_all(&dir);
+        reference.grade(&[&["handout", dir.to_str().unwrap()], handout].concat()).ends(0);
+        course.grade(&[&["upgrade", dir.to_str().unwrap()], upgrade].concat()).ends(0);
+        course.grade(&[]).ends(0).says("10.0/10");
+    }
+}
