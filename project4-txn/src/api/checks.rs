@@ -6,7 +6,7 @@
 use proto::kvrpcpb::prewrite_request::PessimisticAction;
 use proto::kvrpcpb::{
     Assertion, AssertionLevel, Mutation, Op, PessimisticLockRequest, PessimisticLockWakeUpMode,
-    PrewriteRequest,
+    PrewriteRequest, ResolveLockRequest,
 };
 use standalone::fields::known;
 use standalone::keys::TAIL_START;
@@ -57,6 +57,24 @@ pub(super) fn check_lock(request: &PessimisticLockRequest) -> Result<()> {
     }
     check_key(&request.primary_lock)?;
     check_copies(&request.mutations, &request.primary_lock, 0)
+}
+
+/// Refuses a resolve that would commit a transaction at or before its start. Readers before the
+/// start have ignored its locks, so their snapshots would change. A `commit_ts` of 0 is a rollback.
+pub(super) fn check_resolve(request: &ResolveLockRequest) -> Result<()> {
+    let check = |start_ts: u64, commit_ts: u64| {
+        if commit_ts == 0 || commit_ts > start_ts {
+            return Ok(());
+        }
+        Err(refused(format!(
+            "cannot commit transaction {start_ts} at {commit_ts}, which is not after its start: \
+             use the commit timestamp of its primary"
+        )))
+    };
+    if request.txn_infos.is_empty() {
+        return check(request.start_version, request.commit_version);
+    }
+    request.txn_infos.iter().try_for_each(|info| check(info.txn, info.status))
 }
 
 /// Refuses a small request that would make locks too large for one batch. Each lock has a copy of

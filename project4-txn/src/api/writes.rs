@@ -11,7 +11,7 @@ use proto::kvrpcpb::{
 use standalone::Storage;
 use standalone::storage::MAX_BATCH_LEN;
 
-use super::checks::{can_be_locked, check_prewrite};
+use super::checks::{can_be_locked, check_prewrite, check_resolve};
 use super::{TxnApi, context, is_indefinite};
 use crate::commands::{self, Decided};
 use crate::mvcc::{Lock, LockKind, MvccReader};
@@ -249,11 +249,13 @@ impl<S: Storage> TxnApi<S> {
     ///
     /// # Errors
     /// `error`: see [`commands::resolve_lock`]. Errors of the storage. Locks that were resolved
-    /// before the error stay resolved.
+    /// before the error stay resolved. If a commit timestamp is not after its transaction's start,
+    /// the whole request is refused with `error.abort`.
     pub async fn kv_resolve_lock(
         &self,
         request: ResolveLockRequest,
     ) -> Result<ResolveLockResponse> {
+        check_resolve(&request)?;
         let context = context(request.context.as_ref());
         self.note([request.start_version]);
         self.note(request.txn_infos.iter().map(|info| info.txn));
