@@ -48,7 +48,7 @@ fn calls(ours: &DescriptorPool, official: &DescriptorPool) -> String {
          pub async fn call_all() -> Vec<(&'static str, Option<official::tonic::Status>)> {\n\
          let mut answers = Vec::new();\n"
         .to_owned();
-    // `tests/go_clients.rs` calls the services of other packages.
+    // `tests/clients/go_clients.rs` calls the services of other packages.
     let common =
         |service: &ServiceDescriptor| official.get_service_by_name(service.full_name()).is_some();
     for service in ours.services().filter(common) {

@@ -79,7 +79,7 @@ const NEWER_ENUMS: &[&str] = &["RequestOrigin"];
 const NEWER_VALUES: &[(&str, &str)] = &[("Op", "SharedLock"), ("Op", "SharedPessimisticLock")];
 
 /// Packages that etcd and gRPC define. The official Rust client does not have them.
-/// `tests/wire/foreign.rs` compares them with bytes from the original libraries.
+/// `clients/wire/foreign.rs` compares them with bytes from the original libraries.
 pub const FOREIGN: &[&str] = &["etcdserverpb", "grpc.health.v1", "mvccpb"];
 
 /// The package and the fields that only our servers exchange. No client sends or reads them.
@@ -88,7 +88,7 @@ const OWN_FIELDS: &[(&str, &str)] =
     &[("SplitRequest", "is_raw"), ("StoreStats", "unsplittable_region")];
 
 /// Our file with the calls for garbage collection that the official Rust client does not know yet.
-/// `tests/wire/foreign.rs` compares its messages with bytes from kvproto's own definitions.
+/// `clients/wire/foreign.rs` compares its messages with bytes from kvproto's own definitions.
 pub const NEWER_FILE: &str = "pdpb/gc_state.proto";
 
 /// All our files whose messages that client does not know yet.

@@ -106,7 +106,7 @@ pub struct Pipeline<'s, O, J, E> {
     pub unsynced: &'s mut Unsynced,
     /// The effects of this round.
     pub outbox: &'s mut Vec<E>,
-    /// True if a small commit is postponed until some work needs it; see `laziness.rs`.
+    /// True if a small commit is postponed until some work needs it; see `commit_batching.rs`.
     pub lazy: bool,
     /// The current time.
     pub now: Micros,

@@ -20,7 +20,7 @@
 //! [`Client`] has no sockets and no clock. The caller passes in calls, answers and the time
 //! ([`Client::answered`], [`Client::tick`]), and takes requests from its outbox ([`Effect`]). A
 //! driver owns the sockets, timers and timeouts. In the simulator, the driver is a node that can
-//! die between any two messages. In the commands of `tinykv`, it is `cli/txn.rs`.
+//! die between any two messages. In `tinykv`, it is `bin/tinykv/client/transaction.rs`.
 //!
 //! Internally, the client handles pieces of *work* (`work.rs`): a job and its keys. A piece is
 //! split if it covers several regions or is too large for one request (`parts.rs`). After a region

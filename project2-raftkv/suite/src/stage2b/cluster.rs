@@ -82,7 +82,7 @@ fn a_power_cut_at_any_point_of_a_lone_store_loses_nothing(run: &mut Run<'_, Clus
         .sweep(run, 6)
 }
 
-// graded: 2B after 2B.round, seeds 4, chapter-2b.md#crashes
+// graded: 2B after 2B.round, seeds 4, chapter-2b.md#the-log-on-disk
 /// After a crash, a log still ends where the current leader's log ends.
 ///
 /// A leader that is cut off appends entries that no other store has. When it reconnects, the new

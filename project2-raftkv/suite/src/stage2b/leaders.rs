@@ -79,7 +79,7 @@ fn a_minority_serves_no_requests(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-// graded: 2B after 2B.round, seeds 2, chapter-2b.md#leaders-come-and-go
+// graded: 2B after 2B.round, seeds 2, chapter-2b.md#reads
 /// A deposed leader that does not know of its successor serves no reads.
 ///
 /// It is cut off, and the new leader has written since. So its own data is out of date
@@ -106,7 +106,7 @@ fn a_deposed_leader_serves_no_read(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-// graded: 2B after 2B.round, seeds 2, chapter-2b.md#leaders-come-and-go
+// graded: 2B after 2B.round, seeds 2, chapter-2b.md#the-fate-of-a-proposal
 /// Every write that waits at a deposed leader gets exactly one answer, before its deadline.
 ///
 /// When the old leader comes back, there are three possible answers: the write has happened, it is

@@ -16,7 +16,7 @@ use crate::harness::dialect::{dialect, show_end};
 
 holes::graded_tests!(Cluster);
 
-// graded: 2CB after 2CB.snap_install, chapter-2c.md#on-the-way
+// graded: 2CB after 2CB.snap_install, chapter-2c.md#where-to-cut
 /// The log is truncated even if a follower has been down for a long time.
 ///
 /// At twice the limit, the others no longer wait for it. It will get a snapshot when it returns.
@@ -112,7 +112,7 @@ fn a_truncated_log_survives_a_power_cut_on_all_stores(run: &mut Run<'_, Cluster>
     world.finish()
 }
 
-// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#on-the-way
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#installing
 /// After a snapshot, a follower has exactly the leader's keys.
 ///
 /// It has all keys that were set, and none that were deleted.
@@ -205,7 +205,7 @@ fn a_late_log_write_does_not_undo_a_snapshot(run: &mut Run<'_, Cluster>) -> Outc
     world.finish()
 }
 
-// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#on-the-way
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#snapshots
 /// An old snapshot never replaces newer data.
 ///
 /// Parts and messages of snapshots arrive twice, out of order, and seconds late.
@@ -256,7 +256,7 @@ fn a_new_leader_resends_an_interrupted_snapshot(run: &mut Run<'_, Cluster>) -> O
     world.finish()
 }
 
-// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#on-the-way
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#installing
 /// A follower gets its snapshot even if it crashes several times while it receives or installs it.
 ///
 /// Some parts are lost, too.

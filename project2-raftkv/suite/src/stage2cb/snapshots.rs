@@ -87,7 +87,7 @@ pub(super) fn expect_caught_up(world: &mut World<'_, '_>, follower: u64, leader:
     ))
 }
 
-// graded: 2CB after 2CB.log_gc, chapter-2c.md#where-to-cut
+// graded: 2CB after 2CB.log_gc, chapter-2c.md#cutting-the-log
 /// Old entries are removed from the log once their effect is durable in the data.
 ///
 /// Otherwise the log would grow forever.
@@ -115,7 +115,7 @@ fn logs_are_truncated(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-// graded: 2CB after 2CB.snap_install, chapter-2c.md#on-the-way
+// graded: 2CB after 2CB.snap_install, chapter-2c.md#snapshots
 /// A follower that lacks truncated entries gets a snapshot (paper, section 7).
 fn a_follower_that_was_away_too_long_gets_a_snapshot(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut world = World::new(run, config(3, true).setup(), dialect())?;
@@ -138,7 +138,7 @@ fn a_lost_snapshot_is_sent_again(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#on-the-way
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#installing
 /// A crash during the installation of a large snapshot never leaves a part of it visible.
 ///
 /// Such a snapshot is installed in several transactions. The next start finishes the installation.

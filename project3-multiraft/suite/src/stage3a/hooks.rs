@@ -34,7 +34,7 @@ fn a_failed_transfer_does_not_resume_the_lease(run: &mut Tester) -> Outcome {
     )
 }
 
-// graded: 3A after 3A.apply, chapter-3a.md, since 0.1.12
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied, since 0.1.12
 /// Applying a change returns the storage's error.
 ///
 /// A smaller group may commit more entries, so `set_conf` reads the log.
@@ -61,7 +61,7 @@ pub(crate) fn expect_failed_change(run: &mut Tester, settings: &[Setting]) -> Ou
     node.expect_storage_error(input, why, |status| status.committed == 2)
 }
 
-// graded: 3A after 3A.apply, chapter-3a.md, since 0.1.12
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied, since 0.1.12
 /// A change of an unknown type is refused.
 ///
 /// Hint: the getter `change_type()` turns an unknown number into `AddNode`. Use `try_from`.
@@ -77,7 +77,7 @@ fn a_change_of_an_unknown_type_is_refused(run: &mut Tester) -> Outcome {
     )
 }
 
-// graded: 3A after 3A.pass_on, chapter-3a.md, since 0.1.12
+// graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over, since 0.1.12
 /// A node that knows no leader refuses a request for a transfer.
 ///
 /// Hint: `pass_on` has no receiver for its message then. Return `NoLeader`.

@@ -50,7 +50,7 @@ fn a_dropped_change_is_not_pending(run: &mut World) -> Outcome {
     expect_changes(&mut node, &[add(5)], why)
 }
 
-// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-applied, since 0.1.4
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed, since 0.1.4
 /// A new leader accepts no change before its own first entry is applied, even after it has applied
 /// an inherited change.
 ///

@@ -173,7 +173,7 @@ fn a_lost_change_does_not_block_a_reelected_leader(run: &mut World) -> Outcome {
     net.expect_members(1, &[1, 2], &[], why)
 }
 
-// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-applied
 /// A change that is already in effect changes no members, and does not block later changes.
 ///
 /// A client that lost the answer asks again. So a member may be added twice, or an unknown node
@@ -193,7 +193,7 @@ fn a_change_that_changes_nothing_is_harmless(run: &mut World) -> Outcome {
     net.expect_members(1, &[1, 2], &[], "then n3 was removed")
 }
 
-// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-applied
 /// The last voter is never removed or turned into a learner.
 ///
 /// Otherwise the group could never decide anything again.
@@ -217,7 +217,7 @@ fn the_last_voter_stays(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-applied
 /// A learner gets every entry, but does not count for a majority.
 ///
 /// The group can commit without it, and cannot commit because of it.
@@ -275,7 +275,7 @@ fn a_late_member_joins_by_snapshot(run: &mut World) -> Outcome {
     expect_works(&mut net, 4, "n4 came by snapshot; all four are up, and it campaigned")
 }
 
-// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-applied
 /// After a crash, a node has the members that it had applied.
 ///
 /// Hint: `RawNode::new` reads the members from the storage. The answer of `apply_conf_change` is

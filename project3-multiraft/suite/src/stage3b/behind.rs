@@ -95,7 +95,7 @@ fn a_peer_without_data_votes_before_its_split(run: &mut Run<'_, Cluster>) -> Out
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#members
 /// A snapshot is refused while another region on the store still covers its range, and is accepted
 /// later.
 ///

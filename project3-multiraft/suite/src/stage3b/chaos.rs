@@ -57,19 +57,19 @@ fn scenario(config: &StoreConfig, dialect: fn() -> Box<dyn Dialect>) -> Scenario
     Scenario::new(config.setup(), dialect).clients(3, 25).length(10 * SECOND).probe(covers)
 }
 
-// graded: 3B after 3B.destroy, seeds 5, chapter-3b.md#members
+// graded: 3B after 3B.destroy, seeds 5, chapter-3b.md#storms
 /// Reads and writes stay linearizable while members and leaders change.
 fn members_change_under_load(run: &mut Run<'_, Cluster>) -> Outcome {
     scenario(&StoreConfig::new(4, 3), moving).run(run)
 }
 
-// graded: 3B after 3B.split_ready, seeds 5, chapter-3b.md#members
+// graded: 3B after 3B.split_ready, seeds 5, chapter-3b.md#storms
 /// Reads and writes stay linearizable while regions split.
 fn regions_split_under_load(run: &mut Run<'_, Cluster>) -> Outcome {
     scenario(&StoreConfig::new(3, 3), splitting).run(run)
 }
 
-// graded: 3B after 3B.restart, seeds 5, chapter-3b.md#members
+// graded: 3B after 3B.restart, seeds 5, chapter-3b.md#storms
 /// Reads and writes stay linearizable while members change and stores crash.
 ///
 /// A crash can come between any two effects of a store.
@@ -77,7 +77,7 @@ fn members_change_while_stores_crash(run: &mut Run<'_, Cluster>) -> Outcome {
     scenario(&StoreConfig::new(4, 3), moving).chaos(Chaos::CRASHES).run(run)
 }
 
-// graded: 3B after 3B.split_ready, seeds 5, chapter-3b.md#members
+// graded: 3B after 3B.split_ready, seeds 5, chapter-3b.md#storms
 /// Reads and writes stay linearizable while regions split and the network fails.
 ///
 /// Messages are lost, repeated and delayed, and links are cut.
@@ -85,7 +85,7 @@ fn regions_split_while_the_network_is_bad(run: &mut Run<'_, Cluster>) -> Outcome
     scenario(&StoreConfig::new(3, 3), splitting).chaos(Chaos::NETWORK).run(run)
 }
 
-// graded: 3B after 3B.split_ready, seeds 6, chapter-3b.md#members
+// graded: 3B after 3B.split_ready, seeds 6, chapter-3b.md#storms
 /// Reads and writes stay linearizable while everything goes wrong at once.
 ///
 /// Members change, regions split, stores crash, and disks and links fail.
@@ -93,7 +93,7 @@ fn everything_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     scenario(&StoreConfig::new(4, 3), restless).chaos(Chaos::ALL).length(12 * SECOND).run(run)
 }
 
-// graded: 3B after 3B.split_ready, seeds 6, chapter-3b.md#members
+// graded: 3B after 3B.split_ready, seeds 6, chapter-3b.md#storms
 /// Reads and writes stay linearizable while everything goes wrong and logs are very short.
 ///
 /// So a peer that was away needs a snapshot, in one part or in several.
@@ -107,7 +107,7 @@ fn everything_at_once_with_snapshots(run: &mut Run<'_, Cluster>) -> Outcome {
         .run(run)
 }
 
-// graded: 3B after 3B.restart, seeds 2, chapter-3b.md#members
+// graded: 3B after 3B.restart, seeds 2, chapter-3b.md#storms
 /// A power cut between any two effects loses no acknowledged write while peers move.
 ///
 /// The power is cut at different points: while peers are created, get a snapshot or are removed.
@@ -116,7 +116,7 @@ fn a_power_cut_at_any_point_of_a_move_loses_nothing(run: &mut Run<'_, Cluster>) 
     Scenario::new(config.setup(), moving).clients(2, 8).length(4 * SECOND).sweep(run, 6)
 }
 
-// graded: 3B after 3B.restart, seeds 2, chapter-3b.md#members, since 0.1.12
+// graded: 3B after 3B.restart, seeds 2, chapter-3b.md#storms, since 0.1.12
 /// Peers move safely through crashes, even if the data is synced between the steps of each job.
 ///
 /// A power cut can then leave half of an installation, or half of a removal, on the disk.
@@ -131,7 +131,7 @@ fn busy_stores_crash_while_peers_move(run: &mut Run<'_, Cluster>) -> Outcome {
         .run(run)
 }
 
-// graded: 3B after 3B.split_ready, seeds 2, chapter-3b.md#members
+// graded: 3B after 3B.split_ready, seeds 2, chapter-3b.md#storms
 /// Two runs with the same seed are identical.
 ///
 /// A store may take its time and its random numbers only from its inputs.
@@ -142,7 +142,7 @@ fn the_same_seed_gives_the_same_run(run: &mut Run<'_, Cluster>) -> Outcome {
         .expect_deterministic(run)
 }
 
-// graded: 3B after 3B.split_ready, seeds 3, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.split_ready, seeds 3, chapter-3b.md#storms, since 0.1.4
 /// Reads and writes stay linearizable while everything goes wrong and many events share a round.
 ///
 /// A real store handles all waiting messages, requests and finished writes before it polls its

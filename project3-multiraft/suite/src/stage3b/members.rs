@@ -237,7 +237,7 @@ fn a_learner_is_promoted(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.finish()
 }
 
-// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#orders-and-reports
 /// Leadership goes to the store that the scheduler orders.
 ///
 /// Hint: `TransferLeader` is not a log entry. The node acts on it at once.
@@ -252,7 +252,7 @@ fn leadership_goes_where_the_scheduler_wants_it(run: &mut Run<'_, Cluster>) -> O
     cluster.finish()
 }
 
-// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#orders-and-reports
 /// A leader does not hand over to a member from which it hears nothing.
 ///
 /// During a transfer the leader refuses proposals, so waiting for a silent member would stop all

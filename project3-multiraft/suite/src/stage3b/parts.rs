@@ -299,7 +299,7 @@ fn a_split_does_not_revive_a_destroyed_peer(run: &mut Run<'_, Cluster>) -> Outco
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#orders-and-reports, since 0.1.4
 /// A leader reports a split with all its parts, and sends the old region's heartbeat by its next
 /// tick.
 ///
@@ -332,7 +332,7 @@ fn a_split_is_reported_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#orders-and-reports, since 0.1.4
 /// Each part of a split reports an equal share of the old region's size.
 ///
 /// The scheduler balances the stores by these sizes.

@@ -55,7 +55,7 @@ fn gone(cluster: &mut TestCluster<'_, '_>, node: NodeId, meanwhile: &str) -> Out
     )
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#members
 /// A late snapshot is refused if its range overlaps a region that arrived on the store meanwhile.
 ///
 /// A new member's snapshot is slow. Meanwhile its region is split, and the new region's snapshot
@@ -94,7 +94,7 @@ fn a_late_snapshot_does_not_overlap_a_neighbour(run: &mut Run<'_, Cluster>) -> O
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#members
 /// An installation delays only snapshots whose ranges overlap.
 ///
 /// A store gets two neighbouring regions at once, and an installation takes two seconds. If it
@@ -189,7 +189,7 @@ fn destroying_a_peer_waits_for_its_snapshot_installation(run: &mut Run<'_, Clust
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#members
 /// A peer that is replaced while its split is being committed is destroyed after the commit.
 ///
 /// The split is applied but not durable yet. The peer still has the old, larger range in the
@@ -227,7 +227,7 @@ fn destroying_a_peer_waits_for_its_split(run: &mut Run<'_, Cluster>) -> Outcome 
     cluster.finish()
 }
 
-// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#serve
 /// The region worker starts a job only after the data that the job depends on is durable.
 ///
 /// The disk of the data is slow, and the worker is fast. Its jobs depend on earlier writes, such as
@@ -348,7 +348,7 @@ fn destroying_a_parent_keeps_the_data_of_its_child(run: &mut Run<'_, Cluster>) -
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#serve
 /// A client whose write was reported as not executed never finds it in the data.
 ///
 /// Members change and the log is truncated while clients write. The disk of the data is slow, so

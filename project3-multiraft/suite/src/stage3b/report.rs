@@ -24,7 +24,7 @@ fn expect_pending(cluster: &TestCluster<'_, '_>, wanted: &[NodeId], why: &str) -
     )
 }
 
-// graded: 3B after 3B.gate, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.gate, seeds 4, chapter-3b.md#orders-and-reports
 /// A leader reports as pending exactly the members that lack entries truncated from its log.
 ///
 /// Such a member waits for a snapshot. A member that is only a few entries behind does not. Under
@@ -57,7 +57,7 @@ fn a_member_that_needs_a_snapshot_is_pending(run: &mut Run<'_, Cluster>) -> Outc
     cluster.finish()
 }
 
-// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#orders-and-reports
 /// A leader reports as down exactly the members that have been silent for ten seconds, with the
 /// length of their silence.
 ///

@@ -138,7 +138,7 @@ fn each_wrong_request_has_its_error(run: &mut Run<'_, Cluster>) -> Outcome {
     }
 }
 
-// graded: 3B after 3B.admit, seeds 2, chapter-3b.md#serve
+// graded: 3B after 3B.admit, seeds 2, chapter-3b.md#storms
 /// No acknowledged write is lost if the power fails just before or after a store syncs, sends a
 /// message or answers a client.
 ///

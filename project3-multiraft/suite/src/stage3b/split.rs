@@ -387,7 +387,7 @@ fn halves_are_found_after_a_crash(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 3, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 3, chapter-3b.md#storms
 /// A power cut between any two effects of a store loses no acknowledged write while regions split.
 ///
 /// Hint: write the data's part of the split first: both regions and the applied index in one

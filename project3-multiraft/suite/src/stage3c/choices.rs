@@ -154,7 +154,7 @@ fn the_number_of_replicas_is_a_setting(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.balance_region, chapter-3c.md#balance, since 0.1.4
+// graded: 3C after 3C.balance_region, chapter-3c.md#plans, since 0.1.4
 /// A store that may get no more peers can still lose one, and the other way round.
 ///
 /// Hint: `is_target` asks `adding`, and `is_source` asks `removing`.
@@ -247,7 +247,7 @@ fn a_region_without_an_heir_does_not_stop_the_search(run: &mut World) -> Outcome
     )
 }
 
-// graded: 3C after 3C.balance_leader, chapter-3c.md#balance, since 0.1.4
+// graded: 3C after 3C.balance_leader, chapter-3c.md#plans, since 0.1.4
 /// An operator continues if a more urgent one is refused because of a store's limit.
 ///
 /// Hint: in `Operators::add`, end the old operator after all checks.

@@ -362,7 +362,7 @@ fn the_map_survives_a_crash(run: &mut World) -> Outcome {
     expect_owner(&mut pd, &TAIL_START, 2)
 }
 
-// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#the-map
 /// The answer to a client has no leader if the leader's store was silent for longer than
 /// `disconnect_after`.
 ///
@@ -381,7 +381,7 @@ fn a_leader_on_a_silent_store_is_not_named(run: &mut World) -> Outcome {
     expect_known(&mut pd, &eight())
 }
 
-// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#the-map
 /// The last region gets an order to split off the tail, until it has done so.
 ///
 /// Only then can clients look up regions.

@@ -56,7 +56,7 @@ fn expect_removal(run: &mut World, reports: &[Shape], what: &str) -> Outcome {
     expect_state(&mut pd, StoreState::Tombstone, what, &fact)
 }
 
-// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#the-map, since 0.1.4
 /// The map no longer lists a region for a store that the region has left.
 ///
 /// Hint: `RegionMap::put` must `remove` the old entry with the same id, not only overwrite it.
@@ -65,7 +65,7 @@ fn a_moved_region_leaves_the_list_of_its_old_store(run: &mut World) -> Outcome {
     expect_removal(run, &[eight(), eight().on(&[1]).at(3, 7)], what)
 }
 
-// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#the-map, since 0.1.4
 /// The map lists a replaced region for no store.
 ///
 /// Hint: `remove` updates all three indexes.
@@ -75,7 +75,7 @@ fn a_replaced_region_leaves_the_lists_of_its_stores(run: &mut World) -> Outcome 
     expect_removal(run, &[eight(), newer], what)
 }
 
-// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#the-map, since 0.1.4
 /// A region whose start key has moved is in the map only under its new start key.
 ///
 /// This happens at every split in which the right part keeps the id.
@@ -159,7 +159,7 @@ fn every_change_of_a_region_is_saved(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#stores, since 0.1.4
 /// A store's announcement does not change its saved state.
 ///
 /// Hint: in `announce`, set the state before you encode the store.

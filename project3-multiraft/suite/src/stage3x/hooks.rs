@@ -11,7 +11,7 @@ use crate::stage3a::hooks::expect_failed_change;
 
 holes::graded_tests!(Seams);
 
-// graded: 3X after 3X.apply, since 0.1.12
+// graded: 3X after 3X.apply, chapter-3a.md#joint-consensus, since 0.1.12
 /// Applying a change returns the storage's error, as in stage 3A.
 ///
 /// Hint: use `?` with `set_conf`.
@@ -19,7 +19,7 @@ fn a_failed_read_fails_a_joint_change(run: &mut Tester) -> Outcome {
     expect_failed_change(run, &[Setting::AcceptJoint])
 }
 
-// graded: 3X after 3X.enter, since 0.1.12
+// graded: 3X after 3X.enter, chapter-3a.md#joint-consensus, since 0.1.12
 /// A joint change is refused if one of its changes has an unknown type.
 ///
 /// Hint: the getter `change_type()` turns an unknown number into `AddNode`. Use `try_from`.

@@ -142,7 +142,7 @@ fn a_commit_leaves_the_lock_of_another_transaction(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a refused commit", &there)
 }
 
-// graded: 4B after 4B.commit, chapter-4b.md#commit
+// graded: 4B after 4B.commit, chapter-4b.md#late-and-double
 /// A commit fails if its transaction has neither a prewritten lock nor a record on the key.
 ///
 /// There is nothing to commit, so success would be a false answer. A pessimistic lock is not

@@ -200,7 +200,7 @@ fn a_failed_disk_is_never_a_success(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4B after 4B.commit, chapter-4b.md#terms-and-errors
+// graded: 4B after 4B.commit, chapter-4b.md#latches
 /// A command writes all its changes in one batch.
 ///
 /// The storage does the next write, but the answer is lost, as in a power cut. Then all changes of

@@ -9,7 +9,7 @@ use crate::harness::unit::bench::{INIT, must};
 
 holes::graded_tests!(Handoff);
 
-// graded: 2CB after 2CB.log_compact, since 0.1.12, chapter-2c.md#where-to-cut
+// graded: 2CB after 2CB.log_compact, since 0.1.12, chapter-2c.md#cutting-the-log
 /// A compaction of the log's file returns every error of the disk.
 ///
 /// Hint: the search for the first round to keep reads from the disk.

@@ -94,7 +94,7 @@ fn unanswered_prewrites_are_rolled_back_too(run: &mut World) -> Verdict {
     client.expect_open("a prewrite is answered after the end")
 }
 
-// graded: 4D after 4D.rollback, chapter-4d.md#giving-up
+// graded: 4D after 4D.rollback, chapter-4d.md#phase-two
 /// A transaction is aborted if the commit of its primary finds neither a lock nor a commit.
 ///
 /// Other clients assumed that this client was dead and rolled back its transaction. The rollback
@@ -194,7 +194,7 @@ fn a_refused_commit_is_rolled_back(run: &mut World) -> Verdict {
     all_rolled_back(&sent, start, &[secondary])
 }
 
-// graded: 4D after 4D.rollback, since 0.1.4, chapter-4d.md#giving-up
+// graded: 4D after 4D.rollback, since 0.1.4, chapter-4d.md#phase-two
 /// The client is unsure about a commit only if a request got no answer.
 ///
 /// A region error proves that the store has done nothing.
