@@ -6,6 +6,10 @@
 //! exists if some source of the course defines the name. Pages for students may only name files
 //! that a starter contains. All other pages may name any file of the repository.
 
+mod comments;
+mod counts;
+mod holes;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -49,6 +53,10 @@ fn root() -> PathBuf {
 
 fn read(path: &str) -> String {
     fs::read_to_string(root().join(path)).unwrap_or_else(|e| panic!("{path}: {e}"))
+}
+
+fn course() -> Course {
+    Workspace::find(&root()).unwrap().course().unwrap()
 }
 
 /// The pages of the book, `docs/src/*.md`.
@@ -106,8 +114,7 @@ impl Names {
                     .extend(path.split('/').map(|part| part.trim_end_matches(".rs").to_owned()));
             }
         }
-        let course = Workspace::find(&root()).unwrap().course().unwrap();
-        Names { course, given, words, defined, cli: command_line() }
+        Names { course: course(), given, words, defined, cli: command_line() }
     }
 
     /// Returns the mistakes of a page in the form `file:line: problem; next step`.
@@ -430,8 +437,10 @@ fn a_page_with_mistakes_is_refused() {
 #[test]
 fn every_chapter_has_a_summary_in_chinese() {
     let there = read("docs/zh/README.md");
-    for page in pages().iter().filter(|page| page.contains("/chapter-")) {
-        let name = page.trim_start_matches("docs/src/").trim_end_matches(".md");
+    let summary = read(SUMMARY);
+    let chapters = summary.split("\n# ").find(|part| part.starts_with("The chapters"));
+    for page in links(chapters.expect("the summary lists the chapters")) {
+        let name = page.trim_end_matches(".md");
         assert!(
             there.contains(&format!("（{name}）")),
             "docs/zh/README.md has no section for {name}"
