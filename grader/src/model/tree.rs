@@ -42,7 +42,6 @@ const AUTHORS_ONLY: &[&str] = &[
     "docs/src/performance.md",
     "docs/src/rosters.md",
     "docs/src/similarity.md",
-    "docs/src/zoo.md",
     "grader/class",
     "grader/interop",
     "grader/operations",

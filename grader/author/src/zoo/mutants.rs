@@ -207,7 +207,7 @@ pub fn page(
          such as a different operator, a missing arm of a `match`, or a default value instead of a result. The table shows all mutants of these stages, in\n\
          course {}. They were tested with the public seeds, by the tests of the hole's own stage and of earlier stages of its package.\n\
          Some are only caught by a later stage. *Hangs* means that a test did not end, which earns no points either. This page was made by\n\
-         `cargo grade zoo --mutants`; see [the bug zoo](zoo.md#mutants).\n\n\
+         `cargo grade zoo --mutants`; see [the bug zoo](extending.md#mutants).\n\n\
          | stage | mutants | a test fails | a later stage's test fails | hangs | does not compile | survives |\n|---|---|---|---|---|---|---|\n{table}| **all** {}\n\
          ## Surviving mutants\n\n| hole | the change | why no test fails |\n|---|---|---|\n{list}",
         course.version,

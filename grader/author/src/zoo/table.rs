@@ -88,7 +88,7 @@ fn trouble(finding: &Finding, bugs: &[&Bug]) -> String {
 pub fn matrix(findings: &[Finding], bugs: &[&Bug], version: &str) -> String {
     let caught = findings.iter().filter(|f| matches!(f.result, HuntResult::Caught { .. })).count();
     let mut text = format!(
-        "# Bugs caught by the test suites\n\nEach row is a bug that was planted in the reference of course {version}, with the first test that failed, on the\npublic seeds. The time includes the rebuild and the tests up to the failure. {caught} of {} are caught. This page was made by\n`cargo grade zoo --matrix`; see [the bug zoo](zoo.md).\n\n| bug | the mistake | caught by | seed | time |\n|---|---|---|---|---|\n",
+        "# Bugs caught by the test suites\n\nEach row is a bug that was planted in the reference of course {version}, with the first test that failed, on the\npublic seeds. The time includes the rebuild and the tests up to the failure. {caught} of {} are caught. This page was made by\n`cargo grade zoo --matrix`; see [the bug zoo](extending.md#the-zoo).\n\n| bug | the mistake | caught by | seed | time |\n|---|---|---|---|---|\n",
         count(findings.len(), "bug")
     );
     for finding in findings {
