@@ -1,68 +1,59 @@
-//! Generates Rust code from `proto/**/*.proto`. protox is a compiler for `.proto` files in pure
-//! Rust, so you do not need to install `protoc`.
-
-use std::path::{Path, PathBuf};
-use std::{env, error, fs};
-
-use prost::Message as _;
-
-fn main() -> Result<(), Box<dyn error::Error>> {
-    let root = Path::new("proto");
-    // Cargo treats a directory as changed if any file in it has changed.
-    println!("cargo::rerun-if-changed=proto");
-    let mut files = Vec::new();
-    collect(root, &mut files)?;
-    files.sort();
-
-    let descriptors = protox::compile(&files, [root])?;
-    let out = PathBuf::from(env::var("OUT_DIR")?);
-
-    // Comments become rustdoc. At run time they are useless.
-    let mut bare = descriptors.clone();
-    for file in &mut bare.file {
-        file.source_code_info = None;
-    }
-    fs::write(out.join("descriptors.bin"), bare.encode_to_vec())?;
-
-    let mut config = prost_build::Config::new();
-    // Decode a `bytes` field as a slice of the received buffer, not as a copy.
-    config.bytes(["."]);
-    // The order of a `HashMap` differs from run to run, and the encoded bytes would differ with it.
-    config.btree_map(["."]);
-    generate(config, descriptors)?;
-    Ok(())
-}
-
-fn collect(dir: &Path, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
-    for entry in fs::read_dir(dir)? {
-        let path = entry?.path();
-        if path.is_dir() {
-            collect(&path, files)?;
-        } else if path.extension().is_some_and(|ext| ext == "proto") {
-            files.push(path);
-        }
-    }
-    Ok(())
-}
+//! Generates the gRPC clients and servers. The crate in `messages` generates their messages.
 
 #[cfg(not(feature = "services"))]
-fn generate(
-    mut config: prost_build::Config,
-    descriptors: protox::prost_reflect::prost_types::FileDescriptorSet,
-) -> std::io::Result<()> {
-    config.compile_fds(descriptors)
+fn main() {
+    println!("cargo::rerun-if-changed=build.rs");
 }
 
 #[cfg(feature = "services")]
-fn generate(
-    config: prost_build::Config,
-    descriptors: protox::prost_reflect::prost_types::FileDescriptorSet,
-) -> std::io::Result<()> {
+fn main() -> Result<(), Box<dyn std::error::Error>> {
+    use std::{env, fs};
+
+    use prost::Message as _;
+
+    println!("cargo::rerun-if-changed=build.rs");
+    let encoded = fs::read(env::var("DEP_TINYKV_MESSAGES_DESCRIPTORS")?)?;
+    let mut descriptors = prost_types::FileDescriptorSet::decode(&encoded[..])?;
+    for file in &mut descriptors.file {
+        file.message_type.clear();
+        file.enum_type.clear();
+    }
     tonic_prost_build::configure()
         // Methods that a server leaves out answer UNIMPLEMENTED. Project 1 serves only the raw
         // calls.
         .generate_default_stubs(true)
         // The generated `connect` functions need tonic's transport. `new` accepts any channel.
         .build_transport(false)
-        .compile_fds_with_config(descriptors, config)
+        .compile_fds(descriptors)?;
+    for file in fs::read_dir(env::var("OUT_DIR")?)? {
+        let path = file?.path();
+        fs::write(&path, share_unary_calls(&fs::read_to_string(&path)?))?;
+    }
+    Ok(())
+}
+
+/// Makes each unary call go through `src/unary.rs`, which says why. tonic has no option for that.
+#[cfg(feature = "services")]
+fn share_unary_calls(code: &str) -> String {
+    const CODEC: &str = "tonic_prost::ProstCodec::default()";
+    const CALLS: [(&str, &str); 2] = [
+        ("grpc.unary(method, req)", "grpc.unary(crate::unary::Handler::new(method), req)"),
+        (
+            "self.inner.unary(req, path, codec).await",
+            "crate::unary::decoded(Box::pin(self.inner.unary(req.map(crate::unary::boxed), path, codec)).await?)",
+        ),
+    ];
+    // Each method creates its codec, and then makes its call.
+    let mut methods = code.split(CODEC);
+    let mut shared = methods.next().unwrap_or_default().to_owned();
+    for method in methods {
+        if let Some((old, new)) = CALLS.iter().find(|(old, _)| method.contains(old)) {
+            shared.extend(["crate::unary::AnyMessage", &method.replace(old, new)]);
+        } else {
+            shared.extend([CODEC, method]);
+        }
+    }
+    let [calls, replaced] = [".unary(", "AnyMessage"].map(|text| shared.matches(text).count());
+    assert_eq!(calls, replaced, "tonic generates other code now; update CALLS in build.rs");
+    shared
 }

@@ -47,8 +47,17 @@
 //! out answer UNIMPLEMENTED. Consensus needs only the messages, and without this feature it builds
 //! in seconds. `descriptor` adds `FILE_DESCRIPTOR_SET`, the encoded description of all messages.
 
-/// Declares a package with the code that prost and tonic generate. Lints about style are off,
-/// because we cannot change generated code.
+#[cfg(feature = "services")]
+mod unary;
+
+#[cfg(feature = "descriptor")]
+pub use proto_messages::FILE_DESCRIPTOR_SET;
+pub use proto_messages::{
+    deadlock, eraftpb, errorpb, kvrpcpb, metapb, mvccpb, raft_cmdpb, raft_serverpb,
+};
+
+/// Declares a package with its messages and the services that tonic generates. Lints about style
+/// are off, because we cannot change generated code.
 macro_rules! package {
     ($(#[$doc:meta])* $name:ident) => {
         package! { $(#[$doc])* $name in stringify!($name) }
@@ -57,43 +66,11 @@ macro_rules! package {
         $(#[$doc])*
         #[allow(missing_docs, deprecated, clippy::all, clippy::pedantic)]
         pub mod $name {
+            pub use proto_messages::$name::*;
+            #[cfg(feature = "services")]
             include!(concat!(env!("OUT_DIR"), "/", $package, ".rs"));
         }
     };
-}
-
-package! {
-    /// The parts of a cluster: stores, and regions whose replicas (peers) are on the stores.
-    metapb
-}
-
-package! {
-    /// Region errors: the request went to the wrong place, or came at the wrong time.
-    errorpb
-}
-
-package! {
-    /// Requests from clients to a store: the raw API, transactions, and tools.
-    ///
-    /// Every request starts with a [`Context`](kvrpcpb::Context). An answer can report a failure on
-    /// three levels: a `region_error` (ask another store), a [`KeyError`](kvrpcpb::KeyError)
-    /// (another transaction is in the way), or an `error` text (the request is invalid).
-    kvrpcpb
-}
-
-package! {
-    /// Raft itself: the messages between the replicas of one group, and their durable state.
-    eraftpb
-}
-
-package! {
-    /// Commands that are proposed to a region's Raft group: the content of log entries.
-    raft_cmdpb
-}
-
-package! {
-    /// Messages between stores, and a store's own state on disk.
-    raft_serverpb
 }
 
 package! {
@@ -117,11 +94,6 @@ package! {
 }
 
 package! {
-    /// Waits between pessimistic transactions, for deadlock detection.
-    deadlock
-}
-
-package! {
     /// The service of a store, and the messages that pack many calls into one stream.
     tikvpb
 }
@@ -132,16 +104,6 @@ package! {
 }
 
 package! {
-    /// Keys and values in etcd.
-    mvccpb
-}
-
-package! {
     /// gRPC's health protocol, which tells clients whether a server accepts calls.
     health in "grpc.health.v1"
 }
-
-/// All messages and services as an encoded `google.protobuf.FileDescriptorSet`, without comments.
-/// It serves gRPC reflection, and tests that check every field.
-#[cfg(feature = "descriptor")]
-pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));

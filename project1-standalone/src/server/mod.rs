@@ -61,6 +61,7 @@ mod signal;
 mod socket;
 mod standalone;
 mod stop;
+mod task;
 mod time_limit;
 mod unserved;
 mod weight;
@@ -81,6 +82,7 @@ pub use service::{MAX_REQUEST_LEN, TikvService};
 pub use signal::interrupted;
 pub use standalone::{Config, Standalone, open};
 pub use stop::{Beats, Stop};
+pub use task::task;
 pub use time_limit::TimeLimit;
 
 #[allow(deprecated)]

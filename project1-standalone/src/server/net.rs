@@ -1,14 +1,19 @@
 //! Listening and serving, in the same way for every gRPC server of the course.
 
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use proto::health::health_server::HealthServer;
 use tokio::net::TcpListener;
+use tonic::body::Body;
+use tonic::codegen::http;
 use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
+use tower::util::BoxCloneService;
 
 use super::admission::Admission;
 use super::health::{HealthService, about_health};
@@ -40,6 +45,8 @@ const MAX_CALLS: u32 = 1024;
 
 /// The pause after a connection could not be accepted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(500);
+
+type AnyService = BoxCloneService<http::Request<Body>, http::Response<Body>, Infallible>;
 
 /// A listening socket that does not serve anything yet.
 pub struct Listener {
@@ -114,6 +121,16 @@ impl Listener {
     /// does not serve a call. Requests are checked against the memory limits before `service` sees
     /// them.
     pub async fn serve<S: GrpcService>(self, service: S, stop: Stop) {
+        self.serving(BoxCloneService::new(service), stop).await;
+    }
+
+    /// Without the two boxes, the HTTP/2 server would be compiled for each service, in the crate
+    /// that calls it.
+    fn serving(self, service: AnyService, stop: Stop) -> BoxFuture<'static, ()> {
+        Box::pin(self.run(service, stop))
+    }
+
+    async fn run(self, service: AnyService, stop: Stop) {
         let addr = self.addr;
         let health = HealthServer::new(HealthService::new(stop.clone()));
         let service = ServiceRouter { takes: about_health, first: health, second: service };

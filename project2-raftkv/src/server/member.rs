@@ -9,7 +9,7 @@ use standalone::latches::Latches;
 use standalone::pd::{for_pd, with_etcd};
 use standalone::raw::RawApi;
 use standalone::server::net::{GRACE, Listener};
-use standalone::server::{DataDir, Layout, ServiceRouter, Stop, SystemClock, TikvService};
+use standalone::server::{DataDir, Layout, ServiceRouter, Stop, SystemClock, TikvService, task};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -164,12 +164,12 @@ impl Member {
         let all = ServiceRouter { takes: between_stores, first: stores, second: clients };
 
         let mut serving = JoinSet::new();
-        serving.spawn(listener.serve(all, stop.clone()));
+        serving.spawn(task(listener.serve(all, stop.clone())));
         if let Some(extra) = extra {
-            serving.spawn(extra.serve(pd, stop.clone()));
+            serving.spawn(task(extra.serve(pd, stop.clone())));
         }
         let mut ticking = JoinSet::new();
-        ticking.spawn(inputs.clone().tick(Stop::new()));
+        ticking.spawn(task(inputs.clone().tick(Stop::new())));
         tracing::info!(%addr, %pd_addr, id = config.id, data = ?config.data, "serving");
         Ok(Member {
             addr,

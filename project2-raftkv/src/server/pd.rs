@@ -27,7 +27,7 @@ use proto::pdpb::{
     UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
 };
 use standalone::pd::{Cluster, Ledger, PdService, Placed, TIKV_VERSION, Topology};
-use standalone::server::Stop;
+use standalone::server::{Stop, task};
 use tokio::sync::watch;
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
@@ -120,7 +120,7 @@ impl Facade {
     /// tokio runtime.
     pub(super) fn new(topology: PeerTopology, inputs: Inputs<Word>, stop: Stop) -> Self {
         let (sender, leading) = watch::channel(None);
-        tokio::spawn(follow(topology.clone(), inputs, stop, sender));
+        tokio::spawn(task(follow(topology.clone(), inputs, stop, sender)));
         Facade { topology, leading }
     }
 

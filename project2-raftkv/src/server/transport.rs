@@ -22,7 +22,7 @@ use proto::raft_serverpb::{RaftMessage, SnapshotChunk};
 use proto::tikvpb::BatchRaftMessage;
 use proto::tikvpb::tikv_client::TikvClient;
 use standalone::clock::UnixSeconds;
-use standalone::server::{Security, with_causes};
+use standalone::server::{Security, task, with_causes};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::mpsc::{Sender, channel};
@@ -172,7 +172,7 @@ impl<N: Neighbours> Transport<N> {
         }
         self.queues.entry((to, lane)).or_insert_with(|| {
             let (queue, waiting) = channel(QUEUE);
-            self.runtime.spawn(self.line.clone().deliver(to, Frames::new(waiting)));
+            self.runtime.spawn(task(self.line.clone().deliver(to, Frames::new(waiting))));
             queue
         })
     }
@@ -198,7 +198,7 @@ impl<N: Neighbours> Transport<N> {
         let line = self.line.clone();
         let begun = line.transfers().begin(to, region, Instant::now());
         let Some((pause, turns)) = begun else { return };
-        self.runtime.spawn(async move {
+        self.runtime.spawn(task(async move {
             sleep(pause).await;
             let _turn = turns.acquire().await;
             let error = line.send_snapshot(to, stream).await.err().map(|e| with_causes(&e));
@@ -206,7 +206,7 @@ impl<N: Neighbours> Transport<N> {
             tracing::info!(region, store = to, arrived, error, "snapshot sent");
             line.transfers().end(to, region, Instant::now());
             line.inputs.put(Input::SnapshotSent { region, to, arrived }).await;
-        });
+        }));
     }
 
     /// Returns the receiver of each snapshot that is being sent, in ascending order.

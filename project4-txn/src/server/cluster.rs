@@ -7,7 +7,7 @@ use axum::Router;
 use multiraft::raftstore::server::{Clients, Handles, Options, Served, Settings, StoreServer};
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
-use standalone::server::{SystemClock, TikvService};
+use standalone::server::{SystemClock, TikvService, task};
 
 use super::last_timestamp::Seen;
 use super::leaderships::Leaderships;
@@ -68,12 +68,17 @@ fn serve(
     let txn = TxnApi::new(storage, latches, concurrency.clone(), Arc::new(TokioTimer))
         .with_elsewhere(Arc::new(AllRegions::new(pd.clone())));
     if !pd.is_raw_only() {
-        tokio::spawn(leaderships.clone().synchronise(pd.clone(), stop.clone()));
+        tokio::spawn(task(leaderships.clone().synchronise(pd.clone(), stop.clone())));
         let oracle = horizon::Oracle::Scheduler(Box::new(pd.clone()), Seen::load(data, store));
-        tokio::spawn(horizon::follow(concurrency.clone(), oracle, stop.clone()));
+        tokio::spawn(task(horizon::follow(concurrency.clone(), oracle, stop.clone())));
         let (led, sweeper) = (leaderships.clone(), gc::Sweeper::new(txn.clone(), tracker.clone()));
-        tokio::spawn(gc::collect(sweeper, concurrency, led, pd.clone(), stop.clone()));
-        tokio::spawn(deadlocks::detect(txn.lock_waits().clone(), pd.clone(), store, stop.clone()));
+        tokio::spawn(task(gc::collect(sweeper, concurrency, led, pd.clone(), stop.clone())));
+        tokio::spawn(task(deadlocks::detect(
+            txn.lock_waits().clone(),
+            pd.clone(),
+            store,
+            stop.clone(),
+        )));
     }
     let pages = pages(Watch {
         store,

@@ -12,7 +12,9 @@ use standalone::latches::Latches;
 use standalone::pd::{Cluster, Entry, Ledger, PdService, SoloRegions, with_etcd};
 use standalone::raw::RawApi;
 use standalone::server::net::Listener;
-use standalone::server::{DataDir, GroupCommit, Stop, SystemClock, TikvService, damage_of, open};
+use standalone::server::{
+    DataDir, GroupCommit, Stop, SystemClock, TikvService, damage_of, open, task,
+};
 use standalone::{Result, StandaloneStorage, Storage};
 use tokio::task::JoinSet;
 
@@ -116,17 +118,17 @@ impl Solo {
         let scheduler = PdService::new(cluster, ledger, stop.clone()).await?;
 
         let here = Oracle::Here(Horizon::at(bound.max(SystemClock.unix_millis())));
-        tokio::spawn(horizon::follow(concurrency.clone(), here, stop.clone()));
+        tokio::spawn(task(horizon::follow(concurrency.clone(), here, stop.clone())));
         let ledger = Ledger::new(storage.clone());
-        tokio::spawn(follow_safe_point(ledger, concurrency.clone(), stop.clone()));
+        tokio::spawn(task(follow_safe_point(ledger, concurrency.clone(), stop.clone())));
         let txn = TxnApi::new(regions, latches, concurrency.clone(), Arc::new(TokioTimer));
         let sweeper = Sweeper::new(txn.clone(), tracker.clone());
         let service =
             TxnService::new(TikvService::new(raw), txn, stop.clone()).with_tracker(tracker);
         let mut serving = JoinSet::new();
-        serving.spawn(collect(sweeper, concurrency, stop.clone()));
-        serving.spawn(store.serve(service.into_service(), stop.clone()));
-        serving.spawn(pd.serve(with_etcd(scheduler), stop.clone()));
+        serving.spawn(task(collect(sweeper, concurrency, stop.clone())));
+        serving.spawn(task(store.serve(service.into_service(), stop.clone())));
+        serving.spawn(task(pd.serve(with_etcd(scheduler), stop.clone())));
         let place = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
         tracing::info!(%addr, %pd_addr, data = place, "serving");
         Ok(Solo { addr, pd_addr, stop, serving, storage, engine, _shrinker: shrinker, _data: data })

@@ -12,7 +12,7 @@ use std::time::Duration;
 use proto::pdpb::pd_client::PdClient;
 use proto::pdpb::{self, ErrorType, RequestHeader, ResponseHeader};
 use raftkv::server::endpoint;
-use standalone::server::{Security, with_causes};
+use standalone::server::{Security, task, with_causes};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tonic::transport::{Channel, Endpoint};
@@ -183,7 +183,7 @@ impl Pd {
         let is_raw_only = answer.leader.is_some_and(|leader| leader.name.ends_with(RAW_ONLY));
         let cluster = answer.header.map_or(0, |header| header.cluster_id);
         let (changes, leader) = watch::channel(first);
-        tokio::spawn(members.follow(changes));
+        tokio::spawn(task(members.follow(changes)));
         Ok(Pd { leader, cluster, is_raw_only, security: security.clone() })
     }
 

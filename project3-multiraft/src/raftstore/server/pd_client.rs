@@ -13,7 +13,7 @@ use proto::pdpb::{
     StoreReport, StoreStats,
 };
 use raftkv::server::Input;
-use standalone::server::{Stop, with_causes};
+use standalone::server::{Stop, task, with_causes};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::sync::{oneshot, watch};
 use tokio::time::sleep;
@@ -47,7 +47,7 @@ impl Reports {
     /// Starts the task that sends the reports. Must be called on a tokio runtime.
     pub(super) fn new(pd: Pd, inputs: Inputs) -> Self {
         let (queue, waiting) = channel(QUEUE);
-        tokio::spawn(report(pd, waiting, inputs));
+        tokio::spawn(task(report(pd, waiting, inputs)));
         Reports { queue }
     }
 
@@ -101,10 +101,10 @@ async fn converse(
                     beats.send(beat).await.map_err(|_| ended())?;
                 }
                 Some(ToScheduler::AskSplit(ask)) => {
-                    tokio::spawn(ask_split(pd.clone(), ask, inputs.clone()));
+                    tokio::spawn(task(ask_split(pd.clone(), ask, inputs.clone())));
                 }
                 Some(ToScheduler::ReportSplit(split)) => {
-                    tokio::spawn(report_split(pd.clone(), split));
+                    tokio::spawn(task(report_split(pd.clone(), split)));
                 }
             },
         }

@@ -15,7 +15,7 @@ use raftkv::server::{
 use standalone::pd::TIKV_VERSION;
 pub use standalone::server::GrpcService as Clients;
 use standalone::server::net::Listener;
-use standalone::server::{DataDir, Layout, ServiceRouter, Stop};
+use standalone::server::{DataDir, Layout, ServiceRouter, Stop, task};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
@@ -224,15 +224,15 @@ impl StoreServer {
         let stores = StoreService::new(neighbours, inputs.clone(), stop.clone()).into_server();
         let all = ServiceRouter { takes: between_stores, first: stores, second: clients };
         let mut serving = JoinSet::new();
-        serving.spawn(listener.serve(all, stop.clone()));
+        serving.spawn(task(listener.serve(all, stop.clone())));
         let mut ticking = JoinSet::new();
-        ticking.spawn(inputs.clone().tick(Stop::new()));
+        ticking.spawn(task(inputs.clone().tick(Stop::new())));
         let (disk, counted_too) = (settings.data.clone(), counted.clone());
         let live = live(pd, about, disk, counted_too, inputs.clone(), stopping.clone());
         let stopped = stop.clone().stopped();
         let ((found, twin), to_loop) = (oneshot::channel(), inputs.clone());
         // A call to a scheduler that hangs must not delay the shutdown.
-        serving.spawn(async move {
+        serving.spawn(task(async move {
             tokio::select! {
                 () = live => {}
                 Err(why) = maintain => {
@@ -241,9 +241,9 @@ impl StoreServer {
                 }
                 () = stopped => {}
             }
-        });
+        }));
         let router = status::router(metrics, counted.clone()).merge(more);
-        serving.spawn(pages.serve(router, stop.clone()));
+        serving.spawn(task(pages.serve(router, stop.clone())));
         tracing::info!(%addr, %status_addr, id, data = %settings.data.display(), "serving");
         Ok(StoreServer {
             id,

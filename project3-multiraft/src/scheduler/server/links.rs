@@ -9,7 +9,7 @@ use proto::schedulerpb::member_client::MemberClient;
 use proto::schedulerpb::member_server::{Member, MemberServer};
 use proto::schedulerpb::{Delivered, Envelope, Envelopes};
 use raftkv::server::endpoint;
-use standalone::server::{MAX_REQUEST_LEN, Security, with_causes};
+use standalone::server::{MAX_REQUEST_LEN, Security, task, with_causes};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status};
@@ -46,7 +46,7 @@ impl Links {
             }
             let queue = self.queues.entry(address).or_insert_with_key(|address| {
                 let (queue, waiting) = mpsc::channel(QUEUE);
-                tokio::spawn(deliver(address.clone(), self.security.clone(), waiting));
+                tokio::spawn(task(deliver(address.clone(), self.security.clone(), waiting)));
                 queue
             });
             let _ = queue.try_send(envelope);

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use axum::Router;
 use axum::extract::Request;
 use futures_util::future::{join_all, select_all};
-use standalone::server::Stop;
+use standalone::server::{Stop, task};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tonic::codegen::Service as _;
@@ -50,7 +50,7 @@ impl LocalGroup {
             let listener = crate::pages::bind(&settings.status_addr).await?;
             settings.status_addr = "127.0.0.1:0".into();
             let (addr, mut serving) = (listener.addr()?, JoinSet::new());
-            serving.spawn(listener.serve(to_leader(pages.subscribe()), Stop::new()));
+            serving.spawn(task(listener.serve(to_leader(pages.subscribe()), Stop::new())));
             front = Some((addr, serving));
             members.resize_with(options.members.len(), || None);
         } else {

@@ -35,7 +35,7 @@ use proto::pdpb::{
 };
 use raftkv::server::number;
 use standalone::pd::{answer_queries, with_etcd};
-use standalone::server::{GrpcService, Security, Stop};
+use standalone::server::{GrpcService, Security, Stop, task};
 use tokio::sync::mpsc;
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
@@ -133,7 +133,7 @@ impl Pd for Service {
         let (orders, mut due) = mpsc::channel::<Order>(ORDERS);
         let (mut reports, driver) = (request.into_inner(), self.driver.clone());
         let ours = driver.answer(|cluster, _| cluster.id()).await?;
-        tokio::spawn(async move {
+        tokio::spawn(task(async move {
             while let Ok(Some(report)) = reports.message().await {
                 // A store of another cluster may have the same id as one of ours.
                 let is_ours = report.header.is_some_and(|header| header.cluster_id == ours);
@@ -157,7 +157,7 @@ impl Pd for Service {
                 let _ = orders.try_send(refused);
             }
             driver.disconnect(&orders);
-        });
+        }));
         let due = stream::poll_fn(move |context| due.poll_recv(context));
         Ok(Response::new(Box::pin(due.take_until(self.stop.clone().stopped()))))
     }

@@ -9,7 +9,7 @@ use axum::Router;
 use proto::pdpb::Member;
 use standalone::Error;
 use standalone::server::net::Listener;
-use standalone::server::{ServiceRouter, Stop, SystemClock};
+use standalone::server::{ServiceRouter, Stop, SystemClock, task};
 use tokio::task::JoinSet;
 
 use super::driver::Keeper;
@@ -102,17 +102,17 @@ impl Scheduler {
         if let Some(disk) = log {
             let running = driver.clone().replicate(disk, Links::new(settings.security.clone()));
             let (failure, stop) = (failure.clone(), stop.clone());
-            serving.spawn(async move {
+            serving.spawn(task(async move {
                 if let Err(why) = running.await {
                     failure.get_or_init(|| why.to_string());
                     stop.now();
                 }
-            });
+            }));
         }
-        serving.spawn(listener.serve(service, stop.clone()));
-        serving.spawn(tick(driver.clone(), stop.clone()));
+        serving.spawn(task(listener.serve(service, stop.clone())));
+        serving.spawn(task(tick(driver.clone(), stop.clone())));
         let router = status::router(driver.clone()).merge(pages_of(driver.clone()));
-        serving.spawn(pages.serve(router.clone(), stop.clone()));
+        serving.spawn(task(pages.serve(router.clone(), stop.clone())));
         tracing::info!(%addr, %status_addr, cluster, data = %settings.data.display(), "serving");
         Ok(Scheduler { addr, status_addr, stop, serving, pages: (driver, router), failure })
     }

@@ -40,6 +40,7 @@ pub fn recover_scheduler(data: &Path, from: &[PathBuf]) -> Result<(), AnyError> 
 
 /// Runs a store.
 pub async fn store(settings: &store::Settings, options: &store::Options) -> Result<(), AnyError> {
-    let start = start_store_with_options(settings, options, dashboard::of_store);
+    // With the same type as in the playground, the store is compiled only once.
+    let start = start_store_with_options(settings, options, dashboard::of_store as fn(_) -> _);
     run_store(&settings.data, Box::pin(start)).await
 }

@@ -175,6 +175,12 @@ pub async fn command(args: Args) -> Result<(), AnyError> {
         Part::Client.require()?;
     }
     let client = Arc::new(Client::connect(&args.pd, &args.security.read()?).await?.with_streams());
+    if cfg!(debug_assertions) {
+        eprintln!(
+            "note: this program is not optimized, so its figures are too low. To measure, run \
+             `cargo build --release -p txn`, and use target/release/tinykv for the cluster and the bench"
+        );
+    }
     let load = Arc::new(Load::new(client.clone(), &args));
     if !args.skip_load {
         let rows = args.records();

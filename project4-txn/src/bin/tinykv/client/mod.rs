@@ -21,7 +21,7 @@ use proto::kvrpcpb::{Context, SplitRegionRequest};
 use proto::metapb::{Peer, Region};
 use proto::tikvpb::tikv_client::TikvClient;
 use standalone::raw::MAX_ANSWER_LEN;
-use standalone::server::Security;
+use standalone::server::{Security, task};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tonic::transport::Channel;
@@ -131,7 +131,7 @@ impl Client {
         let mut behind = self.behind.lock().unwrap_or_else(PoisonError::into_inner);
         // Remove finished tasks first.
         while behind.try_join_next().is_some() {}
-        behind.spawn(work);
+        behind.spawn(task(work));
     }
 
     /// Waits until all background work is done. Call this before the process ends.

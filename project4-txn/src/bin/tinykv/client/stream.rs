@@ -11,6 +11,7 @@ use proto::tikvpb::BatchCommandsRequest;
 use proto::tikvpb::batch_commands_request::{Request as Command, request::Cmd};
 use proto::tikvpb::batch_commands_response::response::Cmd as Answered;
 use proto::tikvpb::tikv_client::TikvClient;
+use standalone::server::task;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout};
 use tokio_stream::wrappers::UnboundedReceiverStream;
@@ -34,7 +35,7 @@ impl CommandStream {
     /// Starts the stream's task on the current runtime. It ends when all clones are dropped.
     pub fn new(mut store: TikvClient<Channel>) -> Self {
         let (queue, mut calls) = mpsc::channel(WAITING);
-        tokio::spawn(async move {
+        tokio::spawn(task(async move {
             while let Some(first) = calls.recv().await {
                 // After a failure, the callers see their channel closed.
                 if let Err(status) = converse(&mut store, &mut calls, first).await {
@@ -42,7 +43,7 @@ impl CommandStream {
                     while calls.try_recv().is_ok() {}
                 }
             }
-        });
+        }));
         CommandStream(queue)
     }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use multiraft::raftstore::server::Pd;
 use proto::pdpb::TsoRequest;
+use standalone::server::task;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
@@ -33,7 +34,7 @@ impl Tso {
     /// when the result is dropped.
     pub fn new(pd: Pd) -> Tso {
         let (queue, places) = mpsc::channel(WAITING);
-        tokio::spawn(serve(pd, places));
+        tokio::spawn(task(serve(pd, places)));
         Tso(queue)
     }
 

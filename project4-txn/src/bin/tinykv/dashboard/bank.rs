@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
+use standalone::server::task;
 use txn::server::Part;
 
 use crate::bench::{Load, run};
@@ -40,7 +41,7 @@ impl Bank {
         ledger.load = Some(load.clone());
         ledger.says = Some("opening accounts".into());
         let shared = self.0.clone();
-        tokio::spawn(async move {
+        tokio::spawn(task(async move {
             let say = |text: String| {
                 shared.lock().unwrap_or_else(PoisonError::into_inner).says = Some(text);
             };
@@ -65,7 +66,7 @@ impl Bank {
                 Err(error) => say(format!("ended: {error}")),
             }
             shared.lock().unwrap_or_else(PoisonError::into_inner).load = None;
-        });
+        }));
         Ok(format!("started a bank with {clients} clients"))
     }
 

@@ -39,7 +39,7 @@ use axum::{Json, Router};
 use futures_util::{Stream, StreamExt as _};
 use multiraft::scheduler::server::Driver;
 use serde_json::Value;
-use standalone::server::Stop;
+use standalone::server::{Stop, task};
 use tokio::sync::watch;
 use tokio_stream::wrappers::WatchStream;
 use txn::server::Watch;
@@ -124,14 +124,14 @@ where
 {
     let (views, _) = watch::channel(String::new());
     let publisher = views.clone();
-    tokio::spawn(async move {
+    tokio::spawn(task(async move {
         let mut beats = stop.beats(EVERY);
         while beats.wait().await {
             if publisher.receiver_count() > 0 {
                 publisher.send_replace(make().await.to_string());
             }
         }
-    });
+    }));
     views
 }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use standalone::server::task;
 use tokio::time::{Instant, sleep};
 use txn::TimeStamp;
 
@@ -40,13 +41,13 @@ impl Holds {
         let held = (None, Instant::now()).into();
         let holds = Arc::new(Holds { pd, service, open: Mutex::default(), held });
         let weak = Arc::downgrade(&holds);
-        tokio::spawn(async move {
+        tokio::spawn(task(async move {
             loop {
                 sleep(SHORT).await;
                 let Some(holds) = weak.upgrade() else { return };
                 holds.update().await;
             }
-        });
+        }));
         Ok(holds)
     }
 
