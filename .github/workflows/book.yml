@@ -17,8 +17,9 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: rustup update stable && rustup default stable
+      - uses: Swatinem/rust-cache@v2
       - run: cargo install mdbook --version 0.5.2 --locked
       # Only the published book has the live page, so only it gets the link.
       - name: Link to the live page
@@ -30,7 +31,7 @@ jobs:
         run: >
           cargo grade view stage2ab::figures::figure_8_an_old_entry_on_a_majority_is_not_committed
           --seed 1 --bug 2AB-01 --no-open --out docs/book/live/figure-8.html
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: docs/book
 
@@ -46,4 +47,4 @@ jobs:
       url: ${{ steps.pages.outputs.page_url }}
     steps:
       - id: pages
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5

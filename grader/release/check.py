@@ -65,6 +65,7 @@ def check_server(folder):
     wanted = {"LICENSE": "Apache", "LICENSE-LIBRARIES": "==== redb", "tinykv.1": r"advertise\-addr"}
     for name, part in wanted.items():
         assert part in (folder / name).read_text(encoding="utf-8"), f"{name} lacks {part}"
+    assert "==== rustls " in (folder / "LICENSE-LIBRARIES").read_text(encoding="utf-8"), "no TLS"
     check_program(folder / "tinykv", (folder / "tinykv@.service").read_text())
 
 

@@ -26,7 +26,7 @@ def cargo(*arguments):
 def build():
     """Builds the optimized program and returns its path."""
     lines = cargo(
-        *("build", "--release", "--locked", "--package=txn", "--bin=tinykv"),
+        *("build", "--release", "--locked", "--package=txn", "--bin=tinykv", "--features=tls"),
         "--message-format=json-render-diagnostics",
     )
     paths = (json.loads(line).get("executable") for line in lines.splitlines())
@@ -35,7 +35,7 @@ def build():
 
 def library_licences():
     """Returns the licences of the crates in the program. Most require a copy in each archive."""
-    tree = cargo("tree", "--locked", "--package=txn", "--edges=normal,no-proc-macro", "--prefix=none")
+    tree = cargo("tree", "--locked", "--package=txn", "--features=tls", "--edges=normal,no-proc-macro", "--prefix=none")
     linked = {tuple(line.split()[:2]) for line in tree.splitlines()}
     host = cargo("-vV").split("host: ")[1].split()[0]
     metadata = cargo("metadata", "--locked", "--format-version=1", f"--filter-platform={host}")

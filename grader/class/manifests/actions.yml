@@ -13,7 +13,7 @@ jobs:
       matrix:
         shard: [1, 2, 3, 4]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: sudo apt-get update -q && sudo apt-get install -y -q bubblewrap
       # Ubuntu 24.04 forbids user namespaces for unknown programs. This machine runs only one job,
       # so it is safe to allow them.
@@ -24,7 +24,7 @@ jobs:
           SHARD: ${{ matrix.shard }}
           SUBMISSIONS: submissions
           REPORT: report
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: shard-${{ matrix.shard }}
           path: report/${{ matrix.shard }}
@@ -32,13 +32,13 @@ jobs:
     needs: shard
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           path: report
       # Exit code 1 only asks for a review.
       - run: cargo grade class merge whole report/* || [ $? -eq 1 ]
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: class
           path: whole
