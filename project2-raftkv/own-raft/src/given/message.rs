@@ -76,7 +76,8 @@ pub enum Body {
         /// Any bytes. The answer returns them.
         context: Bytes,
     },
-    /// The answer to `Heartbeat`.
+    /// The answer to a `Heartbeat` of the current term. One of an older term gets `Accepted` with
+    /// index 0, because its context could confirm a read of a later leadership.
     HeartbeatAnswer {
         /// The context of that heartbeat.
         context: Bytes,

@@ -171,7 +171,7 @@ fn votes_of_non_members_do_not_count(run: &mut World) -> Outcome {
 }
 
 // graded: 2AA after 2AA.campaign, chapter-2aa.md#votes
-/// A candidate that hears from the leader of its own term or a later one becomes its follower
+/// A candidate that gets a heartbeat of its own term or a later one follows its sender
 /// (section 5.2).
 ///
 /// If it continued its campaign, its next term would depose the elected leader.

@@ -1,9 +1,12 @@
 //! Duties of the election code that later stages depend on.
 
 use proto::eraftpb::{Message, MessageType};
-use sim::failure::Outcome;
+use sim::failure::{Outcome, show};
 
-use crate::harness::messages::{Packet, entry, heartbeat, message, of_kind, request_vote, vote};
+use crate::harness::messages::{
+    Packet, append, entries, entry, heartbeat, install, message, of_kind, request_vote, snapshot,
+    vote,
+};
 use crate::harness::notation;
 use crate::harness::protocol::{Input, RaftNode, Role};
 use crate::harness::world::{Lab, Node, Setup, World, expect};
@@ -33,9 +36,10 @@ fn with_leases<'l>(lab: &'l Lab<'l>) -> Outcome<Node<'l>> {
 }
 
 // graded: 2AA after 2AA.meet_term, chapter-2aa.md#terms, since 0.1.4
-/// A node answers a request of an older term with its own term.
+/// A node answers a heartbeat or an append of an older term with its own term.
 ///
-/// The sender may have no other way to learn that it is behind.
+/// The sender may have no other way to learn that it is behind. A node that knows PreVote also
+/// refuses such a request of an older term.
 ///
 /// Hint: the comment of `meet_term` lists the answer to each kind of request.
 fn a_request_of_an_older_term_is_answered(run: &mut World) -> Outcome {
@@ -53,6 +57,44 @@ fn a_request_of_an_older_term_is_answered(run: &mut World) -> Outcome {
         expect::some(&node.settle()?, "an answer in term 7 that grants nothing", &why, |m| {
             (m.to, m.term) == (2, 7) && (m.reject || kind != MessageType::MsgRequestPreVote)
         })?;
+    }
+    Ok(())
+}
+
+// graded: 2AA after 2AA.meet_term, chapter-2aa.md#terms, since 0.1.13
+/// The answer to a request of an older term returns no context and acknowledges no entry.
+///
+/// The answer carries the current term, and its receiver may lead that term by now. It would take
+/// the context as the confirmation of a new read, and the index as a copy of its own entries.
+///
+/// Hint: this answer only tells your term, so copy nothing from the request or your log into it.
+/// See `meet_term`.
+fn an_answer_to_an_older_term_promises_nothing(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for m in [
+        Message { context: 1_u64.to_be_bytes().to_vec().into(), ..heartbeat(2, 1, 4, 0) },
+        append(2, 1, 4, (2, 1), entries(3, &[4])),
+        install(2, 1, 4, snapshot(3, 4, &[1, 2, 3], b"state")),
+    ] {
+        // raft-rs answers only with PreVote or CheckQuorum.
+        let setup = Setup::new(1, 3).log(&[1, 1, 4]).term(7).with(|c| c.pre_vote = true);
+        let why = format!("n1 is in term 7, and got {}", notation::message(&m));
+        for answer in lab.node(setup)?.tell(m)? {
+            expect::that(
+                answer.msg.context.is_empty(),
+                "the answer to a heartbeat of an older term returns its context",
+                &why,
+                format!("sent: {}, context {}", answer.show(), show(&answer.msg.context)),
+            )?;
+            expect::that(
+                answer.kind() != MessageType::MsgAppendResponse
+                    || answer.msg.reject
+                    || answer.msg.index == 0,
+                "the answer to a request of an older term acknowledges entries",
+                &why,
+                format!("sent: {}", answer.show()),
+            )?;
+        }
     }
     Ok(())
 }

@@ -189,3 +189,22 @@ fn a_term_survives_a_crash(run: &mut World) -> Outcome {
     let why = "it campaigned in terms 8, 9 and 10, every Ready was durable, then it crashed";
     expect::role(&mut node, Role::Follower, 10, why)
 }
+
+// graded: 2AA after 2AA.vote_response, chapter-2aa.md#terms, since 0.1.13
+/// A node stores a higher term whichever message brought it (figure 2: persistent state).
+///
+/// After a crash, it would otherwise follow a leader whose term is over.
+///
+/// Hint: an answer or a vote request that you refuse can raise the term, too.
+fn a_term_from_any_message_survives_a_crash(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for kind in FROM_ABOVE {
+        let mut node = lab.node(Setup::new(1, 3).log(&[1]))?;
+        let m = message(kind, 2, 1, 4);
+        let why = format!("it got {}, all writes finished, and it crashed", notation::message(&m));
+        node.tell(m)?;
+        node.crash()?;
+        expect::role(&mut node, Role::Follower, 4, &why)?;
+    }
+    Ok(())
+}

@@ -113,7 +113,7 @@ fn a_candidate_that_times_out_starts_a_new_term(run: &mut World) -> Outcome {
 }
 
 // graded: 2AA after 2AA.tick, chapter-2aa.md#timeouts
-/// A heartbeat or an append from the leader restarts a follower's election timer (section 5.2).
+/// A heartbeat from the leader restarts a follower's election timer (section 5.2).
 ///
 /// So a node stays a follower as long as it hears from its leader.
 ///
@@ -203,7 +203,7 @@ fn draws_are_different(timeouts: &[u64], tick: u64, who: &str) -> Outcome {
 }
 
 // graded: 2AA after 2AA.tick, seeds 4, chapter-2aa.md#timeouts
-/// A follower draws a new random election timeout each time its role or term changes (section 5.2).
+/// A follower draws a new random election timeout at least once in each term (section 5.2).
 ///
 /// Otherwise, two nodes with the same timeout would split the vote forever.
 ///

@@ -197,3 +197,18 @@ fn a_vote_survives_a_crash(run: &mut World) -> Outcome {
         "in term 5 it was a candidate, every Ready was durable, then it crashed and restarted";
     asks(&mut node, 2, 5, false, why)
 }
+
+// graded: 2AA after 2AA.request_vote, chapter-2aa.md#votes, since 0.1.13
+/// A node stores its vote even if its term does not change with it (figure 2: persistent state).
+///
+/// It may have entered the term earlier, through a candidate that it refused.
+///
+/// Hint: the term and the vote can change separately, and each change must reach the disk.
+fn a_vote_in_a_known_term_survives_a_crash(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3).term(4))?;
+    asks(&mut node, 2, 4, true, "it was in term 4 without a vote")?;
+    node.crash()?;
+    let why = "it was already in term 4 when it voted for n2; all writes finished, and it crashed";
+    asks(&mut node, 3, 4, false, why)
+}

@@ -6,7 +6,7 @@ use sim::failure::Outcome;
 
 use crate::harness::messages::{self, append, heartbeat};
 use crate::harness::notation;
-use crate::harness::protocol::RaftNode;
+use crate::harness::protocol::{RaftNode, Role};
 use crate::harness::world::{Lab, Node, Setup, World, expect};
 
 holes::graded_tests!(RaftNode);
@@ -240,14 +240,13 @@ fn a_follower_commits_no_further_than_the_append_reaches(run: &mut World) -> Out
     let lab = Lab::new(run);
     // Base of the append, terms of its entries, the leader's commit index, and the follower's
     // afterwards.
-    let rows: [(Place, &[u64], u64, u64); 8] = [
+    let rows: [(Place, &[u64], u64, u64); 7] = [
         ((1, 1), &[], 3, 1),
         ((1, 1), &[2], 3, 2),
         ((2, 2), &[], 3, 2),
         ((2, 2), &[], 4, 2),
         ((2, 2), &[2, 2], 3, 3),
         ((2, 2), &[2], 4, 3),
-        ((0, 0), &[2], 1, 1),
         ((0, 0), &[], 2, 0),
     ];
     for (base, terms, commit, expected) in rows {
@@ -257,6 +256,29 @@ fn a_follower_commits_no_further_than_the_append_reaches(run: &mut World) -> Out
         let why = format!("its log was [1@1 2@2], and it got {}", notation::message(&m));
         node.tell(m)?;
         expect::commit(&mut node, expected, &why)?;
+    }
+    Ok(())
+}
+
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log, since 0.1.13
+/// An entry that replaces a durable one is not durable until its own write has finished.
+///
+/// Until then, the disk holds the old entry at that index. So the new one must not be applied yet,
+/// even if it is committed.
+///
+/// Hint: when you cut the log, move your durable index back to the entry before the cut. That
+/// index is `persisted`.
+fn a_conflict_lowers_the_durable_index(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for base in [(0, 0), (2, 1)] {
+        let mut node = follower(&lab, &[1, 1, 1], 2, base.0)?;
+        let index = base.0 + 1;
+        let m = Message { commit: index, ..append(2, 1, 2, base, messages::entries(index, &[2])) };
+        let got = notation::message(&m);
+        // `Discipline` fails if the entry is handed out before its write has finished.
+        node.tell(m)?;
+        let why = format!("its log was [1..3@1], it got {got}, and all writes have finished");
+        expect::handed_out(&node, index, &why)?;
     }
     Ok(())
 }
@@ -289,6 +311,26 @@ fn the_commit_index_never_falls(run: &mut World) -> Outcome {
     expect::commit(&mut node, 4, "it has 4@1, and the leader's heartbeat has commit index 4")
 }
 
+// graded: 2AB after 2AB.handle_append, chapter-2ab.md#the-log, since 0.1.13
+/// An append that ends before a follower's commit index does not lower that index.
+///
+/// A leader that has gone back too far sends old entries with its newest commit index. Figure 2
+/// takes the smaller of that index and the end of the append, but a commit index never falls.
+///
+/// Hint: the end of an append limits how far the commit index rises. What if it is already higher?
+fn a_short_append_does_not_lower_the_commit_index(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for (base, terms) in [((0, 0), &[1][..]), ((2, 1), &[])] {
+        let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 1, 1]).applied(3))?;
+        let m =
+            Message { commit: 5, ..append(2, 1, 2, base, messages::entries(base.0 + 1, terms)) };
+        let why = format!("its commit index was 3, and it got {}", notation::message(&m));
+        node.tell(m)?;
+        expect::commit(&mut node, 3, &why)?;
+    }
+    Ok(())
+}
+
 // graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#the-log
 /// A refused append changes neither the log nor the commit index.
 ///
@@ -311,6 +353,49 @@ fn a_refused_append_changes_nothing(run: &mut World) -> Outcome {
         )?;
         expect::log(&mut node, &[1, 2, 2], &why)?;
         expect::commit(&mut node, 1, &why)?;
+    }
+    Ok(())
+}
+
+// graded: 2AB after 2AB.find_conflict_by_term, chapter-2aa.md#timeouts, since 0.1.13
+/// Every append from the leader restarts a follower's election timer, even a late or refused one
+/// (figure 2).
+///
+/// Each of them shows that the leader is alive.
+///
+/// Hint: restart the timer before you look at the log. See `follow` (stage 2AA).
+fn an_append_restarts_the_election_timer(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for base in [(2, 1), (0, 0), (5, 1)] {
+        let mut node = follower(&lab, &[1, 1], 1, 1)?;
+        let m = append(2, 1, 1, base, messages::entries(base.0 + 1, &[1]));
+        let why = format!("more than once per election timeout, it got {}", notation::message(&m));
+        for _ in 0..4 {
+            node.tell(m.clone())?;
+            node.ticks(node.config().election_tick - 1)?;
+            expect::role(&mut node, Role::Follower, 1, &why)?;
+        }
+    }
+    Ok(())
+}
+
+// graded: 2AB after 2AB.find_conflict_by_term, chapter-2aa.md#terms, since 0.1.13
+/// A candidate that gets an append of its own term follows its sender, even if it refuses the
+/// append (section 5.2).
+///
+/// Hint: only the winner of the election sends appends. Change your role before you look at the
+/// log.
+fn a_candidate_yields_to_an_append_of_its_term(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for base in [(1, 1), (5, 1)] {
+        let mut node = follower(&lab, &[1], 1, 0)?;
+        node.campaign()?;
+        let m = append(2, 1, 2, base, messages::entries(base.0 + 1, &[2]));
+        let why = format!("it was a candidate in term 2, and got {}", notation::message(&m));
+        answer(&mut node, m, &why)?;
+        expect::status(&mut node, "a follower of n2 in term 2", &why, |s| {
+            (s.role, s.term, s.leader) == (Role::Follower, 2, 2)
+        })?;
     }
     Ok(())
 }
@@ -341,7 +426,7 @@ fn every_node_steps_down_for_a_leader_but_keeps_its_log(run: &mut World) -> Outc
             let why = format!("it was a {role}, and got {}", notation::message(&m));
             let (term, leader) = (m.term, if m.term == 7 { 3 } else { 0 });
             node.tell(m)?;
-            expect::role(&mut node, crate::harness::protocol::Role::Follower, term, &why)?;
+            expect::role(&mut node, Role::Follower, term, &why)?;
             let follows = format!("following {}", notation::node(leader));
             expect::status(&mut node, &follows, &why, |s| s.leader == leader)?;
             expect::log(&mut node, &log, &why)?;

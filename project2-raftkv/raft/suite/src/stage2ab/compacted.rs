@@ -23,13 +23,41 @@ fn an_append_may_follow_the_last_compacted_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for log in [&[][..], &[2, 2, 2], &[3]] {
         let mut node = lab.node(compacted(log))?;
-        let m = Message { commit: 9, ..append(2, 1, 3, (8, 2), entries(9, &[3, 3])) };
+        let m = append(2, 1, 3, (8, 2), entries(9, &[3, 3]));
         let had = notation::entries(&entries(9, log));
         let why = format!("its log was {had} after 8@2, and it got {}", notation::message(&m));
-        let sent = node.tell(m)?;
+        let sent = node.tell(m.clone())?;
         expect::some(&sent, "an acknowledgement of 10", &why, |m| !m.reject && m.index == 10)?;
         expect::log(&mut node, &[3, 3], &why)?;
-        expect::commit(&mut node, 9, &why)?;
+        // The commit comes after the write, so that a wrong durable index fails only its own test.
+        node.tell(Message { commit: 9, ..m })?;
+        expect::commit(&mut node, 9, &format!("{why}, and then the same with commit=9"))?;
+    }
+    Ok(())
+}
+
+// graded: 2AB after 2AB.handle_append, chapter-2ab.md#the-log, since 0.1.13
+/// A follower accepts an append whose base it has compacted.
+///
+/// It cannot compare the term there. But compacted entries are committed, so the leader has them
+/// too. The answer names the commit index or the end of the append.
+///
+/// Hint: if the base is before your commit index, answer with that index before you look up a term.
+fn an_append_with_a_compacted_base_is_accepted(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for (base, terms) in [((2, 1), &[1, 2][..]), ((7, 2), &[2]), ((7, 2), &[2, 2]), ((0, 0), &[1])]
+    {
+        let mut node = lab.node(compacted(&[2, 2]))?;
+        let m = append(2, 1, 3, base, entries(base.0 + 1, terms));
+        let why = format!("its log is [9..10@2] after 8@2, and it got {}", notation::message(&m));
+        let end = base.0 + terms.len() as u64;
+        let expected = "an acknowledgement of the commit index 8, or of the end of the append,";
+        expect::some(&node.tell(m)?, expected, &why, |m| {
+            m.msg_type() == MessageType::MsgAppendResponse
+                && !m.reject
+                && [8, end].contains(&m.index)
+        })?;
+        expect::status(&mut node, "at last entry 10@2", &why, |s| s.last_index == 10)?;
     }
     Ok(())
 }

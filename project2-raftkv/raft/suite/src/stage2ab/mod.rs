@@ -8,6 +8,7 @@ mod flow;
 mod group;
 pub(crate) mod hooks;
 mod late;
+mod leadership;
 mod progress;
 mod read;
 mod replicate;
@@ -28,6 +29,7 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         steps::tests(),
         uptodate::tests(),
         progress::tests(),
+        leadership::tests(),
         group::tests(),
         figures::tests(),
         crash::tests(),

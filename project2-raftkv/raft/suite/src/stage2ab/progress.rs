@@ -86,6 +86,26 @@ fn an_acknowledgement_counts_only_up_to_its_index(run: &mut World) -> Outcome {
     Ok(())
 }
 
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.13
+/// Neither the answer to a heartbeat nor a refusal raises a follower's match index.
+///
+/// A heartbeat compares no logs, and the hint of a refusal only says where they *may* agree.
+///
+/// Hint: the next index is a guess, and the match index is a fact. Which answer proves a fact?
+fn only_an_acknowledgement_raises_the_match_index(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for m in [message(MessageType::MsgHeartbeatResponse, 2, 1, 4), refused(2, 1, 4, 3, (2, 2))] {
+        let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 3]))?;
+        node.campaign()?;
+        node.tell(vote(3, 1, 4, true))?;
+        let got = notation::message(&m);
+        node.tell(m)?;
+        let why = format!("n1 leads with [1..2@1 3@3 4@4], and the only answer of n2 is {got}");
+        expect_match(&mut node, 2, 0, &why)?;
+    }
+    Ok(())
+}
+
 // graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
 /// A new leader starts with match index 0 for every follower, even if it led before (figure 2).
 ///

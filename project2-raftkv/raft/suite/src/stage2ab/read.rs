@@ -8,7 +8,7 @@
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::{Failure, Outcome};
 
-use crate::harness::messages::{Packet, append, message, vote};
+use crate::harness::messages::{Packet, append, entries, message, vote};
 use crate::harness::protocol::{Input, RaftNode, Role};
 use crate::harness::world::{Lab, Net, Node, ScriptedPeers, Setup, World, expect};
 
@@ -107,6 +107,27 @@ fn a_read_waits_for_a_majority(run: &mut World) -> Outcome {
     is_released(&node, b"read", 3, "the leader, n2 and n3 of five have confirmed")
 }
 
+// graded: 2AB after 2AB.read_index, chapter-2ab.md#reads, since 0.1.13
+/// Half of a group is not enough to confirm a read.
+///
+/// Hint: a read needs the same majority as an election: more than half, with this node counted
+/// once.
+fn half_of_a_group_confirms_no_read(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for size in [2, 4] {
+        let (mut node, mut peers) = leader(&lab, size)?;
+        let mut sent = ask(&mut node, b"read")?;
+        sent.extend(node.ticks(1)?);
+        for count in 1..=size / 2 {
+            let why = format!("it is confirmed by {count} of {size} nodes, including the leader");
+            is_held(&node, b"read", &why)?;
+            confirm(&mut node, &sent, count + 1, &mut peers)?;
+        }
+        is_released(&node, b"read", 3, &format!("more than half of {size} nodes have confirmed"))?;
+    }
+    Ok(())
+}
+
 // graded: 2AB after 2AB.read_index, chapter-2ab.md#reads
 /// Only answers to messages that were sent *after* a read request confirm that read.
 ///
@@ -141,6 +162,28 @@ fn an_answer_to_an_earlier_heartbeat_confirms_no_read(run: &mut World) -> Outcom
     )
 }
 
+// graded: 2AB after 2AB.read_index, chapter-2ab.md#reads, since 0.1.13
+/// If the heartbeats for some reads are lost, answers to later heartbeats release all of them, in
+/// the order of their requests.
+///
+/// Hint: every heartbeat that leaves after a read can confirm it, including those of the timer.
+fn a_later_heartbeat_confirms_all_waiting_reads(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, mut peers) = leader(&lab, 3)?;
+    let names = ["one", "two", "three", "four"];
+    for name in names {
+        ask(&mut node, name.as_bytes())?;
+    }
+    peers.beats(&mut node, 1)?;
+    let seen: Vec<_> = node.reads.iter().map(|(_, name)| String::from_utf8_lossy(name)).collect();
+    expect::that(
+        seen == names,
+        "the waiting reads should all be released, in order",
+        format!("the heartbeats for the reads {names:?} were lost; the next ones were answered"),
+        format!("n1 released {seen:?}"),
+    )
+}
+
 // graded: 2AB after 2AB.read_index, chapter-2ab.md#reads
 /// Repeated answers from one follower count once, and answers from nodes outside the group do not
 /// count.
@@ -154,8 +197,9 @@ fn answers_of_one_follower_count_once(run: &mut World) -> Outcome {
     for _ in 0..4 {
         confirm(&mut node, &sent, 2, &mut peers)?;
     }
-    let stranger = message(MessageType::MsgHeartbeatResponse, 9, 1, 1);
-    node.tell(Message { context: b"read".as_slice().into(), ..stranger })?;
+    for answer in sent.iter().filter_map(|packet| peers.answer(&packet.msg)) {
+        node.tell(Message { from: 9, ..answer })?;
+    }
     let why = "only the leader and n2 of five nodes have confirmed; the answer of n2 came four times, and n9 is not a member";
     is_held(&node, b"read", why)
 }
@@ -233,8 +277,7 @@ fn a_deposed_leader_releases_no_read(run: &mut World) -> Outcome {
 }
 
 // graded: 2AB after 2AB.read_index, chapter-2ab.md#reads
-/// A read that was requested in one leadership is never released in a later one, even on the same
-/// node.
+/// Answers that arrive after the end of a leadership release none of its reads.
 ///
 /// Answers that are still on their way belong to the old term.
 ///
@@ -258,6 +301,76 @@ fn a_pending_read_is_dropped_when_leadership_ends(run: &mut World) -> Outcome {
         b"read",
         "it leads again in term 3, but the confirmations answer messages of term 1",
     )
+}
+
+// graded: 2AB after 2AB.read_index, chapter-2ab.md#reads, since 0.1.13
+/// A read that was requested in one leadership is never released in a later one.
+///
+/// Another leader may have committed entries before the request, and the read's index lacks them.
+///
+/// Hint: forget the waiting reads when the leadership ends. `reset` (stage 2AA) calls
+/// `reads.reset`.
+fn a_new_leadership_releases_no_old_read(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, mut peers) = leader(&lab, 3)?;
+    ask(&mut node, b"old")?;
+    node.tell(Message { commit: 4, ..append(2, 1, 2, (3, 1), entries(4, &[2])) })?;
+    peers.elect(&mut node)?;
+    // The new leadership gets more rounds than the old one had.
+    peers.beats(&mut node, 10)?;
+    let sent = ask(&mut node, b"new")?;
+    peers.talk(&mut node, sent)?;
+    peers.beats(&mut node, 1)?;
+    let index = released(&node, b"old");
+    expect::that(
+        index.is_none(),
+        "a read has outlived its leadership",
+        "n1 got the read in term 1, when n2 had already committed 4@2; now n1 leads term 3",
+        format!("n1 released it at index {}", index.unwrap_or(0)),
+    )?;
+    is_released(&node, b"new", 5, "it leads again, got a new read, and all nodes have confirmed")
+}
+
+// graded: 2AB after 2AB.read_index, chapter-2ab.md#reads, since 0.1.13
+/// Answers that a node got in an earlier leadership confirm no read of the current one.
+///
+/// Hint: if your rounds start again with each leadership, so must the round that each follower has
+/// answered. `reset` (stage 2AA) calls `Progress::reset`.
+fn a_new_leadership_forgets_old_confirmations(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, mut peers) = leader(&lab, 5)?;
+    for context in [b"one", b"two"] {
+        let sent = ask(&mut node, context)?;
+        peers.talk(&mut node, sent)?;
+    }
+    node.tell(append(2, 1, 2, (3, 1), Vec::new()))?;
+    peers.elect(&mut node)?;
+    let sent = ask(&mut node, b"read")?;
+    confirm(&mut node, &sent, 2, &mut peers)?;
+    let why = "all five nodes answered n1 in term 1; it leads term 3, and only n2 has answered since the read request";
+    is_held(&node, b"read", why)
+}
+
+// graded: 2AB after 2AB.read_index, chapter-2ab.md#reads, since 0.1.13
+/// A leader that is elected again releases no read until an entry of its *new* term is committed
+/// (section 8).
+///
+/// The leader in between may have committed more than this node knows.
+///
+/// Hint: do you remember that you have committed an entry of your own? That holds for one term.
+fn each_leadership_commits_before_it_reads(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, mut peers) = leader(&lab, 3)?;
+    node.tell(append(2, 1, 2, (3, 1), entries(4, &[2])))?;
+    node.campaign()?;
+    node.tell(vote(3, 1, 3, true))?;
+    expect::role(&mut node, Role::Leader, 3, "n3 granted its vote")?;
+    let mut sent = ask(&mut node, b"read")?;
+    sent.extend(node.ticks(1)?);
+    sent.retain(|packet| packet.kind() == MessageType::MsgHeartbeat);
+    confirm(&mut node, &sent, 3, &mut peers)?;
+    let why = "n1 led term 1 and leads term 3; n2 may have committed 4@2, and no follower has acknowledged 5@3";
+    is_held(&node, b"read", why)
 }
 
 // graded: 2AB after 2AB.read_index, chapter-2ab.md#reads

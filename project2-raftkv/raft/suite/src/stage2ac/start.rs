@@ -162,8 +162,7 @@ fn an_idle_node_is_quiet(run: &mut World) -> Outcome {
 }
 
 // graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
-/// Each change of term, vote or commit index is in a Ready, and a new term or vote sets
-/// `must_sync`.
+/// Each change of the term or the vote is in a Ready that has `must_sync` set.
 ///
 /// Data that is not in a Ready is never written to disk.
 ///
@@ -219,4 +218,22 @@ fn every_change_of_the_hard_state_is_in_a_ready(run: &mut World) -> Outcome {
         )?;
     }
     expect::role(&mut node, Role::Follower, 9, "it voted in term 9")
+}
+
+// graded: 2AC after 2AC.ready, chapter-2ac.md#ready, since 0.1.13
+/// A new commit index is in the hard state of a Ready, even if the term and the vote are the same.
+///
+/// After a restart, the node can then apply its committed entries without waiting for a leader.
+///
+/// Hint: compare all three fields for `hard_state`, and only two for `must_sync`.
+fn a_new_commit_index_is_in_a_ready(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3).log(&[1, 1]))?;
+    let taken = node.begin_write(heartbeat(2, 1, 1, 2))?;
+    expect::that(
+        taken.hard_state.is_some_and(|hard| hard.commit == 2),
+        "the commit index has changed, but the Ready does not contain it",
+        "its log is [1..2@1], and it got a heartbeat of its own term with commit=2",
+        taken.show(),
+    )
 }

@@ -198,6 +198,22 @@ fn a_snapshot_that_matches_the_log_keeps_later_entries(run: &mut World) -> Outco
         notation::message(answer),
     )
 }
+
+// graded: 2CA after 2CA.restore, chapter-2c.md#snapshots, since 0.1.13
+/// The answer to a snapshot acknowledges no uncommitted entry after that snapshot.
+///
+/// The log keeps such entries if it has the snapshot's last one, but they may be another leader's.
+///
+/// Hint: answer with your commit index, not with the end of your log.
+fn a_snapshot_acknowledges_no_unchecked_entry(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 2, 2, 2]))?;
+    let sent = node.tell(install(2, 1, 3, snapshot(3, 2, &[1, 2, 3], b"at 3")))?;
+    let why = "its log is [1..2@1 3..5@2], and the leader of term 3 sent a snapshot up to 3@2";
+    expect::some(&sent, "an acknowledgement of exactly 3", why, |m| !m.reject && m.index == 3)
+        .map(drop)
+}
+
 // graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
 /// A node that receives a snapshot follows its sender, as after any other message from a leader.
 ///
@@ -217,6 +233,23 @@ fn a_snapshot_identifies_the_leader(run: &mut World) -> Outcome {
         );
         expect::role(&mut node, Role::Follower, term, &why)?;
         expect::status(&mut node, "following n2", &why, |s| s.leader == 2)?;
+    }
+    Ok(())
+}
+
+// graded: 2CA after 2CA.log_restore, chapter-2aa.md#timeouts, since 0.1.13
+/// Every snapshot from the leader restarts a follower's election timer, even an old one (section
+/// 7).
+///
+/// Hint: restart the timer before you decide whether you need the snapshot.
+fn a_snapshot_restarts_the_election_timer(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3).term(2))?;
+    for index in [5, 6, 7, 8, 3, 3, 3] {
+        node.tell(install(2, 1, 2, snapshot(index, 2, &[1, 2, 3], b"x")))?;
+        node.ticks(node.config().election_tick - 1)?;
+        let why = format!("less than an election timeout ago, n2 sent it a snapshot up to {index}");
+        expect::role(&mut node, Role::Follower, 2, &why)?;
     }
     Ok(())
 }
@@ -355,6 +388,24 @@ fn replication_continues_after_a_snapshot(run: &mut World) -> Outcome {
         (s.last_index, s.last_term) == (13, 3)
     })
 }
+
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots, since 0.1.13
+/// After a snapshot has replaced a longer log, new entries are not durable until they are written.
+///
+/// The disk may still hold the old log's entries at their indexes.
+///
+/// Hint: a snapshot lowers your durable index, as a conflict does. That index is `persisted`.
+fn a_snapshot_lowers_the_durable_index(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3).log(&[1; 9]))?;
+    node.begin_write(install(2, 1, 3, snapshot(5, 2, &[1, 2, 3], b"x")))?;
+    // `Discipline` fails if the entry is handed out before its write has finished.
+    node.tell(Message { commit: 6, ..append(2, 1, 3, (5, 2), entries(6, &[3])) })?;
+    let why =
+        "a snapshot up to 5@2 replaced [1..9@1], 6@3 is committed, and all writes have finished";
+    expect::handed_out(&node, 6, why)
+}
+
 // graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
 /// A node that crashes before a snapshot is durable restarts with its old log, and can install the
 /// snapshot again.

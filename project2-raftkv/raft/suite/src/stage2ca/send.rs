@@ -3,7 +3,7 @@
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 
-use crate::harness::messages::{self, Packet, accepted, message, refused};
+use crate::harness::messages::{self, Packet, accepted, heartbeat, message, refused};
 use crate::harness::notation;
 use crate::harness::protocol::{Input, RaftNode};
 use crate::harness::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
@@ -56,6 +56,18 @@ fn beats_without_snapshots(
         })?);
     }
     Ok(all)
+}
+
+/// Checks that n3 gets all entries up to `last` once all its messages arrive.
+fn catches_up(node: &mut Node, peers: &mut ScriptedPeers, last: u64, why: &str) -> Outcome {
+    peers.beats(node, 6)?;
+    let seen = format!("six heartbeat intervals later, the log of n3 ends at {}", peers.last(3));
+    expect::that(
+        peers.last(3) == last,
+        format!("n3 should have all entries up to {last}"),
+        why,
+        seen,
+    )
 }
 
 // graded: 2CA after 2CA.send_snapshot, chapter-2c.md#snapshots
@@ -232,6 +244,59 @@ fn after_a_snapshot_entries_follow(run: &mut World) -> Outcome {
     expect::status(&mut node, "at match 11 for n3", why, |s| {
         s.progress.iter().any(|(id, matched, _)| (*id, *matched) == (3, 11))
     })
+}
+
+// graded: 2CA after 2CA.send_snapshot, chapter-2ab.md#replication, since 0.1.13
+/// When the transport reports that a snapshot has arrived, replication goes on even if the
+/// follower's answer is lost.
+///
+/// Hint: each report ends the wait, not only that of a loss. Then try an append after the snapshot.
+fn a_lost_answer_to_a_snapshot_stops_nothing(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, mut peers) = leader(&lab)?;
+    let sent = beats_without_snapshots(&mut node, &mut peers, 4)?;
+    peers.answer(expect::one(&sent, MessageType::MsgSnapshot, "n3 needs compacted entries")?);
+    let _ = node.order(Input::ReportSnapshot(3, true))?;
+    let why = "n3 installed a snapshot up to 10, and the transport reported its arrival; the answer of n3 was lost";
+    catches_up(&mut node, &mut peers, 11, why)
+}
+
+// graded: 2CA after 2CA.send_snapshot, chapter-2ab.md#replication, since 0.1.13
+/// The report that a snapshot has arrived does not raise the follower's match index.
+///
+/// The follower may crash before the snapshot is durable. It then needs another one, and a
+/// heartbeat must not commit the entries of its old log.
+///
+/// Hint: a report may move the next index. Only the follower's own answer moves the match index.
+fn the_arrival_of_a_snapshot_is_not_an_acknowledgement(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, mut peers) = leader(&lab)?;
+    beats_without_snapshots(&mut node, &mut peers, 4)?;
+    let _ = node.order(Input::ReportSnapshot(3, true))?;
+    let why =
+        "the transport reported that a snapshot had arrived, but n3 crashed before it stored it";
+    let matched = node.status()?.progress.iter().find(|p| p.0 == 3).map_or(0, |p| p.1);
+    expect::that(matched == 0, "match of n3 should be 0", why, format!("it is {matched}"))?;
+    catches_up(&mut node, &mut peers, 11, why)
+}
+
+// graded: 2CA after 2CA.send_snapshot, chapter-2aa.md#elections, since 0.1.13
+/// A new leader does not wait for a lost snapshot of its earlier leadership.
+///
+/// The report of the loss may have come while it was a follower.
+///
+/// Hint: set up the whole state of each follower at every election that you win. See `reset`
+/// (stage 2AA).
+fn a_new_leadership_waits_for_no_old_snapshot(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, mut peers) = leader(&lab)?;
+    beats_without_snapshots(&mut node, &mut peers, 4)?;
+    node.tell(heartbeat(2, 1, 3, 0))?;
+    let _ = node.order(Input::ReportSnapshot(3, false))?;
+    peers.elect(&mut node)?;
+    let why =
+        "n1 sent n3 a snapshot in term 2, heard of its loss as a follower, and now leads term 4";
+    catches_up(&mut node, &mut peers, 12, why)
 }
 
 // graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots

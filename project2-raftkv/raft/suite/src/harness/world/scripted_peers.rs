@@ -105,6 +105,10 @@ impl ScriptedPeers {
                 let answer = messages::message(kind, me, leader, m.term);
                 Some(Message { context: m.context.clone(), commit: log.commit, ..answer })
             }
+            // Compacted entries are committed, so the leader has them too.
+            MessageType::MsgAppend if m.index < log.base.0 => {
+                Some(messages::accepted(me, leader, m.term, log.commit.max(log.base.0)))
+            }
             MessageType::MsgAppend => {
                 if log.term(m.index) != Some(m.log_term) {
                     let hint = m.index.min(log.last());
