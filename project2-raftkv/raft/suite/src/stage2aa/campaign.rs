@@ -27,7 +27,7 @@ fn leads(node: &mut Node, expected: bool, why: &str) -> Outcome {
     )
 }
 
-// graded: 2AA after 2AA.become_leader, chapter-2aa.md#votes
+// graded: 2AA after 2AA.become_leader, chapter-2aa.md#elections
 /// In a group of one, the node's own vote is a majority, so it becomes leader at once.
 ///
 /// Hint: record your own vote like any other, then check whether you have won.
@@ -46,7 +46,7 @@ fn a_lone_node_elects_itself(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
 /// A candidate becomes leader when a majority of all voters has granted its vote (section 5.2).
 ///
 /// With fewer votes, it waits.
@@ -134,7 +134,7 @@ fn votes_of_an_earlier_campaign_do_not_count(run: &mut World) -> Outcome {
     leads(&mut node, true, "n2 refused in term 1, and granted its vote in term 2: two of three")
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#terms
 /// A vote for an older term does not count in the current campaign.
 ///
 /// If it did, two nodes could lead the same term.
@@ -170,7 +170,7 @@ fn votes_of_non_members_do_not_count(run: &mut World) -> Outcome {
     leads(&mut node, false, why)
 }
 
-// graded: 2AA after 2AA.campaign, chapter-2aa.md#votes
+// graded: 2AA after 2AA.campaign, chapter-2aa.md#terms
 /// A candidate that gets a heartbeat of its own term or a later one follows its sender
 /// (section 5.2).
 ///
@@ -193,7 +193,7 @@ fn a_candidate_yields_to_the_leader_of_its_term(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
 /// A leader that is told to campaign stays the leader of its term.
 ///
 /// A late timer or an operator may ask for a campaign.

@@ -95,7 +95,7 @@ fn a_split_vote_is_resolved_in_a_later_term(run: &mut World) -> Outcome {
     ))
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#terms
 /// A vote request of a higher term makes a leader step down, even if the leader did nothing wrong
 /// (section 5.1).
 ///
@@ -130,7 +130,7 @@ fn a_candidate_of_a_higher_term_deposes_the_leader(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#terms
 /// A candidate that was cut off follows the leader of a later term as soon as it hears from that
 /// leader (section 5.2).
 ///
@@ -163,7 +163,7 @@ fn an_isolated_candidate_comes_back_as_a_follower(run: &mut World) -> Outcome {
     ))
 }
 
-// graded: 2AA after 2AA.heartbeat, seeds 4, chapter-2aa.md#elections
+// graded: 2AA after 2AA.heartbeat, seeds 4, chapter-2aa.md#timeouts
 /// Without faults, a group soon elects a leader and keeps it.
 ///
 /// Hint: a leader's heartbeats must restart the election timers of its followers.

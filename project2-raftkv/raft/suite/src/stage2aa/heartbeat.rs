@@ -49,7 +49,7 @@ fn a_leader_contacts_all_followers_in_each_interval(run: &mut World) -> Outcome 
     Ok(())
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#heartbeats
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
 /// A new leader sends a message to all other nodes at once, without waiting for the next interval
 /// (section 5.2).
 ///
@@ -96,7 +96,7 @@ fn only_a_leader_sends_heartbeats_and_appends(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AA after 2AA.follow, chapter-2aa.md#heartbeats
+// graded: 2AA after 2AA.follow, chapter-2aa.md#terms
 /// A follower learns its leader from that leader's messages.
 ///
 /// It needs this to tell clients which node is the leader.

@@ -11,7 +11,7 @@ use crate::harness::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 2AA after 2AA.become_follower, chapter-2aa.md#terms
+// graded: 2AA after 2AA.become_follower, chapter-2aa.md#elections
 /// A new node starts as a follower in term 0 without a leader, and sends nothing (section 5.2).
 ///
 /// Hint: `Raft::new` calls `become_follower` at the end.

@@ -104,7 +104,7 @@ fn the_vote_is_free_again_in_a_new_term(run: &mut World) -> Outcome {
     })
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#terms
 /// In any role, a node that gets a vote request of a higher term becomes a follower and can grant
 /// its vote (sections 5.1 and 5.2).
 ///
@@ -135,7 +135,7 @@ fn a_node_in_any_role_can_grant_a_vote(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AA after 2AA.request_vote, chapter-2aa.md#votes
+// graded: 2AA after 2AA.request_vote, chapter-2aa.md#terms
 /// A vote request of an older term gets no vote and leaves the current vote free (section 5.1;
 /// figure 2, RequestVote RPC, rule 1).
 ///
@@ -160,7 +160,7 @@ fn a_vote_request_of_an_older_term_gets_no_vote(run: &mut World) -> Outcome {
     asks(&mut node, 2, 5, true, "in term 5, it received only the vote request of term 3")
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
 /// A candidate votes for itself and for no other node in its term (section 5.2).
 ///
 /// Hint: `become_candidate` sets `vote`.
@@ -176,7 +176,7 @@ fn a_candidate_keeps_its_own_vote(run: &mut World) -> Outcome {
     expect::role(&mut node, Role::Leader, 1, "n3 granted its vote; n2 asked in the same term")
 }
 
-// graded: 2AA after 2AA.campaign, chapter-2aa.md#votes
+// graded: 2AA after 2AA.campaign, chapter-2aa.md#terms
 /// A node remembers its vote after a crash (figure 2: persistent state).
 ///
 /// After a restart, it must not vote for another candidate in the same term. The original course's
@@ -198,7 +198,7 @@ fn a_vote_survives_a_crash(run: &mut World) -> Outcome {
     asks(&mut node, 2, 5, false, why)
 }
 
-// graded: 2AA after 2AA.request_vote, chapter-2aa.md#votes, since 0.1.13
+// graded: 2AA after 2AA.request_vote, chapter-2aa.md#terms, since 0.1.13
 /// A node stores its vote even if its term does not change with it (figure 2: persistent state).
 ///
 /// It may have entered the term earlier, through a candidate that it refused.

@@ -63,7 +63,7 @@ fn an_append_that_does_not_fit_is_refused(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#the-log
+// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#replication
 /// A refusal names the last entry that can be in both logs (end of section 5.3).
 ///
 /// That is the last entry at or before the refused index whose term is not larger than the leader's
@@ -171,7 +171,7 @@ fn a_late_short_append_removes_nothing(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#beyond-the-paper
 /// An acknowledgement names the last entry of the append, not the last entry of the follower's log.
 ///
 /// The logs are *known* to agree only up to that entry. Later entries on the follower may come from

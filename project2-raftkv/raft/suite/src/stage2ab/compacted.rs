@@ -36,7 +36,7 @@ fn an_append_may_follow_the_last_compacted_entry(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.handle_append, chapter-2ab.md#the-log, since 0.1.13
+// graded: 2AB after 2AB.handle_append, chapter-2ab.md#beyond-the-paper, since 0.1.13
 /// A follower accepts an append whose base it has compacted.
 ///
 /// It cannot compare the term there. But compacted entries are committed, so the leader has them
@@ -62,7 +62,7 @@ fn an_append_with_a_compacted_base_is_accepted(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#the-log, since 0.1.12
+// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#replication, since 0.1.12
 /// A follower refuses an append even if none of its entries after the compacted ones can match.
 ///
 /// Hint: the search for the hint stops at `floor`, and at a compacted entry.

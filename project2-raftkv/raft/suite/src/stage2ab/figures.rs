@@ -15,7 +15,7 @@ fn expect_defeat(net: &mut Net, id: u64, why: &str) -> Outcome {
 
 const FIGURE_7: [u64; 10] = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#commit
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
 /// A new leader makes the log of every follower equal to its own, whatever entries are missing or
 /// extra there (figure 7).
 ///
@@ -143,7 +143,7 @@ fn figure_8_an_entry_of_the_current_term_commits_older_ones(run: &mut World) -> 
     Ok(())
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#commit
+// graded: 2AB after 2AB.refused, chapter-2ab.md#invariants
 /// A new leader has all committed entries, but not necessarily the *newest* ones (section 5.4.1).
 ///
 /// Here, the entry of n1 from term 1 replaces the entry of n3 from term 2, which never reached a

@@ -29,7 +29,7 @@ fn expect_data(net: &Net, id: u64, expected: &[&[u8]], why: &str) -> Outcome {
     ))
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#invariants
 /// All nodes apply all proposals in the same order, even if different leaders received them.
 ///
 /// Hint: the log defines the order.
@@ -53,7 +53,7 @@ fn proposals_reach_every_log_in_one_order(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#commit
 /// A proposal is applied only if a majority of the group stores it (section 5.3).
 ///
 /// Hint: a majority of the configuration, not of the nodes that answer.
@@ -88,7 +88,7 @@ fn a_proposal_needs_a_majority(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.refused, chapter-2aa.md#elections
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
 /// A follower that was cut off gets all missing entries when it is back, without a new proposal
 /// (section 5.3).
 ///
@@ -114,7 +114,7 @@ fn a_lagging_follower_is_found_by_heartbeats(run: &mut World) -> Outcome {
     net.expect_commit(5, 3, why)
 }
 
-// graded: 2AB after 2AB.refused, chapter-2aa.md#elections
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
 /// A new leader commits the entries that it has from its predecessor without waiting for a new
 /// proposal (section 8).
 ///
@@ -146,7 +146,7 @@ fn entries_of_earlier_terms_are_committed_with_the_next(run: &mut World) -> Outc
     Ok(())
 }
 
-// graded: 2AB after 2AB.refused, chapter-2aa.md#elections
+// graded: 2AB after 2AB.refused, chapter-2aa.md#votes
 /// A candidate with a higher term and a shorter log deposes the leader, but does not win (sections
 /// 5.1 and 5.4.1).
 ///
@@ -187,7 +187,7 @@ fn candidates_duel_until_the_better_log_wins(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#terms
 /// A candidate that hears from the leader of its own term follows it and gets its log and commit
 /// index.
 ///
@@ -211,7 +211,7 @@ fn a_candidate_concedes_and_catches_up(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#terms
 /// A late append from a deposed leader changes nothing on the leader of a later term.
 ///
 /// Hint: ignore messages of older terms before you do anything else.
@@ -233,7 +233,7 @@ fn an_old_leaders_append_changes_nothing(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#heartbeats
 /// A heartbeat lets a follower commit only entries that are known to be the leader's.
 ///
 /// Here, a deposed leader has its own entries at indexes that the new leader has committed. Until
@@ -272,7 +272,7 @@ fn a_heartbeat_commits_only_matching_entries(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#the-log
 /// The uncommitted entries of a deposed leader are replaced by those of its successor, and are
 /// never applied.
 ///
@@ -302,7 +302,7 @@ fn a_deposed_leader_gives_up_its_tail(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
 /// When a follower has acknowledged all entries, its match index is the leader's last index, and
 /// its next index is one more.
 ///

@@ -105,7 +105,7 @@ fn only_the_refusal_of_the_latest_probe_counts(run: &mut World) -> Outcome {
     expect_sent(&node.tell(refusal)?, &[], "a repeated refusal caused another probe", why)
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#the-log, since 0.1.4
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.4
 /// A leader handles a refusal whose hint points at a compacted entry.
 ///
 /// Hint: for a compacted entry, `RaftLog::term` returns `None`.

@@ -128,7 +128,7 @@ fn a_new_leader_resets_every_match_index(run: &mut World) -> Outcome {
     expect::commit(&mut node, 5, why)
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#terms
 /// A leader does not count acknowledgements of an older term.
 ///
 /// They are about a log that may have been overwritten since. This matters when a deposed leader is
@@ -158,7 +158,7 @@ fn an_answer_of_an_older_term_is_not_counted(run: &mut World) -> Outcome {
     expect::commit(&mut node, 3, "n2 acknowledged 3 in term 3")
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#commit
 /// Only the acknowledgements of voters count for a majority.
 ///
 /// Learners and removed nodes may answer, too.
@@ -181,7 +181,7 @@ fn answers_of_non_members_are_not_counted(run: &mut World) -> Outcome {
     expect::commit(&mut node, 2, "n1, n2 and n3 of five have stored 2@1")
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#commit
 /// Each append carries the leader's commit index (figure 2, leaderCommit).
 ///
 /// So under load, a follower can apply its entries with the next append, and need not wait for a
@@ -202,7 +202,7 @@ fn an_append_carries_the_commit_index(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#heartbeats
 /// A heartbeat carries the smaller of the commit index and the follower's match index.
 ///
 /// So a follower learns the commit index even if the append with it was lost. After its match

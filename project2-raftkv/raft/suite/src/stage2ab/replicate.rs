@@ -86,7 +86,7 @@ fn a_proposal_is_appended_and_sent(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#commit
 /// An entry of the leader's term is committed as soon as a majority has stored it, and the leader
 /// then applies it (section 5.3).
 ///
@@ -131,7 +131,7 @@ fn an_entry_on_a_majority_is_committed(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.maybe_commit, chapter-2ab.md#replication
+// graded: 2AB after 2AB.maybe_commit, chapter-2ab.md#commit
 /// In a group of one, an entry is committed as soon as it is on the node's disk.
 ///
 /// Hint: check the commit index again when your own write is durable.
@@ -151,7 +151,7 @@ fn a_lone_node_commits_by_itself(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+// graded: 2AB after 2AB.refused, chapter-2ab.md#commit
 /// When a leader commits an entry, it also commits all earlier entries, including those of earlier
 /// leaders (section 5.3).
 ///
@@ -184,7 +184,7 @@ fn committing_an_entry_commits_all_before_it(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#commit
 /// Followers learn the commit index from the leader's later appends and heartbeats (section 5.3).
 ///
 /// Hint: the commit index in a heartbeat is never larger than the follower's match index.
@@ -209,7 +209,7 @@ fn the_commit_index_reaches_the_followers(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#commit
 /// A leader commits only entries of its own term by counting copies (section 5.4.2).
 ///
 /// Figure 8 shows the reason: a majority may have an entry of an earlier term, and it can still be
@@ -233,7 +233,7 @@ fn a_leader_commits_by_counting_only_entries_of_its_term(run: &mut World) -> Out
     }
     Ok(())
 }
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#commit
 /// A leader's match index for itself is the last entry that is durable on its own disk.
 ///
 /// Its next index for itself is higher.

@@ -23,7 +23,7 @@ fn only_say(node: &mut Node, input: Input) -> Outcome {
     node.order(input).map(drop)
 }
 
-// graded: 2AB after 2AB.handle_append, chapter-2ab.md#the-log
+// graded: 2AB after 2AB.handle_append, chapter-2ab.md#beyond-the-paper
 /// A follower accepts an append that starts before its commit index.
 ///
 /// Such an append is late. The committed entries agree with every leader's log, so a refusal would

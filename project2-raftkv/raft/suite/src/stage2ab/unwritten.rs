@@ -11,7 +11,7 @@ use crate::harness::world::{Lab, Setup, World, expect};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log, since 0.1.4
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#beyond-the-paper, since 0.1.4
 /// The answer to a late append acknowledges only entries that are known to agree with the leader's.
 ///
 /// Hint: which part of a follower's log is certainly in every leader's log?
@@ -75,7 +75,7 @@ fn only_a_finished_write_makes_entries_durable(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log, since 0.1.4
+// graded: 2AB after 2AB.maybe_persist, chapter-2ac.md#several-writes-at-once, since 0.1.4
 /// An entry that was replaced and has come back is not durable until it is written again.
 ///
 /// Hint: compare the index of the finished write with `unstable.offset`.

@@ -12,7 +12,7 @@ use crate::stage2ca::install::last_is;
 
 holes::graded_tests!(RaftNode);
 
-// graded: 2AC after 2AC.on_persist, chapter-2ab.md#restarts
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#beyond-the-paper
 /// A restarted node hands out the committed entries after its snapshot, and none before.
 ///
 /// Hint: the storage's `first_index` is the snapshot's index plus one.
@@ -32,7 +32,7 @@ fn a_restart_resumes_after_its_snapshot(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2c.md#snapshots
+// graded: 2AC after 2AC.on_persist, chapter-2ab.md#the-log
 /// A log whose entries are all compacted still has a last index and a last term (section 5.4.1).
 ///
 /// Votes depend on them.
@@ -69,7 +69,7 @@ fn an_empty_log_still_knows_its_last_term(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2c.md#snapshots
+// graded: 2AC after 2AC.on_persist, chapter-2ab.md#beyond-the-paper
 /// A node accepts a late append whose entries it has already committed and compacted.
 ///
 /// The append was sent before the compaction. Its entries are committed, so both logs agree on

@@ -139,7 +139,7 @@ fn a_leader_sends_before_its_own_write_is_durable(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+// graded: 2AC after 2AC.on_persist, chapter-2ab.md#commit
 /// A leader counts its own copy of an entry only after that copy is durable.
 ///
 /// It may send early, but not count early. Otherwise, one crash could leave a committed entry on a
@@ -250,7 +250,7 @@ fn a_commit_alone_needs_no_sync(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+// graded: 2AC after 2AC.on_persist, chapter-2ab.md#restarts
 /// After a crash, a node has nothing from a Ready that was not durable, and can still be elected.
 ///
 /// None of the Ready's waiting messages has left, so no other node depends on the lost data.

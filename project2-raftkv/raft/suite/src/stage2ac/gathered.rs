@@ -121,7 +121,7 @@ fn a_released_read_makes_a_ready(run: &mut World) -> Outcome {
     expect::read(&node, b"read", 1, why)
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready, since 0.1.4
+// graded: 2AC after 2AC.on_persist, chapter-2ab.md#replication, since 0.1.4
 /// Proposals that were handed out no longer count towards the limit of uncommitted bytes.
 ///
 /// Hint: `ready` records `raft.own_size`, and `stored` passes it to `raft.release`.

@@ -22,7 +22,7 @@ fn write(node: &mut Node, message: Message) -> Outcome<u64> {
     Ok(taken.map_or(0, |taken| taken.number))
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#several-writes-at-once
 /// An entry is handed out to be applied only if no unfinished write removes it from the disk.
 ///
 /// Here, three writes are not finished: `1@2 2@2 3@2`, then `1@3` in their place, then `1@2 2@2 3@2

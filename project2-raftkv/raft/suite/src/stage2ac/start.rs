@@ -47,7 +47,7 @@ fn a_node_starts_and_commits_through_readys(run: &mut World) -> Outcome {
     is_quiet(&mut node, "all entries are written and applied")
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#beyond-the-paper
 /// A restarted node hands out exactly the committed entries that its state machine has not applied.
 ///
 /// Its disk says which entries are committed. Later entries wait for a leader.
@@ -80,7 +80,7 @@ fn a_restart_hands_out_committed_entries(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#beyond-the-paper
 /// A restarted node does not hand out entries that its state machine has already applied.
 ///
 /// If entries were applied twice, a counter would count twice.

@@ -17,7 +17,7 @@ pub(crate) fn last_is(node: &mut Node, index: u64, term: u64, commit: u64, why: 
     })
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots, since 0.1.12
+// graded: 2CA after 2CA.log_restore, chapter-2ac.md#several-writes-at-once, since 0.1.12
 /// Once a Ready with a snapshot is advanced, no later Ready has that snapshot.
 ///
 /// Hint: `RawNode::stored` (stage 2AC) takes the snapshot out of the unstable part.
@@ -75,7 +75,7 @@ fn a_snapshot_replaces_a_log_that_lacks_its_end(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#beyond-the-paper
 /// A snapshot also replaces entries that no Ready has handed out yet.
 ///
 /// An append and a snapshot may arrive between two Readys.
@@ -214,7 +214,7 @@ fn a_snapshot_acknowledges_no_unchecked_entry(run: &mut World) -> Outcome {
         .map(drop)
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+// graded: 2CA after 2CA.log_restore, chapter-2aa.md#terms
 /// A node that receives a snapshot follows its sender, as after any other message from a leader.
 ///
 /// The snapshot sets the term and the leader, and makes a candidate a follower.
@@ -389,7 +389,7 @@ fn replication_continues_after_a_snapshot(run: &mut World) -> Outcome {
     })
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots, since 0.1.13
+// graded: 2CA after 2CA.log_restore, chapter-2ab.md#the-log, since 0.1.13
 /// After a snapshot has replaced a longer log, new entries are not durable until they are written.
 ///
 /// The disk may still hold the old log's entries at their indexes.
@@ -406,7 +406,7 @@ fn a_snapshot_lowers_the_durable_index(run: &mut World) -> Outcome {
     expect::handed_out(&node, 6, why)
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+// graded: 2CA after 2CA.log_restore, chapter-2ab.md#restarts
 /// A node that crashes before a snapshot is durable restarts with its old log, and can install the
 /// snapshot again.
 ///

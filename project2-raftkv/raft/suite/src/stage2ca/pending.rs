@@ -25,7 +25,7 @@ fn expect_installed(node: &Node, index: u64, why: &str) -> Outcome {
     )
 }
 
-// graded: 2CA after 2CA.compact, chapter-2c.md#snapshots, since 0.1.4
+// graded: 2CA after 2CA.compact, chapter-2c.md#beyond-the-paper, since 0.1.4
 /// Compacting entries that are already gone succeeds and changes nothing.
 ///
 /// Hint: compare the index with `truncated` first.
@@ -81,7 +81,7 @@ fn a_leader_waits_for_exactly_the_index_of_its_snapshot(run: &mut World) -> Outc
     .map(drop)
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots, since 0.1.4
+// graded: 2CA after 2CA.log_restore, chapter-2ac.md#ready, since 0.1.4
 /// A Ready with a snapshot has `must_sync` set.
 ///
 /// Hint: see `RawNode::ready` (stage 2AC).
@@ -96,7 +96,7 @@ fn a_snapshot_needs_a_sync(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots, since 0.1.4
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#beyond-the-paper, since 0.1.4
 /// A restored snapshot counts as applied only when the driver reports that.
 ///
 /// Hint: only `applied_to` moves `applied`.
@@ -113,7 +113,7 @@ fn a_snapshot_is_not_applied_before_the_driver_says_so(run: &mut World) -> Outco
     )
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots, since 0.1.4
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#beyond-the-paper, since 0.1.4
 /// Of several snapshots that arrive before a Ready is advanced, the newest one is installed.
 ///
 /// Hint: `restore` compares with the commit index. `RawNode::stored` (stage 2AC) drops only the
