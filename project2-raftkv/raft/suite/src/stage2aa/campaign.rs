@@ -116,7 +116,8 @@ fn a_duplicate_vote_counts_once(run: &mut World) -> Outcome {
 // graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
 /// Each new campaign of a candidate starts with only its own vote.
 ///
-/// Hint: `reset` clears `votes`.
+/// Hint: forget the collected answers when a campaign starts, even if you are already a candidate.
+/// `reset` clears `votes`.
 fn votes_of_an_earlier_campaign_do_not_count(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 5))?;
@@ -139,7 +140,8 @@ fn votes_of_an_earlier_campaign_do_not_count(run: &mut World) -> Outcome {
 ///
 /// If it did, two nodes could lead the same term.
 ///
-/// Hint: `meet_term` returns false for answers of older terms, as it does for requests.
+/// Hint: check the term of each message before you use its content. `meet_term` returns false for
+/// answers of older terms, as it does for requests.
 fn a_vote_answer_of_an_older_term_does_not_count(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(2))?;
@@ -198,7 +200,7 @@ fn a_candidate_yields_to_the_leader_of_its_term(run: &mut World) -> Outcome {
 ///
 /// A late timer or an operator may ask for a campaign.
 ///
-/// Hint: `hup` does nothing on a leader.
+/// Hint: check the role before you start a campaign. `hup` does nothing on a leader.
 fn campaigning_again_does_not_depose_a_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for size in [1, 3] {

@@ -13,7 +13,8 @@ holes::graded_tests!(RaftNode);
 // graded: 2AA after 2AA.request_vote, chapter-2aa.md#votes, since 0.1.12
 /// A voter compares the end of its log even if all its entries are compacted (section 5.4.1).
 ///
-/// Hint: `log.last_index` and `log.last_term` know the last compacted entry.
+/// Hint: a log without entries ends at its last compacted entry. `log.last_index` and
+/// `log.last_term` know it.
 fn a_voter_compares_the_end_of_a_compacted_log(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (last, granted) in [((7, 3), false), ((9, 2), false), ((8, 3), true), ((1, 4), true)] {
@@ -33,7 +34,8 @@ fn a_voter_compares_the_end_of_a_compacted_log(run: &mut World) -> Outcome {
 ///
 /// The member may have other entries at those indexes, and a heartbeat would commit them.
 ///
-/// Hint: which `match_index` does `reset` leave?
+/// Hint: your own snapshot says nothing about another member's log. Which `match_index` does
+/// `reset` leave?
 fn a_new_leader_assumes_no_match_in_a_compacted_log(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).snapshot(8, 3, b"state").log(&[3]))?;

@@ -41,7 +41,8 @@ fn with_leases<'l>(lab: &'l Lab<'l>) -> Outcome<Node<'l>> {
 /// The sender may have no other way to learn that it is behind. A node that knows PreVote also
 /// refuses such a request of an older term.
 ///
-/// Hint: the comment of `meet_term` lists the answer to each kind of request.
+/// Hint: answer an old request before you drop it. The comment of `meet_term` lists the answer to
+/// each kind of request.
 fn a_request_of_an_older_term_is_answered(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for kind in [MessageType::MsgHeartbeat, MessageType::MsgAppend, MessageType::MsgRequestPreVote]
@@ -125,7 +126,7 @@ fn a_message_without_a_term_is_handled(run: &mut World) -> Outcome {
 ///
 /// Heartbeats may arrive out of order.
 ///
-/// Hint: see `log.commit_to`.
+/// Hint: keep the larger of your commit index and the heartbeat's. See `log.commit_to`.
 fn a_heartbeat_only_raises_the_commit_index(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 1, 5]))?;
@@ -160,7 +161,8 @@ fn vote_requests_carry_the_context_of_their_campaign(run: &mut World) -> Outcome
 ///
 /// Otherwise a candidate that cannot win keeps better ones from campaigning.
 ///
-/// Hint: where does `handle_request_vote` change `election_elapsed`?
+/// Hint: decide on the vote before you touch the timer. Where does `handle_request_vote` change
+/// `election_elapsed`?
 fn a_refused_vote_does_not_restart_the_election_timer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1]).term(5))?;
@@ -245,7 +247,7 @@ fn learners_get_heartbeats(run: &mut World) -> Outcome {
 ///
 /// The receiver may have another leader's entry at that index.
 ///
-/// Hint: `next_index` is only a guess. Which field is certain?
+/// Hint: a follower's next index is only a guess. Which index is certain?
 fn a_heartbeat_commits_nothing_unacknowledged(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = elected(&lab, Setup::new(1, 3).log(&[1, 1, 4]).commit(2))?;
@@ -259,7 +261,7 @@ fn a_heartbeat_commits_nothing_unacknowledged(run: &mut World) -> Outcome {
 // graded: 2AA after 2AA.heartbeat, chapter-2aa.md#heartbeats, since 0.1.4
 /// An idle leader sends each member at most one heartbeat per heartbeat interval.
 ///
-/// Hint: what happens to `heartbeat_elapsed` when the heartbeats are sent?
+/// Hint: what happens to the heartbeat timer when the heartbeats are sent? See `heartbeat_elapsed`.
 fn a_leader_waits_between_heartbeats(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = elected(&lab, Setup::new(1, 2).with(|c| c.heartbeat_tick = 3))?;

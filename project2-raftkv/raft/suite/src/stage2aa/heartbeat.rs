@@ -29,7 +29,8 @@ fn spoken_to(sent: &[Packet], term: u64) -> BTreeSet<u64> {
 ///
 /// That maintains its authority and prevents new elections.
 ///
-/// Hint: count ticks. At `heartbeat_tick`, send each peer a heartbeat and start again at 0.
+/// Hint: count ticks, and send each peer a heartbeat when the interval is over. At
+/// `heartbeat_tick`, start again at 0.
 fn a_leader_contacts_all_followers_in_each_interval(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).with(|c| c.heartbeat_tick = 3))?;
@@ -56,7 +57,8 @@ fn a_leader_contacts_all_followers_in_each_interval(run: &mut World) -> Outcome 
 /// It does so "to establish its authority and prevent new elections". An append with the first
 /// entry of its term is enough, too.
 ///
-/// Hint: call `bcast_heartbeat` in `become_leader`.
+/// Hint: send to all members in the call that counts the deciding vote. Call `bcast_heartbeat` in
+/// `become_leader`.
 fn a_new_leader_announces_itself_at_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(3))?;
@@ -101,7 +103,8 @@ fn only_a_leader_sends_heartbeats_and_appends(run: &mut World) -> Outcome {
 ///
 /// It needs this to tell clients which node is the leader.
 ///
-/// Hint: set `leader_id` in `follow`, which handles appends, heartbeats and snapshots.
+/// Hint: the sender of an append, a heartbeat or a snapshot of your term is its leader. Set
+/// `leader_id` in `follow`.
 fn a_heartbeat_identifies_the_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -121,7 +124,8 @@ fn a_heartbeat_identifies_the_leader(run: &mut World) -> Outcome {
 /// The answer tells the leader that the follower is alive. For reads, it also confirms that the
 /// leader still leads.
 ///
-/// Hint: send a `MsgHeartbeatResponse` to the sender, in your term.
+/// Hint: answer the sender in your term, with the context unchanged. The answer is a
+/// `MsgHeartbeatResponse`.
 fn a_heartbeat_is_answered(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;

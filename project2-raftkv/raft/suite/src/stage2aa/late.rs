@@ -34,7 +34,7 @@ fn a_follower_ignores_an_old_order_to_campaign(run: &mut World) -> Outcome {
 /// The campaign is over. A node that still counts the answers finds that it has lost, and forgets
 /// its leader.
 ///
-/// Hint: `handle_vote_response` checks the role first: only a candidate counts votes.
+/// Hint: only a candidate counts votes. `handle_vote_response` checks the role first.
 fn a_follower_ignores_late_answers_to_its_campaign(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 5))?;
@@ -55,7 +55,7 @@ fn a_follower_ignores_late_answers_to_its_campaign(run: &mut World) -> Outcome {
 /// A term is won only once. A node that counts such votes becomes leader again. It then forgets
 /// what its followers have stored, and drops waiting reads.
 ///
-/// Hint: `handle_vote_response` checks the role first: only a candidate counts votes.
+/// Hint: only a candidate counts votes. `handle_vote_response` checks the role first.
 fn a_leader_is_elected_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 5))?;

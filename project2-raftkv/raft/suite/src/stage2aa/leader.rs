@@ -15,7 +15,8 @@ holes::graded_tests!(RaftNode);
 ///
 /// Neither the old leader nor a candidate that got its vote counts.
 ///
-/// Hint: look at `leader_id` in `reset` and in `meet_term`.
+/// Hint: forget the leader whenever the term changes. Look at `leader_id` in `reset` and in
+/// `meet_term`.
 fn a_new_term_begins_without_a_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let answer = message(MessageType::MsgHeartbeatResponse, 3, 1, 9);

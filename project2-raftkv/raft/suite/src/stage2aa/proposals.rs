@@ -15,7 +15,7 @@ holes::graded_tests!(RaftNode);
 ///
 /// A follower forwards the proposal to the leader or refuses it. A candidate refuses it.
 ///
-/// Hint: only a leader handles `MsgPropose` by appending.
+/// Hint: check the role before you touch the log. Only a leader handles `MsgPropose` by appending.
 fn a_node_that_does_not_lead_appends_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for role in [Role::Follower, Role::Candidate] {

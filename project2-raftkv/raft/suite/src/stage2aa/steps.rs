@@ -14,7 +14,8 @@ holes::graded_tests!(RaftNode);
 ///
 /// An answer of an older term changes nothing.
 ///
-/// Hint: `meet_term` does all of this; no handler is needed.
+/// Hint: the term rules apply to answers as well as to requests. `meet_term` does all of this; no
+/// handler is needed.
 fn a_higher_term_in_an_answer_is_adopted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(3).vote(3))?;
@@ -31,7 +32,7 @@ fn a_higher_term_in_an_answer_is_adopted(run: &mut World) -> Outcome {
 ///
 /// Its sender is probably a follower. Clients would be sent to the wrong node.
 ///
-/// Hint: in `meet_term`, which kinds of messages can only a leader send?
+/// Hint: which kinds of messages can only a leader send? See `meet_term`.
 fn an_answer_of_a_higher_term_names_no_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(3))?;

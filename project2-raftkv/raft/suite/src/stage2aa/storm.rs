@@ -46,7 +46,8 @@ fn no_term_has_two_leaders_although_nodes_crash(run: &mut World) -> Outcome {
 ///
 /// A busy driver handles all waiting messages, ticks and requests first.
 ///
-/// Hint: does your code assume that a Ready was taken since the last input?
+/// Hint: several inputs may arrive before anything is written or sent. Does your code assume that a
+/// Ready was taken since the last input?
 fn elections_with_many_events_per_ready(run: &mut World) -> Outcome {
     let plan = Plan { proposals: 0, faults: 12, ..Plan::gathering(3, 300) };
     chaos::run(run, plan).map(drop)

@@ -14,7 +14,8 @@ holes::graded_tests!(RaftNode);
 // graded: 2AA after 2AA.become_follower, chapter-2aa.md#elections
 /// A new node starts as a follower in term 0 without a leader, and sends nothing (section 5.2).
 ///
-/// Hint: `Raft::new` calls `become_follower` at the end.
+/// Hint: a node only waits after its start, until a message or a timeout comes. `Raft::new` calls
+/// `become_follower` at the end.
 fn a_node_starts_as_a_follower(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -37,7 +38,8 @@ fn a_node_starts_as_a_follower(run: &mut World) -> Outcome {
 ///
 /// Its role before the restart does not matter.
 ///
-/// Hint: what do `become_follower` and `reset` do to a vote of the same term?
+/// Hint: becoming a follower clears the vote only if the term changes. What do `become_follower`
+/// and `reset` do to a vote of the same term?
 fn a_restarted_node_starts_as_a_follower_of_its_old_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(2, 3).log(&[1, 1, 4]).term(5).vote(2).commit(2);
@@ -70,7 +72,7 @@ fn hears_of_a_higher_term(node: &mut Node, kind: MessageType, was: &str) -> Outc
 // graded: 2AA after 2AA.vote_response, chapter-2aa.md#terms
 /// A follower adopts the higher term of any message that it receives (section 5.1).
 ///
-/// Hint: `meet_term` compares the terms before any handler sees the message.
+/// Hint: compare the terms first, whatever your role and the kind of message. See `meet_term`.
 fn a_follower_adopts_a_higher_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for kind in FROM_ABOVE {
@@ -83,7 +85,7 @@ fn a_follower_adopts_a_higher_term(run: &mut World) -> Outcome {
 // graded: 2AA after 2AA.vote_response, chapter-2aa.md#terms
 /// A candidate that receives a message of a higher term becomes a follower at once (section 5.1).
 ///
-/// Hint: `meet_term` compares the terms before any handler looks at the role.
+/// Hint: compare the terms first, whatever your role and the kind of message. See `meet_term`.
 fn a_candidate_steps_down_for_a_higher_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for kind in FROM_ABOVE {
@@ -98,7 +100,7 @@ fn a_candidate_steps_down_for_a_higher_term(run: &mut World) -> Outcome {
 // graded: 2AA after 2AA.heartbeat, chapter-2aa.md#terms
 /// A leader that receives a message of a higher term becomes a follower at once (section 5.1).
 ///
-/// Hint: `meet_term` compares the terms before any handler looks at the role.
+/// Hint: compare the terms first, whatever your role and the kind of message. See `meet_term`.
 fn a_leader_steps_down_for_a_higher_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for kind in FROM_ABOVE {
@@ -115,7 +117,8 @@ fn a_leader_steps_down_for_a_higher_term(run: &mut World) -> Outcome {
 /// The node may answer, to tell the sender its term. But its own term, role, vote, leader, commit
 /// index and log stay the same. Networks delay messages, and the sender's term is over.
 ///
-/// Hint: `meet_term` returns false if `m.term < self.term`, for requests *and* for answers.
+/// Hint: check the term of each message before you use its content. `meet_term` returns false if
+/// `m.term < self.term`, for requests *and* for answers.
 fn a_message_of_an_older_term_changes_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let stale = || -> Vec<Message> {
@@ -174,7 +177,8 @@ fn a_message_of_an_older_term_changes_nothing(run: &mut World) -> Outcome {
 ///
 /// Otherwise, it could vote twice in the same term.
 ///
-/// Hint: each change of the term must appear in `Ready.hard_state`.
+/// Hint: store each change of the term, including that of your own campaign. It must appear in
+/// `Ready.hard_state`.
 fn a_term_survives_a_crash(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;

@@ -87,7 +87,7 @@ fn a_follower_that_hears_nothing_campaigns(run: &mut World) -> Outcome {
 ///
 /// In the old term, the other nodes have already voted, so no candidate could ever win it.
 ///
-/// Hint: `become_candidate` raises the term, whatever the role was.
+/// Hint: every campaign raises the term, whatever the role was. See `become_candidate`.
 fn a_candidate_that_times_out_starts_a_new_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -117,7 +117,8 @@ fn a_candidate_that_times_out_starts_a_new_term(run: &mut World) -> Outcome {
 ///
 /// So a node stays a follower as long as it hears from its leader.
 ///
-/// Hint: set `election_elapsed` to 0 in `follow`, even if the append is then refused.
+/// Hint: restart the timer for each message of the leader, even if you already follow it. Set
+/// `election_elapsed` to 0 in `follow`.
 fn a_message_from_the_leader_resets_the_election_timer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -136,7 +137,8 @@ fn a_message_from_the_leader_resets_the_election_timer(run: &mut World) -> Outco
 ///
 /// That gives the candidate time to win.
 ///
-/// Hint: set `election_elapsed` to 0 where the vote is granted.
+/// Hint: restart the timer where you grant the vote, even if the term stays the same. The timer is
+/// `election_elapsed`.
 fn a_granted_vote_resets_the_election_timer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(1))?;
@@ -207,7 +209,8 @@ fn draws_are_different(timeouts: &[u64], tick: u64, who: &str) -> Outcome {
 ///
 /// Otherwise, two nodes with the same timeout would split the vote forever.
 ///
-/// Hint: call `draw_election_timeout` in `reset`.
+/// Hint: draw from the whole interval in each new term, not only at the start. Call
+/// `draw_election_timeout` in `reset`.
 fn a_follower_randomizes_each_timeout(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).with(|c| c.election_tick = 5))?;
@@ -225,7 +228,8 @@ fn a_follower_randomizes_each_timeout(run: &mut World) -> Outcome {
 ///
 /// So after a split vote, one of the candidates most likely times out first.
 ///
-/// Hint: call `draw_election_timeout` in `reset`.
+/// Hint: draw from the whole interval in each new term, not only at the start. Call
+/// `draw_election_timeout` in `reset`.
 fn a_candidate_randomizes_each_timeout(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).with(|c| c.election_tick = 5))?;
@@ -243,7 +247,7 @@ fn a_candidate_randomizes_each_timeout(run: &mut World) -> Outcome {
 /// Timeouts are spread out so that usually only one node starts an election. Five nodes must not
 /// draw the same numbers.
 ///
-/// Hint: the configuration has a different seed for each node. Use it.
+/// Hint: the configuration gives each node different random numbers. Use them.
 fn nodes_seldom_time_out_together(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut nodes = (1..=5).map(|id| lab.node(Setup::new(id, 5))).collect::<Outcome<Vec<_>>>()?;

@@ -41,7 +41,8 @@ fn asks(node: &mut Node, candidate: u64, term: u64, expected: bool, why: &str) -
 /// If the same candidate asks again, the node repeats its answer, because the first one may be
 /// lost.
 ///
-/// Hint: grant the vote if `vote` is 0 or this candidate. Set `vote` when you grant it.
+/// Hint: grant the vote if it is free or already this candidate's, and record it. A free `vote` is
+/// 0.
 fn a_node_votes_for_the_first_candidate_that_asks(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (voted, asking, expected) in
@@ -85,7 +86,7 @@ fn a_node_votes_once_a_term(run: &mut World) -> Outcome {
 ///
 /// Otherwise, there could be only one election.
 ///
-/// Hint: `reset` clears the vote when the term changes.
+/// Hint: clear the vote whenever the term changes. See `reset`.
 fn the_vote_is_free_again_in_a_new_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -110,7 +111,7 @@ fn the_vote_is_free_again_in_a_new_term(run: &mut World) -> Outcome {
 ///
 /// The candidate's log must be up to date.
 ///
-/// Hint: `meet_term` handles the higher term before any handler looks at the role.
+/// Hint: compare the terms first, whatever your role and the kind of message. See `meet_term`.
 fn a_node_in_any_role_can_grant_a_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for was in [Role::Follower, Role::Candidate, Role::Leader] {
@@ -141,7 +142,8 @@ fn a_node_in_any_role_can_grant_a_vote(run: &mut World) -> Outcome {
 ///
 /// It is a late message from an election that is over.
 ///
-/// Hint: `meet_term` refuses the request if `m.term < self.term`.
+/// Hint: compare the terms before you look at your vote or the logs. `meet_term` refuses the
+/// request if `m.term < self.term`.
 fn a_vote_request_of_an_older_term_gets_no_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(5))?;
@@ -163,7 +165,8 @@ fn a_vote_request_of_an_older_term_gets_no_vote(run: &mut World) -> Outcome {
 // graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
 /// A candidate votes for itself and for no other node in its term (section 5.2).
 ///
-/// Hint: `become_candidate` sets `vote`.
+/// Hint: record your own vote like one that you give to another node. `become_candidate` sets
+/// `vote`.
 fn a_candidate_keeps_its_own_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -182,7 +185,7 @@ fn a_candidate_keeps_its_own_vote(run: &mut World) -> Outcome {
 /// After a restart, it must not vote for another candidate in the same term. The original course's
 /// tests accept a node that never stores its vote.
 ///
-/// Hint: each change of the vote must appear in `Ready.hard_state`.
+/// Hint: store each vote, including the one for yourself. It must appear in `Ready.hard_state`.
 fn a_vote_survives_a_crash(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;

@@ -33,7 +33,8 @@ fn answer(node: &mut Node, m: Message, why: &str) -> Outcome<Message> {
 ///
 /// This is the induction step that makes logs match.
 ///
-/// Hint: compare the term at `m.index` with `m.log_term`. An index beyond the log has no term.
+/// Hint: compare your term at the base's index with the base's term. An index beyond the log has no
+/// term. The base is in `m.index` and `m.log_term`.
 fn an_append_that_does_not_fit_is_refused(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let log = [1, 2];
@@ -69,7 +70,9 @@ fn an_append_that_does_not_fit_is_refused(run: &mut World) -> Outcome {
 /// That is the last entry at or before the refused index whose term is not larger than the leader's
 /// term there. Terms never fall along a log. With this hint, the leader skips many entries at once.
 ///
-/// Hint: use `find_conflict_by_term`. Its index goes into `reject_hint`, its term into `log_term`.
+/// Hint: go back from the base, or from the end of a shorter log, while your term is larger than
+/// the base's. Use `find_conflict_by_term`. Its index goes into `reject_hint`, its term into
+/// `log_term`.
 fn a_refusal_names_where_both_logs_may_agree(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let log = [1, 1, 2, 2, 2, 4, 4];
@@ -177,7 +180,8 @@ fn a_late_short_append_removes_nothing(run: &mut World) -> Outcome {
 /// The logs are *known* to agree only up to that entry. Later entries on the follower may come from
 /// an old leader. If they were counted, the leader would commit entries that no majority has.
 ///
-/// Hint: the index is `m.index + m.entries.len()`, not the last index of the log.
+/// Hint: add the number of entries in the message to the index of its base, including those that
+/// you already have. That is `m.index + m.entries.len()`.
 fn an_acknowledgement_names_the_last_entry_of_the_append(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (base, terms, expected) in [
@@ -206,8 +210,8 @@ fn an_acknowledgement_names_the_last_entry_of_the_append(run: &mut World) -> Out
 /// A follower applies exactly the entries that it knows to be committed, in log order (section
 /// 5.3).
 ///
-/// Hint: `Ready.committed_entries` contains the entries after the last one handed out, up to the
-/// commit index.
+/// Hint: apply the entries after the last applied one, as far as they are both committed and
+/// durable. They go into `Ready.committed_entries`.
 fn a_follower_applies_committed_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (count, commit) in [(1, 1), (2, 2), (2, 1), (4, 3), (3, 0)] {
@@ -235,7 +239,8 @@ fn a_follower_applies_committed_entries(run: &mut World) -> Outcome {
 ///
 /// Later entries in the follower's log may be another leader's.
 ///
-/// Hint: take the smaller of `m.commit` and `m.index + m.entries.len()`.
+/// Hint: an append checks your log only up to its own last entry, or its base if it is empty. Take
+/// the smaller of `m.commit` and `m.index + m.entries.len()`.
 fn a_follower_commits_no_further_than_the_append_reaches(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     // Base of the append, terms of its entries, the leader's commit index, and the follower's
@@ -405,7 +410,8 @@ fn a_candidate_yields_to_an_append_of_its_term(run: &mut World) -> Outcome {
 ///
 /// This is also true of a leader whose last entries are on no other node.
 ///
-/// Hint: `become_follower` does not touch the log.
+/// Hint: only a conflict with an accepted append removes entries. `become_follower` does not touch
+/// the log.
 fn every_node_steps_down_for_a_leader_but_keeps_its_log(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for role in ["follower", "candidate", "leader"] {

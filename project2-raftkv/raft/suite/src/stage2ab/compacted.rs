@@ -18,7 +18,8 @@ fn compacted(terms: &[u64]) -> Setup {
 // graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log, since 0.1.12
 /// A follower appends and replaces entries right after its last compacted entry.
 ///
-/// Hint: the storage still knows the term of that entry, although `first_index` is above it.
+/// Hint: the last compacted entry can be a base, so you need its term. The storage knows it,
+/// although `first_index` is above it.
 fn an_append_may_follow_the_last_compacted_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for log in [&[][..], &[2, 2, 2], &[3]] {
@@ -65,7 +66,7 @@ fn an_append_with_a_compacted_base_is_accepted(run: &mut World) -> Outcome {
 // graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#replication, since 0.1.12
 /// A follower refuses an append even if none of its entries after the compacted ones can match.
 ///
-/// Hint: the search for the hint stops at `floor`, and at a compacted entry.
+/// Hint: the search for the hint must stop at the last compacted entry. It also stops at `floor`.
 fn a_follower_with_a_compacted_log_refuses_an_append(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(compacted(&[4, 4]))?;
@@ -82,7 +83,8 @@ fn a_follower_with_a_compacted_log_refuses_an_append(run: &mut World) -> Outcome
 ///
 /// Until its followers answer, the majority's index is 0, which is compacted. That is not an error.
 ///
-/// Hint: in `maybe_commit`, compare with the commit index before you need a term.
+/// Hint: compare the majority's index with the commit index before you look up its term. See
+/// `maybe_commit`.
 fn a_leader_commits_on_a_compacted_log(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for log in [&[][..], &[2, 2]] {

@@ -13,7 +13,8 @@ holes::graded_tests!(RaftNode);
 ///
 /// The log must be on stable storage *before* the node answers.
 ///
-/// Hint: each new entry must appear in `Ready.entries` once.
+/// Hint: an entry that is only in memory is lost in a crash. Each new entry must appear in
+/// `Ready.entries` once.
 fn an_acknowledged_entry_survives_a_crash(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -35,7 +36,8 @@ fn an_acknowledged_entry_survives_a_crash(run: &mut World) -> Outcome {
 /// None of the old entries comes back after a crash. Some implementations still consider the log
 /// stable up to 5 after they have cut it at 3. They never write the new entries 3 to 5.
 ///
-/// Hint: after a cut, no entry from there on is stable.
+/// Hint: after a cut, all entries from there on must be written, even if the disk has those
+/// indexes.
 fn a_conflict_leaves_no_old_tail_on_disk(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (base, terms, log) in [
@@ -64,7 +66,7 @@ fn a_conflict_leaves_no_old_tail_on_disk(run: &mut World) -> Outcome {
 // graded: 2AB after 2AB.refused, chapter-2ab.md#restarts
 /// A leader that crashes still has the entries that it appended, and restarts as a follower.
 ///
-/// Hint: a leader's own entries are in `Ready.entries`, too.
+/// Hint: a leader stores its own entries, too. They are in `Ready.entries`.
 fn a_leader_comes_back_with_its_log(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(3)?;

@@ -120,7 +120,8 @@ fn a_lagging_follower_is_found_by_heartbeats(run: &mut World) -> Outcome {
 ///
 /// It does so with the empty entry of its own term.
 ///
-/// Hint: see `open_term` and section 5.4.2.
+/// Hint: send the empty entry at once, and count its copies like any other (section 5.4.2). See
+/// `open_term`.
 fn entries_of_earlier_terms_are_committed_with_the_next(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut net = lab.group(5)?;
@@ -306,7 +307,7 @@ fn a_deposed_leader_gives_up_its_tail(run: &mut World) -> Outcome {
 /// When a follower has acknowledged all entries, its match index is the leader's last index, and
 /// its next index is one more.
 ///
-/// Hint: `next` is `match + 1` when no append is unanswered.
+/// Hint: when no append is unanswered, the next index is one above the match index.
 fn progress_follows_the_acknowledgements(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let log = [1, 1, 1];

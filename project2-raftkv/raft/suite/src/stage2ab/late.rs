@@ -33,7 +33,7 @@ fn expect_sent(sent: &[Packet], indexes: &[u64], what: &str, why: &str) -> Outco
 ///
 /// They are still on their way.
 ///
-/// Hint: may `maybe_update` lower `next_index`?
+/// Hint: may an acknowledgement lower the next index? See `maybe_update`.
 fn an_acknowledgement_repeats_no_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let sent = streaming(&lab, 8, 3)?.tell(accepted(2, 1, 5, 2))?;
@@ -74,7 +74,7 @@ fn an_acknowledgement_frees_the_appends_that_it_covers(run: &mut World) -> Outco
 // graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.4
 /// A leader ignores the refusal of a base that the member has acknowledged since.
 ///
-/// Hint: compare `rejected` with `match_index`.
+/// Hint: compare the refused base with the match index.
 fn a_refusal_of_acknowledged_entries_is_ignored(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = streaming(&lab, 8, 3)?;
@@ -108,7 +108,8 @@ fn only_the_refusal_of_the_latest_probe_counts(run: &mut World) -> Outcome {
 // graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.4
 /// A leader handles a refusal whose hint points at a compacted entry.
 ///
-/// Hint: for a compacted entry, `RaftLog::term` returns `None`.
+/// Hint: the follower may name an index whose term you no longer know. For a compacted entry,
+/// `RaftLog::term` returns `None`.
 fn a_compacted_entry_is_not_a_storage_failure(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 2).snapshot(8, 2, b"state at 8").log(&[4]))?;
@@ -127,7 +128,8 @@ fn a_compacted_entry_is_not_a_storage_failure(run: &mut World) -> Outcome {
 // graded: 2AB after 2AB.accepted, chapter-2aa.md#heartbeats, since 0.1.4
 /// A heartbeat never carries more than the leader's own commit index.
 ///
-/// Hint: `send_heartbeats` (stage 2AA) has two upper limits.
+/// Hint: the commit index in a heartbeat has two upper limits, and the match index is only one. See
+/// `send_heartbeats` (stage 2AA).
 fn a_heartbeat_commits_no_more_than_the_leader(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 4))?;
@@ -172,7 +174,8 @@ fn a_new_leadership_has_room_for_proposals(run: &mut World) -> Outcome {
 ///
 /// Each leadership counts its rounds from the start, so an old answer may carry the current number.
 ///
-/// Hint: `meet_term` (stage 2AA) returns false for every message of an older term.
+/// Hint: check the term of each message before you use its content. `meet_term` (stage 2AA) returns
+/// false for every message of an older term.
 fn a_heartbeat_answer_of_an_older_term_confirms_no_read(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = lab.leader(Setup::new(1, 3).term(4))?;

@@ -46,7 +46,7 @@ fn leader<'l>(lab: &'l Lab<'l>, size: u64, count: u64) -> Outcome<(Node<'l>, Scr
 ///
 /// Answers overtake each other. An older one that arrives later contains nothing new.
 ///
-/// Hint: keep the larger of `match` and the index in the answer.
+/// Hint: keep the larger of the match index and the index in the answer.
 fn the_match_index_never_falls(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 3, 5)?;
@@ -111,7 +111,8 @@ fn only_an_acknowledgement_raises_the_match_index(run: &mut World) -> Outcome {
 ///
 /// Entries that a follower acknowledged earlier may have been overwritten since.
 ///
-/// Hint: `reset` clears the progress of every member.
+/// Hint: set up the state of each follower at every election that you win. `reset` clears the
+/// progress of every member.
 fn a_new_leader_resets_every_match_index(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab, 3, 5)?;
@@ -187,7 +188,8 @@ fn answers_of_non_members_are_not_counted(run: &mut World) -> Outcome {
 /// So under load, a follower can apply its entries with the next append, and need not wait for a
 /// heartbeat.
 ///
-/// Hint: set `commit` in the message.
+/// Hint: an append checks the follower's log, so it can carry your whole commit index. Set `commit`
+/// in the message.
 fn an_append_carries_the_commit_index(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 3, 4)?;
@@ -208,7 +210,8 @@ fn an_append_carries_the_commit_index(run: &mut World) -> Outcome {
 /// So a follower learns the commit index even if the append with it was lost. After its match
 /// index, a follower may have entries of another leader.
 ///
-/// Hint: take the smaller of `committed` and the follower's match index.
+/// Hint: each follower gets its own value. Take the smaller of `committed` and the follower's match
+/// index.
 fn a_heartbeat_caps_the_commit_index_at_the_match_index(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 1]).term(1))?;
@@ -319,7 +322,7 @@ fn late_refusals_do_no_harm(run: &mut World) -> Outcome {
 ///
 /// The leader goes back until the logs agree, then sends all later entries.
 ///
-/// Hint: on a refusal, lower `next` and send again. On an acknowledgement, raise it.
+/// Hint: on a refusal, lower the next index and send again. On an acknowledgement, raise it.
 fn a_follower_far_behind_is_brought_in_line(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for log in [&[1, 1, 1, 1, 1, 1, 1, 1][..], &[1, 2, 3, 4, 5, 6], &[4; 12]] {
@@ -392,7 +395,8 @@ fn a_long_conflict_is_skipped_in_few_steps(run: &mut World) -> Outcome {
 /// The transport reports that it cannot reach a follower. Unanswered appends are then lost. The
 /// leader finds out where the logs agree, and continues from there.
 ///
-/// Hint: go back to `Probe`, where `next` is `match + 1`.
+/// Hint: send an append when a follower that is behind answers a heartbeat. The report leads back
+/// to `Probe`, where `next` is `match + 1`.
 fn an_unreachable_follower_is_served_again(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab, 3, 2)?;

@@ -16,7 +16,7 @@ holes::graded_tests!(RaftNode);
 /// Only entries of its own term can be committed by counting copies. All earlier entries are
 /// committed with them.
 ///
-/// Hint: `open_term` appends an entry without data.
+/// Hint: append one entry without data when you win, and treat it like a proposal. See `open_term`.
 fn a_new_leader_opens_its_term_with_an_empty_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (log, term) in [(&[][..], 1), (&[1, 1, 2], 3)] {

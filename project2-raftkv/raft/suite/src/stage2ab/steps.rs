@@ -75,7 +75,8 @@ fn an_append_of_existing_entries_changes_nothing(run: &mut World) -> Outcome {
 ///
 /// The next Ready hands them out to be written.
 ///
-/// Hint: put them into the unstable part of the log. Replaced entries are no longer durable.
+/// Hint: change the log in the call that handles the append. Replaced entries are no longer
+/// durable. The new ones go into `unstable`.
 fn entries_are_in_the_log_before_they_are_written(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [Row; 3] = [
@@ -101,8 +102,8 @@ fn entries_are_in_the_log_before_they_are_written(run: &mut World) -> Outcome {
 /// They may be among the entries that no Ready has handed out, or at their border with the stored
 /// log. Here, one leader follows another before anything is written.
 ///
-/// Hint: the unstable part keeps its entries before the conflict. `base_term` is the term of the
-/// entry before `offset`.
+/// Hint: compare with your current log, not with the disk. `Unstable` keeps its entries before the
+/// conflict. `base_term` is the term of the entry before `offset`.
 fn conflicting_entries_are_replaced_even_if_unwritten(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     // The log on disk; base and terms of two appends, the first from term 2, the second from term
@@ -131,7 +132,7 @@ fn conflicting_entries_are_replaced_even_if_unwritten(run: &mut World) -> Outcom
 /// A new leader has an empty entry of its own term in its log at once, before anything is written
 /// (section 8).
 ///
-/// Hint: see `open_term`.
+/// Hint: append one entry without data when you win, and treat it like a proposal. See `open_term`.
 fn a_leader_has_an_entry_of_its_own_at_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1).log(&[1, 1]).term(4))?;
@@ -143,7 +144,8 @@ fn a_leader_has_an_entry_of_its_own_at_once(run: &mut World) -> Outcome {
 // graded: 2AB after 2AB.propose, chapter-2ab.md#replication
 /// A proposal is in the leader's log as soon as the leader has accepted it.
 ///
-/// Hint: `append_proposals` appends the entry and leaves the rest to the next Ready.
+/// Hint: do not wait for a tick or for the disk. `append_proposals` appends the entry and leaves
+/// the rest to the next Ready.
 fn a_proposal_is_in_the_log_at_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1))?;

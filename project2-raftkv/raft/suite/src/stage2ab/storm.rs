@@ -79,7 +79,8 @@ fn reads_in_a_storm_are_never_stale(run: &mut World) -> Outcome {
 ///
 /// A busy driver handles all waiting messages, ticks and requests first.
 ///
-/// Hint: does your code assume that a Ready was taken since the last input?
+/// Hint: several inputs may arrive before anything is written or sent. Does your code assume that a
+/// Ready was taken since the last input?
 fn replication_with_many_events_per_ready(run: &mut World) -> Outcome {
     let plan = Plan { reads: 3, ..Plan::gathering(3, 300) };
     chaos::run(run, plan).map(drop)

@@ -29,7 +29,8 @@ fn a_late_append_acknowledges_no_unchecked_entry(run: &mut World) -> Outcome {
 // graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#the-log, since 0.1.4
 /// Replaced entries are no longer in the log, even while the storage still holds them.
 ///
-/// Hint: what does `RaftLog::term` return for an index beyond `last_index`?
+/// Hint: a conflict removes all later entries at once. What does `RaftLog::term` return for an
+/// index beyond `last_index`?
 fn replaced_entries_are_gone_before_the_next_ready(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 5).log(&[1, 1, 1, 1]))?;
@@ -42,7 +43,8 @@ fn replaced_entries_are_gone_before_the_next_ready(run: &mut World) -> Outcome {
 // graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#the-log, since 0.1.4
 /// Replacing entries does not change the term of the entry before them.
 ///
-/// Hint: `base_term` belongs to the entry before `offset`.
+/// Hint: cut the log at the conflict, and not one entry earlier. `base_term` belongs to the entry
+/// before `offset`.
 fn the_entry_before_a_conflict_keeps_its_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 5).log(&[1, 2, 2]))?;
@@ -55,7 +57,8 @@ fn the_entry_before_a_conflict_keeps_its_term(run: &mut World) -> Outcome {
 // graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log, since 0.1.4
 /// A finished write makes exactly its own entries durable, whatever was appended since.
 ///
-/// Hint: only `maybe_persist` raises `persisted`, and only to the index that it is given.
+/// Hint: the log may have grown since the write began. Only `maybe_persist` raises `persisted`, and
+/// only to the index that it is given.
 fn only_a_finished_write_makes_entries_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -78,7 +81,8 @@ fn only_a_finished_write_makes_entries_durable(run: &mut World) -> Outcome {
 // graded: 2AB after 2AB.maybe_persist, chapter-2ac.md#several-writes-at-once, since 0.1.4
 /// An entry that was replaced and has come back is not durable until it is written again.
 ///
-/// Hint: compare the index of the finished write with `unstable.offset`.
+/// Hint: a cut lowers the durable index, and only a write after that cut raises it again. Compare
+/// the index of the finished write with `unstable.offset`.
 fn an_entry_that_waits_to_be_written_again_is_not_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 5))?;
@@ -94,7 +98,8 @@ fn an_entry_that_waits_to_be_written_again_is_not_durable(run: &mut World) -> Ou
 // graded: 2AB after 2AB.accepted, chapter-2ab.md#commit, since 0.1.4
 /// A leader counts its own copy of an entry only when that copy is durable.
 ///
-/// Hint: the leader has a `match_index`, too.
+/// Hint: your own match index is your last durable index, not the end of your log. Count again when
+/// it rises.
 fn a_leader_counts_only_its_durable_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = lab.leader(Setup::new(1, 3).term(4))?;
@@ -146,7 +151,8 @@ fn forwarded_proposals_are_appended_unchanged(run: &mut World) -> Outcome {
 /// If two leaders append before one Ready, only the later leader's entries are written, even if
 /// they are fewer.
 ///
-/// Hint: `replace_after` removes all old entries after the conflict.
+/// Hint: remove all old entries after the conflict, not only those that the append overwrites. See
+/// `replace_after`.
 fn a_later_leader_may_shorten_an_unwritten_log(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     // The monitors of a network must accept the waiting acknowledgement of the replaced entries.

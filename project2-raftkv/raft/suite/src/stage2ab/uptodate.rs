@@ -14,7 +14,8 @@ holes::graded_tests!(RaftNode);
 /// A candidate sends the index and term of its last entry in the vote request to every other voter
 /// (section 5.4.1).
 ///
-/// Hint: set `index` and `log_term` in the message.
+/// Hint: name the term of your last entry, not your current term. Set `index` and `log_term` in the
+/// message.
 fn a_vote_request_names_the_last_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for log in [&[1][..], &[1, 2], &[1, 2, 2, 5]] {

@@ -15,7 +15,8 @@ holes::graded_tests!(RaftNode);
 // graded: 2AC after 2AC.on_persist, chapter-2ac.md#beyond-the-paper
 /// A restarted node hands out the committed entries after its snapshot, and none before.
 ///
-/// Hint: the storage's `first_index` is the snapshot's index plus one.
+/// Hint: the first entry of the log has the snapshot's index plus one. That is the storage's
+/// `first_index`.
 fn a_restart_resumes_after_its_snapshot(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).snapshot(2, 1, b"x").log(&[1, 2, 2]).commit(4);
@@ -76,7 +77,7 @@ fn an_empty_log_still_knows_its_last_term(run: &mut World) -> Outcome {
 /// them. The answer names the commit index or the end of the append. There is no conflict and no
 /// reason to panic.
 ///
-/// Hint: answer if `m.index < committed`, before you look up any term.
+/// Hint: if the base is before your commit index, answer before you look up any term.
 fn a_late_append_of_compacted_entries_is_acknowledged(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).snapshot(8, 2, b"x").log(&[2, 2]).commit(9))?;

@@ -63,7 +63,8 @@ fn waits_for_the_disk(
 /// A vote that is sent and then forgotten in a crash could be given twice. So the answer waits in
 /// `persisted_messages` until the hard state with the vote is durable.
 ///
-/// Hint: a new term or a new vote makes all messages of the Ready wait.
+/// Hint: the driver must get the vote no later than the message that depends on it. A new term or a
+/// new vote makes all messages of the Ready wait.
 fn a_vote_leaves_only_when_it_is_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -81,7 +82,8 @@ fn a_vote_leaves_only_when_it_is_durable(run: &mut World) -> Outcome {
 /// Otherwise, it could forget that vote in a crash, and then vote for another candidate of the same
 /// term.
 ///
-/// Hint: a new term or a new vote makes all messages of the Ready wait.
+/// Hint: the driver must get the vote no later than the message that depends on it. A new term or a
+/// new vote makes all messages of the Ready wait.
 fn a_candidate_asks_only_when_its_own_vote_is_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -99,7 +101,8 @@ fn a_candidate_asks_only_when_its_own_vote_is_durable(run: &mut World) -> Outcom
 ///
 /// The leader counts acknowledged entries as stored.
 ///
-/// Hint: a MsgAppendResponse always goes into `persisted_messages`.
+/// Hint: the driver must get the entries no later than their acknowledgement. A MsgAppendResponse
+/// always goes into `persisted_messages`.
 fn an_acknowledgement_leaves_only_when_it_is_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let kind = MessageType::MsgAppendResponse;
@@ -121,7 +124,7 @@ fn an_acknowledgement_leaves_only_when_it_is_durable(run: &mut World) -> Outcome
 ///
 /// All disks then write in parallel, which halves the latency of a write.
 ///
-/// Hint: a leader's appends are in `messages`.
+/// Hint: only counting your own copy waits for the disk. A leader's appends are in `messages`.
 fn a_leader_sends_before_its_own_write_is_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut peers = ScriptedPeers::new(&[2, 3]);
@@ -145,7 +148,8 @@ fn a_leader_sends_before_its_own_write_is_durable(run: &mut World) -> Outcome {
 /// It may send early, but not count early. Otherwise, one crash could leave a committed entry on a
 /// minority.
 ///
-/// Hint: your own `match` moves when the write is durable.
+/// Hint: your own match index is your last durable index, not the end of your log. Count again when
+/// it rises.
 fn a_leader_counts_itself_only_when_it_is_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (size, followers) in [(1, &[][..]), (3, &[2]), (5, &[2, 3])] {
@@ -255,7 +259,7 @@ fn a_commit_alone_needs_no_sync(run: &mut World) -> Outcome {
 ///
 /// None of the Ready's waiting messages has left, so no other node depends on the lost data.
 ///
-/// Hint: this is why messages wait.
+/// Hint: after a restart, use only the state that the disk holds.
 fn a_crash_discards_an_unwritten_ready(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1]))?;

@@ -24,7 +24,8 @@ fn expect_vote_waits(taken: &Taken, why: &str) -> Outcome {
 // graded: 2AC after 2AC.ready, chapter-2ac.md#ready, since 0.1.4
 /// Every answer that grants a vote waits until that vote is durable.
 ///
-/// Hint: compare both the term and the vote with `durable`. A stored state may not be durable yet.
+/// Hint: the driver must get the vote no later than the message that depends on it. Compare both
+/// the term and the vote with `durable`. A stored state may not be durable yet.
 fn a_vote_waits_in_every_ready_until_it_is_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(5))?;
@@ -56,7 +57,8 @@ fn a_finished_write_confirms_no_later_vote(run: &mut World) -> Outcome {
 ///
 /// The last of these Readys may have no entries, and entries may be older than the node's term.
 ///
-/// Hint: report the `last_entry` of each record unchanged.
+/// Hint: an entry of an older term becomes durable like any other. Report the `last_entry` of each
+/// record unchanged.
 fn each_confirmed_ready_reports_its_own_last_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -71,7 +73,8 @@ fn each_confirmed_ready_reports_its_own_last_entry(run: &mut World) -> Outcome {
 // graded: 2AC after 2AC.on_persist, chapter-2ac.md#several-writes-at-once, since 0.1.4
 /// Committed entries that are not durable yet are handed out by a later Ready.
 ///
-/// Hint: `handed_out` is the last entry that a Ready really contained.
+/// Hint: continue after the last entry that you handed out, not after the old commit index.
+/// `handed_out` is the last entry that a Ready really contained.
 fn committed_entries_that_wait_for_the_disk_are_not_skipped(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[4]))?;

@@ -224,7 +224,8 @@ fn a_ready_that_was_dropped_comes_again(run: &mut World) -> Outcome {
 ///
 /// They do not become durable with the first Ready.
 ///
-/// Hint: mark the entries of the Ready as stable, not the whole current log.
+/// Hint: a finished write covers only the entries that it contained. Mark the entries of the Ready
+/// as stable, not the whole current log.
 fn entries_that_come_after_a_ready_come_with_the_next(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 1)?;
@@ -264,7 +265,8 @@ fn entries_that_come_after_a_ready_come_with_the_next(run: &mut World) -> Outcom
 ///
 /// They do not count as applied with the first Ready.
 ///
-/// Hint: the applied index is the one that the driver reports, not the commit index.
+/// Hint: keep the commit index apart from the last entry that you handed out. `applied` is the
+/// index that the driver reports.
 fn commits_that_come_after_a_ready_come_with_the_next(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;
@@ -307,7 +309,8 @@ fn commits_that_come_after_a_ready_come_with_the_next(run: &mut World) -> Outcom
 /// A leader that has taken two Readys counts its own copy of the second only when that one is
 /// durable, too.
 ///
-/// Hint: store the last entry of each Ready with its number.
+/// Hint: a finished write covers only the entries that it contained. Store the last entry of each
+/// Ready with its number.
 fn a_confirmation_counts_for_its_own_ready(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, 3)?;
@@ -346,7 +349,8 @@ fn nothing_to_apply(node: &mut Node, mut last: u64, why: &str) -> Outcome<u64> {
 /// end of the first write says nothing about the second. A node that compares only indexes
 /// acknowledges the new entry, which is gone after a crash.
 ///
-/// Hint: store the term of the last entry as well, and compare it.
+/// Hint: an entry is durable only when its own write has finished, whatever was at its index
+/// before. Store the term of each Ready's last entry as well, and compare it.
 fn a_finished_write_of_replaced_entries_confirms_nothing(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1]))?;
@@ -453,7 +457,8 @@ fn one_confirmation_covers_all_before_it(run: &mut World) -> Outcome {
 // graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
 /// Each acknowledgement leaves when its own entries are durable, without waiting for later writes.
 ///
-/// Hint: waiting messages belong to the Ready in which they were handed out.
+/// Hint: answer each append at once, and let the driver hold the answer back. Waiting messages
+/// belong to the Ready in which they were handed out.
 fn a_follower_acknowledges_entries_as_they_become_durable(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;

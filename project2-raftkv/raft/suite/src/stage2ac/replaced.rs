@@ -29,8 +29,9 @@ fn write(node: &mut Node, message: Message) -> Outcome<u64> {
 /// 4@4`. The first one becomes durable, and its entries are in the log again. But a power failure
 /// after the second write would remove them, and the state machine would be ahead of the log.
 ///
-/// Hint: call `raft.on_persist_entries` once for each durable Ready with entries, in their order.
-/// It compares the entries with the unfinished writes.
+/// Hint: an entry that has come back is durable only after its newest write. Call
+/// `raft.on_persist_entries` once for each durable Ready with entries, in their order. It compares
+/// the entries with the unfinished writes.
 fn an_entry_that_a_later_write_removes_is_not_applied(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;

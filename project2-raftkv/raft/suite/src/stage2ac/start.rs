@@ -23,7 +23,8 @@ fn is_quiet(node: &mut Node, why: &str) -> Outcome {
 /// A node that is driven only through Readys wins an election, applies a proposal, and then has no
 /// further Ready.
 ///
-/// Hint: `has_ready` compares the current state with the last Ready.
+/// Hint: hand out each change once, and count the copies again when your own write has finished.
+/// `has_ready` compares the current state with the last Ready.
 fn a_node_starts_and_commits_through_readys(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1))?;
@@ -52,7 +53,8 @@ fn a_node_starts_and_commits_through_readys(run: &mut World) -> Outcome {
 ///
 /// Its disk says which entries are committed. Later entries wait for a leader.
 ///
-/// Hint: the commit index is in the hard state, and the applied index in the configuration.
+/// Hint: a node starts with a commit index and an applied index, and needs no message to apply the
+/// entries between them. See `HardState` and `Config::applied`.
 fn a_restart_hands_out_committed_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (log, commit) in [(&[1, 1][..], 1), (&[1, 1, 2], 3), (&[1, 1, 2], 0), (&[1, 2, 2, 2], 2)] {
@@ -85,7 +87,7 @@ fn a_restart_hands_out_committed_entries(run: &mut World) -> Outcome {
 ///
 /// If entries were applied twice, a counter would count twice.
 ///
-/// Hint: start after `Config::applied`.
+/// Hint: the applied index does not restart at 0. Start after `Config::applied`.
 fn a_restart_hands_out_nothing_twice(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (commit, applied) in [(3, 1), (3, 3), (4, 2)] {
@@ -166,7 +168,8 @@ fn an_idle_node_is_quiet(run: &mut World) -> Outcome {
 ///
 /// Data that is not in a Ready is never written to disk.
 ///
-/// Hint: compare the hard state with the one in the last Ready.
+/// Hint: look at each place that changes the term or the vote. Compare the hard state with the one
+/// in the last Ready.
 fn every_change_of_the_hard_state_is_in_a_ready(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;

@@ -46,7 +46,8 @@ fn crashes_between_ready_disk_and_network_lose_nothing(run: &mut World) -> Outco
 ///
 /// A busy driver handles all waiting messages, ticks and requests first.
 ///
-/// Hint: does your code assume that a Ready was taken since the last input?
+/// Hint: several inputs may arrive before anything is written or sent. Does your code assume that a
+/// Ready was taken since the last input?
 fn slow_disks_with_many_events_per_ready(run: &mut World) -> Outcome {
     let plan = Plan { disk: 300, reads: 4, ..Plan::gathering(3, 300) };
     chaos::run(run, plan).map(drop)

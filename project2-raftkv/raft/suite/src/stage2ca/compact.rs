@@ -24,7 +24,8 @@ fn compact(node: &mut Node, index: u64) -> Outcome {
 /// For compacted entries, the log answers "compacted". A log that keeps its own copy in memory
 /// grows forever.
 ///
-/// Hint: entries that the storage holds durably need not stay in memory.
+/// Hint: after a compaction, an entry's index is no longer its position in the list. The entry at
+/// the given index goes, too.
 fn compaction_removes_only_entries_up_to_its_index(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1))?;
@@ -72,7 +73,8 @@ fn compaction_removes_only_entries_up_to_its_index(run: &mut World) -> Outcome {
 /// It needs the first entry that the leader still has. To send that one, the leader must still know
 /// the *term* of the last compacted entry.
 ///
-/// Hint: `term(first_index - 1)` is known.
+/// Hint: an append needs only the index and the term of its base, not its data.
+/// `term(first_index - 1)` is known.
 fn a_follower_at_the_compaction_index_gets_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).log(&[1, 1, 1, 2, 2]).commit(5);

@@ -80,7 +80,7 @@ fn a_snapshot_replaces_a_log_that_lacks_its_end(run: &mut World) -> Outcome {
 ///
 /// An append and a snapshot may arrive between two Readys.
 ///
-/// Hint: the unstable part of the log starts again after the snapshot.
+/// Hint: drop the whole log, written or not. `unstable` starts again after the snapshot.
 fn a_snapshot_replaces_entries_that_are_not_written_yet(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3))?;

@@ -116,8 +116,8 @@ fn a_snapshot_is_not_applied_before_the_driver_says_so(run: &mut World) -> Outco
 // graded: 2CA after 2CA.log_restore, chapter-2c.md#beyond-the-paper, since 0.1.4
 /// Of several snapshots that arrive before a Ready is advanced, the newest one is installed.
 ///
-/// Hint: `restore` compares with the commit index. `RawNode::stored` (stage 2AC) drops only the
-/// snapshot of its record.
+/// Hint: a snapshot raises the commit index at once, before it is durable. `restore` compares with
+/// the commit index. `RawNode::stored` (stage 2AC) drops only the snapshot of its record.
 fn the_newest_of_several_snapshots_is_installed(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (first, second, taken) in [(9, 12, false), (12, 9, false), (9, 12, true)] {

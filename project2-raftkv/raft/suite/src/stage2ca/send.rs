@@ -75,8 +75,8 @@ fn catches_up(node: &mut Node, peers: &mut ScriptedPeers, last: u64, why: &str) 
 ///
 /// It cannot send an append, because it no longer knows the term of the entry before it.
 ///
-/// Hint: if the storage answers "compacted" for the entries or for the term before them, ask it for
-/// a snapshot.
+/// Hint: before you build an append, check that you still have its entries and the term of its
+/// base. If the storage answers `Compacted`, ask it for a snapshot.
 fn a_leader_sends_a_snapshot_when_the_entries_are_gone(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab)?;
@@ -118,7 +118,8 @@ fn a_leader_sends_a_snapshot_when_the_entries_are_gone(run: &mut World) -> Outco
 /// The snapshot may still be in progress. Or there is only an old one that ends before the log
 /// begins, which would leave a gap.
 ///
-/// Hint: "temporarily unavailable" is not an error.
+/// Hint: try again when the follower answers a later heartbeat. `SnapshotTemporarilyUnavailable` is
+/// not a failure.
 fn a_leader_without_a_snapshot_waits_for_one(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).log(&[1; 10]).commit(10);
@@ -156,8 +157,9 @@ fn a_leader_without_a_snapshot_waits_for_one(run: &mut World) -> Outcome {
 /// The follower's answers to heartbeats, late refusals and late acknowledgements must not start
 /// another transfer. Otherwise, the transfer would never end.
 ///
-/// Hint: use the progress state `Snapshot`. It ends with a report from the transport, or with an
-/// acknowledgement that covers the snapshot.
+/// Hint: remember that the follower waits for a snapshot. The wait ends with a report from the
+/// transport, or with an acknowledgement that covers the snapshot. Use the progress state
+/// `Snapshot`.
 fn one_snapshot_at_a_time(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab)?;
@@ -184,7 +186,8 @@ fn one_snapshot_at_a_time(run: &mut World) -> Outcome {
 /// If it assumed that the snapshot had arrived, it would go back one entry at a time, through
 /// entries that it no longer has.
 ///
-/// Hint: after a lost snapshot, continue in `Probe` from `match + 1`.
+/// Hint: the report ends the wait, and the follower still needs the same entries. After a lost
+/// snapshot, continue in `Probe` from `match + 1`.
 fn a_lost_snapshot_is_sent_again(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab)?;
@@ -218,7 +221,7 @@ fn a_lost_snapshot_is_sent_again(run: &mut World) -> Outcome {
 /// After a follower has acknowledged a snapshot, the leader sends it the entries after that
 /// snapshot.
 ///
-/// Hint: `match` is the snapshot's index, and `next` is one more.
+/// Hint: the match index is the one in the answer, and the next index is one more.
 fn after_a_snapshot_entries_follow(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab)?;

@@ -36,7 +36,8 @@ fn snapshots_in_a_storm(run: &mut World) -> Outcome {
 ///
 /// A busy driver handles all waiting messages, ticks and requests first.
 ///
-/// Hint: does your code assume that a Ready was taken since the last input?
+/// Hint: several inputs may arrive before anything is written or sent. Does your code assume that a
+/// Ready was taken since the last input?
 fn snapshots_with_many_events_per_ready(run: &mut World) -> Outcome {
     let plan = Plan { loss: 20, ..compacting(Plan::gathering(3, 300)) };
     chaos::run(run, plan).map(drop)
