@@ -36,12 +36,16 @@ fn expect_sent(sent: &[Packet], indexes: &[u64], what: &str, why: &str) -> Outco
 /// Hint: may an acknowledgement lower the next index? See `maybe_update`.
 fn an_acknowledgement_repeats_no_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let sent = streaming(&lab, 8, 3)?.tell(accepted(2, 1, 5, 2))?;
-    expect_sent(
-        &sent,
-        &[],
+    let mut node = streaming(&lab, 8, 0)?;
+    // A leader that waits for each answer sends only the first of these entries.
+    let before = [node.offer(b"data")?, node.offer(b"data")?, node.offer(b"data")?].concat();
+    let end = before.iter().flat_map(|p| &p.msg.entries).map(|e| e.index).max().unwrap_or(0);
+    let sent = node.tell(accepted(2, 1, 5, 2))?;
+    expect::that(
+        sent.iter().flat_map(|p| &p.msg.entries).all(|e| e.index > end),
         "an acknowledgement moved the next index back",
-        "[2..4@5] were sent, and n2 acknowledged 2",
+        format!("the entries up to {end} were sent, and n2 acknowledged 2"),
+        format!("sent: {}", show_all(&sent)),
     )
 }
 
