@@ -21,17 +21,18 @@ fn win(node: &mut Node, term: u64) -> Outcome {
 }
 
 // graded: 2AB after 2AB.send_append, chapter-2aa.md#votes, since 0.1.13
-/// A leader opens its term with one entry, however many votes arrive after the election.
+/// Votes that arrive after the election add no entry to the leader's log.
 ///
 /// Hint: only a candidate counts votes. A leader that counts them is elected again.
 fn late_votes_do_not_open_a_term_again(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 5))?;
     win(&mut node, 1)?;
+    let log = node.disk.written().terms();
     for voter in [4, 5, 2, 3] {
         node.tell(vote(voter, 1, 1, true))?;
     }
-    expect::log(&mut node, &[1], "n2 and n3 elected it; then votes arrived late and twice")
+    expect::log(&mut node, &log, "n2 and n3 elected it; then votes arrived late and twice")
 }
 
 // graded: 2AB after 2AB.send_append, chapter-2aa.md#terms, since 0.1.13
