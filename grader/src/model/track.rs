@@ -153,8 +153,10 @@ pub fn apply(workspace: &Workspace, course: &mut Course) -> Result<Vec<String>> 
                 let found = names.iter().filter_map(|name| tests.remove(name));
                 found.map(|test| rule.adopt(test, origin)).collect()
             };
-            stage.tests.extend(take(&rule.paper, "This is a rule of the paper."));
-            stage.tests.extend(take(&rule.contract, "The contract of the trait adds this rule."));
+            let mut graded = take(&rule.paper, "This is a rule of the paper.");
+            graded.extend(take(&rule.contract, "The contract of the trait adds this rule."));
+            graded.sort_by_key(|test| test.name.contains("::storm::"));
+            stage.tests.extend(graded);
             let optional = take(&rule.extension, "This is an extension, and earns no points.");
             let chapter = Some(format!("{CHAPTER}#extensions"));
             extensions.extend(optional.into_iter().map(|t| Test { chapter: chapter.clone(), ..t }));

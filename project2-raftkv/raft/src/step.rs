@@ -90,7 +90,7 @@ impl<S: Storage> Raft<S> {
     ///   a change of term or role.
     /// - `m.term` is smaller: the sender is behind. Requests are answered, so that it learns this
     ///   node's term. A heartbeat gets a MsgHeartbeatResponse, and an append or a snapshot gets a
-    ///   MsgAppendResponse; only the term of these answers matters. Both kinds of vote requests are
+    ///   MsgAppendResponse; these answers have no context, and index 0. Votes and pre-votes are
     ///   refused. The other kinds are ignored.
     pub(crate) fn meet_term(&mut self, kind: MessageType, m: &Message) -> bool {
         // BEGIN SOLUTION 2AA.meet_term

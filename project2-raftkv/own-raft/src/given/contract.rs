@@ -79,6 +79,9 @@ pub trait Raft: Sized + Send {
     /// yet. A snapshot is large, so a leader sends `to` no second one before this call or an
     /// `Accepted` that covers the first. The answer to a snapshot that has arrived may be lost; an
     /// append after that snapshot then saves a second transfer.
+    ///
+    /// Either report ends the wait, and may come after the leadership has ended. An arrival is not
+    /// an acknowledgement.
     fn on_snapshot_sent(&mut self, to: u64, arrived: bool);
 
     /// Returns the effects since the last call, in order.

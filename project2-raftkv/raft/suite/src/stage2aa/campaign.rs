@@ -172,7 +172,7 @@ fn votes_of_non_members_do_not_count(run: &mut World) -> Outcome {
     leads(&mut node, false, why)
 }
 
-// graded: 2AA after 2AA.campaign, chapter-2aa.md#terms
+// graded: 2AA after 2AA.campaign, chapter-2aa.md#elections
 /// A candidate that gets a heartbeat of its own term or a later one follows its sender
 /// (section 5.2).
 ///

@@ -454,7 +454,7 @@ fn one_confirmation_covers_all_before_it(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#several-writes-at-once
 /// Each acknowledgement leaves when its own entries are durable, without waiting for later writes.
 ///
 /// Hint: answer each append at once, and let the driver hold the answer back. Waiting messages

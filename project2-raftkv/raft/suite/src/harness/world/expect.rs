@@ -90,7 +90,7 @@ pub fn none(packets: &[Packet], kind: MessageType, why: &str) -> Outcome {
 /// Returns a name for the failure text. `Vote` alone could mean the request or the answer.
 fn in_words(kind: MessageType) -> String {
     match kind {
-        MessageType::MsgRequestVote => "a request for votes (Vote)".into(),
+        MessageType::MsgRequestVote => format!("a request for votes ({})", notation::kind(kind)),
         kind => notation::kind(kind).into(),
     }
 }
