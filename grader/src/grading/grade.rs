@@ -185,7 +185,12 @@ pub(crate) fn with_programs(
                     let tell = early.filter(|_| !report.stages.iter().any(StageReport::holds_up));
                     let tell = tell.map(|early| {
                         |mut found| {
-                            if milestones::mark_unwritten(workspace, stage, &holes, &mut found) {
+                            if milestones::mark_unwritten(
+                                workspace,
+                                (course, stage),
+                                &holes,
+                                &mut found,
+                            ) {
                                 return;
                             }
                             let mut report = report.clone();
@@ -203,7 +208,7 @@ pub(crate) fn with_programs(
                         scratch,
                     }
                     .run(&mut found, tests);
-                    milestones::mark_unwritten(workspace, stage, &holes, &mut found);
+                    milestones::mark_unwritten(workspace, (course, stage), &holes, &mut found);
                     used.insert(stage.id.clone(), programs);
                 }
                 Err(text) => found.build_error = Some(text),

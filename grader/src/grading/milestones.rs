@@ -3,15 +3,17 @@
 //! A hole's tests reach a call of `hole`. A milestone's tests often cannot: one `step` handles all
 //! messages, and ignores those of later milestones. So a student who has just finished a milestone
 //! would read "failed". Instead, the next milestone counts as not written while one of its functions
-//! is a hole. One without a function counts so while its first test fails, and at least half of all.
+//! is a hole. One without a function counts so if its first test fails, and at least half of all,
+//! but only until the student's next edit.
 //!
 //! This changes no points. It hides nothing either, because the task shows the facts of its test.
 
 use crate::grading::last_call;
 use crate::grading::report::{StageReport, TestReport};
+use crate::grading::results::Results;
 use crate::grading::verdict::Status;
 use crate::model::base::Base;
-use crate::model::course::Stage;
+use crate::model::course::{Course, Stage};
 use crate::model::holes::{Holes, State};
 use crate::model::track;
 use crate::model::workspace::Workspace;
@@ -20,7 +22,7 @@ use crate::model::workspace::Workspace;
 /// returns true.
 pub(crate) fn mark_unwritten(
     workspace: &Workspace,
-    stage: &Stage,
+    (course, stage): (&Course, &Stage),
     holes: &Holes,
     found: &mut StageReport,
 ) -> bool {
@@ -40,8 +42,10 @@ pub(crate) fn mark_unwritten(
     };
     let own: Vec<bool> = found.tests.iter().filter(|t| t.after == id).map(is_open).collect();
     let mostly_fails = own[0] && 2 * own.iter().filter(|open| **open).count() >= own.len();
+    let is_begun =
+        !mostly_fails || Results::load(workspace, course).is_ok_and(|r| r.has_worked_on(&id));
     if rules.iter().any(|rule| has_code(&rule.id))
-        || holes.state(&id) != State::Unwritten && !mostly_fails
+        || holes.state(&id) != State::Unwritten && is_begun
     {
         return false;
     }

@@ -88,8 +88,9 @@ struct Stream {
     first: Option<Vec<u8>>,
     current: Vec<u8>,
     started: Instant,
-    /// Whether a part of the current run was shown, and a part of any run.
+    /// True once a part of the current run was shown.
     is_showing: bool,
+    /// True once a part of any run was shown.
     has_shown: bool,
 }
 

@@ -36,6 +36,9 @@ pub struct Results {
     /// The milestone of that stage that was not begun, although it has no call of `hole`.
     #[serde(default)]
     milestone: Option<String>,
+    /// The checksum of the sources at the time when each milestone became the next task.
+    #[serde(default)]
+    announced: BTreeMap<String, u32>,
     /// The checksum of the current sources.
     #[serde(skip)]
     now: u32,
@@ -100,6 +103,9 @@ impl Results {
             let task = stage.and_then(|stage| stage.first_failure());
             results.stage = stage.map(|stage| stage.id.clone());
             results.milestone = task.filter(|t| milestones::is_marked(t)).map(|t| t.after.clone());
+            if let Some(id) = &results.milestone {
+                results.announced.entry(id.clone()).or_insert(results.now);
+            }
         }
         for found in &report.stages {
             let Some(stage) = course.stages.iter().find(|s| s.id == found.id) else { continue };
@@ -138,6 +144,11 @@ impl Results {
     ) -> Option<(&'a Stage, &'a Hole)> {
         let milestone = self.milestone.as_ref().and_then(|id| course.hole(id).ok());
         milestone.or_else(|| holes.next_from(course, self.stage.as_deref()))
+    }
+
+    /// Returns true if the sources have changed since this milestone became the next task.
+    pub(crate) fn has_worked_on(&self, milestone: &str) -> bool {
+        self.announced.get(milestone).is_some_and(|sources| *sources != self.now)
     }
 
     /// Returns true if the last run has found that this milestone of the track is not begun.

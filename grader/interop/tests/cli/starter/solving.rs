@@ -50,6 +50,8 @@ impl Starter {
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("starter");
         let root = folder.join("course");
         tree::sync(&root, &files).unwrap();
+        // The grader must not remember the last student. A new folder has no such records.
+        let _ = fs::remove_dir_all(folder.join("target/grade"));
         tree::write(&folder, &[(".cargo/config.toml".into(), settings(&files).into())].into())
             .unwrap();
 

@@ -72,7 +72,7 @@ fn a_deposed_leader_counts_no_copies(run: &mut World) -> Outcome {
     expect::commit(&mut node, 0, why)
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2aa.md#elections, since 0.1.13
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication, since 0.1.13
 /// A new leader starts each follower's next index at the end of its own log, even if it led before
 /// (figure 2).
 ///
