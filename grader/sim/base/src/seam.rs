@@ -24,7 +24,10 @@ pub trait Protocol: 'static {
     type Effect: Serialize + DeserializeOwned + Debug + Send + 'static;
 
     /// Describes an input in one line, as the call into the student's code that it causes.
-    fn describe(input: &Self::Input) -> String {
+    fn describe(input: &Self::Input) -> String
+    where
+        Self: Sized,
+    {
         crate::harness::exchange_trace::short(input)
     }
 }
