@@ -31,6 +31,7 @@
 //! - [`monitors`]: check the properties of Raft after every event.
 //! - [`history`] and [`linear`]: the results that clients got, and whether a single copy of the
 //!   data explains them. [`isolation`] does the same for transactions.
+//! - [`play`]: runs that a person drives by hand, as scripts.
 //! - [`trace`]: the events of a run as JSON lines and as a hash. [`coverage`]: counters of the
 //!   situations that a run has exercised.
 //!
@@ -52,6 +53,7 @@ pub mod history;
 pub mod isolation;
 pub mod linear;
 pub mod monitors;
+pub mod play;
 pub mod scenario;
 pub mod shrink;
 pub mod world;

@@ -46,8 +46,5 @@ pub fn hand_over(app: &App, arguments: &[OsString]) -> Result<ExitCode> {
             "this workspace cannot grade a class, because it is a starter; use a clone of the whole course"
         );
     }
-    // The flag may have come before the command, or with another one.
-    let flag = OsString::from("--own-raft");
-    let lacks_flag = app.home != app.workspace.root && !arguments.contains(&flag);
-    app.run_package("class", &[arguments, lacks_flag.then_some(flag).as_slice()].concat())
+    app.run_package("class", arguments)
 }

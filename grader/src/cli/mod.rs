@@ -63,6 +63,7 @@ enum Command {
     Hint(student::Hint),
     Replay(grading::Replay),
     View(view::View),
+    Play(student::Play),
     Try(student::Try),
     Counts(grading::Counts),
     Solution(student::Solution),
@@ -169,6 +170,7 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
             say(&view.run(&app.workspace, &app.here, app.progress())?);
             Ok(ExitCode::SUCCESS)
         }
+        Some(Command::Play(play)) => play.run(&app),
         Some(Command::Try(tryout)) => tryout.run(&app),
         Some(Command::Counts(grading::Counts)) => grading::counts(&app),
         Some(Command::Solution(solution)) => solution.run(&app),
@@ -232,11 +234,15 @@ impl App {
 
     /// Builds the program of another package of the workspace, runs it, and returns its exit code.
     fn run_package(&self, package: &str, arguments: &[OsString]) -> Result<ExitCode> {
+        // The flag may have come before the command, or with another one.
+        let flag = OsString::from("--own-raft");
+        let lacks_flag = self.home != self.workspace.root && !arguments.contains(&flag);
         let status = cargo_build::command(&self.here)
             .args(["run", "--package", package, "--manifest-path"])
             .arg(self.home.join("Cargo.toml"))
             .arg("--")
             .args(arguments)
+            .args(lacks_flag.then_some(flag))
             .status()
             .context("cargo cannot be started; is it on the PATH?")?;
         Ok(ExitCode::from(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(2)))

@@ -1,5 +1,6 @@
 //! Commands that help a student between two runs of the grader.
 
+use std::ffi::OsString;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -65,6 +66,22 @@ impl Hint {
         let holes = Holes::find(&app.workspace, &course)?;
         say(&hint::next(&app.workspace, &course, &holes, self.hole.as_deref(), app.paint())?);
         Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// Drive your Raft or your transactions by hand, one message at a time
+#[derive(Debug, Args)]
+#[command(disable_help_flag = true)]
+pub struct Play {
+    /// The arguments of the program in `grader/play`; see --help
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    arguments: Vec<OsString>,
+}
+
+impl Play {
+    pub(super) fn run(mut self, app: &App) -> Result<ExitCode> {
+        self.arguments.extend(app.plain.then(|| "--plain".into()));
+        app.run_package("play", &self.arguments)
     }
 }
 

@@ -39,7 +39,7 @@ pub fn run(command: Command, backstop: Duration) -> io::Result<Finished> {
 }
 
 /// Works like [`run`], but the time is also up when `stop` returns true. It is asked often.
-pub(crate) fn run_until(
+pub fn run_until(
     mut command: Command,
     backstop: Duration,
     stop: &mut dyn FnMut() -> bool,

@@ -248,7 +248,7 @@ fn show(page: &Path, no_open: bool) -> Result<String> {
 
 /// Opens a page in the default browser. Returns false if there is no screen, or if the system's
 /// program for opening files fails.
-fn open(page: &Path) -> bool {
+pub fn open(page: &Path) -> bool {
     let Some(mut command) = opener(page) else { return false };
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     // A failure comes at once. On success, some openers run for as long as the browser does.

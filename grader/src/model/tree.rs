@@ -46,6 +46,7 @@ const AUTHORS_ONLY: &[&str] = &[
     "grader/interop",
     "grader/operations",
     "grader/oracle",
+    "grader/play/tests",
     "grader/release",
     "grader/tests",
     "grader/zoo",

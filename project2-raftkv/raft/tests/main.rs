@@ -7,12 +7,12 @@ mod adapters;
 
 use std::process::ExitCode;
 
+use raft_suite::harness::{counts, play};
 use sim::harness::{run_suites, suite};
 
 fn main() -> ExitCode {
-    if let Some(code) =
-        raft_suite::harness::counts::print_if_asked(adapters::subject::Node::default)
-    {
+    let node = adapters::subject::Node::default;
+    if let Some(code) = counts::print_if_asked(node).or_else(|| play::answer_if_asked(node)) {
         return code;
     }
     run_suites(vec![

@@ -2,8 +2,23 @@
 //!
 //! The examples are read from the chapters themselves, so a changed example is checked again.
 
+#![allow(dead_code, reason = "each adapter is used in part")]
+
+#[path = "../../../../project2-raftkv/raft/tests/adapters/mod.rs"]
+mod project2;
+#[path = "../../../../project4-txn/tests/adapters"]
+mod project4 {
+    mod elsewhere;
+    pub mod subject;
+    mod time;
+    mod tricky;
+}
+#[path = "../../../../project2-raftkv/own-raft/tests/adapters/mod.rs"]
+mod track;
+
+mod games;
 mod histories;
 mod resolve;
 mod schedules;
+mod scripts;
 mod store;
-mod transactions;

@@ -8,7 +8,10 @@ use sim::failure::Failure;
 use sim::history::{History, Micro, Op, OpResult};
 use sim::isolation;
 
-use crate::transactions::{ACCOUNTS, Transactions};
+use crate::scripts::play;
+
+/// The data before each table.
+const ACCOUNTS: [(&str, &str); 2] = [("alice", "100"), ("bob", "100")];
 
 const CHAPTER: &str = include_str!("../../../../docs/src/isolation.md");
 
@@ -80,10 +83,25 @@ fn is_isolated(steps: &[Step]) -> bool {
 #[test]
 fn the_real_commands_give_the_answers_of_the_book() {
     for (table, steps) in schedules("our store") {
-        let mut transactions = Transactions::new();
+        let mut script = vec!["clients t0 t1".to_owned()];
+        script.extend(ACCOUNTS.map(|(key, value)| format!("data {key} {value}")));
         for Step { client, words, answer } in steps {
-            assert_eq!(transactions.step(client, &words), answer, "at {words:?} in\n{table}");
+            script.push(match words[..] {
+                ["wait"] => "wait".into(),
+                ["take", "start_ts"] => format!("t{client} begin"),
+                ["take", "commit_ts"] => format!("t{client} timestamp"),
+                ["prewrite", key, value] => {
+                    format!("t{client} put {key} {value}\nt{client} prewrite {key}")
+                }
+                [verb @ ("check" | "resolve"), _] => format!("t{client} {verb}"),
+                _ => format!("t{client} {}", words.join(" ")),
+            });
+            // The game stops by itself unless resolving succeeds.
+            if !answer.is_empty() && words[0] != "resolve" {
+                script.push(format!("expect {answer}"));
+            }
         }
+        assert_eq!(play(&script.join("\n")).stop, None, "in\n{table}");
     }
 }
 

@@ -120,6 +120,11 @@ impl Context<'_> {
             text += &self
                 .command("see", &format!("cargo grade view {} --seed {seed}{judge}", test.name));
         }
+        // A storm has hundreds of events. Random moves often find the same mistake in ten.
+        let is_storm = |test: &&TestReport| test.name.contains("::storm::");
+        if track::replaces(&stage.id) && stage.failures().iter().all(is_storm) && is_storm(&test) {
+            text += &self.command("short", "cargo grade play --explore");
+        }
         text += &self.row("read", &test.reading);
         // After a panic, the panic message names the mistake. The hint would be about a different
         // mistake.

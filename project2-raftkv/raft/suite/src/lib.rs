@@ -10,6 +10,7 @@
 //! - [`harness::notation`], [`harness::messages`], [`harness::members`]: helpers to print and to
 //!   build messages and groups.
 //! - [`harness::counts`]: the ticks and messages that a Raft spends. It is not a test.
+//! - [`harness::play`]: a group that a person drives by hand, for `cargo grade play`.
 //! - `stage2aa`, `stage2ab`, `stage2ac`, `stage2ca`, `stage2x`: the tests, one module per stage.
 //!   The doc comment of a test explains its failure.
 //!

@@ -3,6 +3,7 @@
 //! You can skip this folder. The graded tests are in the folders of the stages.
 
 pub mod cluster;
+pub mod play;
 pub mod protocol;
 pub mod rows;
 pub mod unit;

@@ -39,6 +39,8 @@ fn a_starter_runs_its_servers_without_extra_credit() {
         refuses(&starter, "raftkv", &["--id", "1", "--peers", "1=127.0.0.1:0"], "2AA");
     }
 
+    plays_an_election(&starter);
+
     starter.solve("2B");
     // This makes a filled hole panic. The next run must remove the logs of this one.
     let broken = starter.cargo(&["grade", "try"]).env("TINYKV_CUT", "2B.read").output().unwrap();
@@ -73,6 +75,22 @@ fn a_starter_runs_its_servers_without_extra_credit() {
     if all {
         stays(&starter, &["txn put"]);
     }
+}
+
+/// Stage 2AA is enough for an election, and a script that needs more names the hole.
+fn plays_an_election(starter: &Starter) {
+    starter.solve("2AA");
+    let play =
+        |words: &str| starter.cargo(&["grade", "play"]).args(words.split(' ')).output().unwrap();
+    std::fs::write(starter.root.join("mine.play"), "timeout n2\nrun\nexpect leader n2").unwrap();
+    for argument in ["mine.play", "docs/scripts/split-vote.play", "--explore --walks 50"] {
+        let played = play(argument);
+        assert!(played.status.success(), "{}", said(&played));
+    }
+    has(
+        &said(&play("docs/scripts/figure-8.play")),
+        &["not written yet: line", "cargo grade hint 2AB."],
+    );
 }
 
 fn has(text: &str, parts: &[&str]) {

@@ -26,6 +26,7 @@ fn the_track_leads_from_the_handout_to_project_4() {
     student.finishes_the_first_milestone();
     student.uses_a_hash_table();
     student.prints();
+    student.explores();
     student.loops();
 
     student.writes(&[], &[]);
@@ -85,12 +86,29 @@ impl Student {
         assert!(counts.contains("ticks to") && !counts.contains("one step"), "{counts}");
     }
 
+    /// The search saves a script that fails again.
+    fn explores(&self) {
+        let later = ["2AB.leader", "2AB.reads", "2CA.send"];
+        self.writes(&later, &[(ANSWER_VOTE, "println!(\"a request\"); self.vote = None;")]);
+        has(&self.grades("--test two_leaders_although_messages_come_late", 1), &["play --explore"]);
+        assert!(!self.grades("--test a_vote_survives_a_crash", 1).contains("--explore"));
+        has(&self.grades("play --explore", 1), &["> stage 2aa", "cargo grade play found-1.play"]);
+        has(&self.grades("play found-1.play", 1), &["broke ", "vote", "output  a request"]);
+        self.writes(&[], &[(COUNT_VOTE, "assert!(voter == self.config.id, \"my check\");")]);
+        has(
+            &self.grades("play docs/scripts/election.play", 1),
+            &["line 6", "node.rs:", "my check"],
+        );
+    }
+
     fn loops(&self) {
         let recursion = "self.on_request_vote(candidate, last);";
         for code in ["loop { std::hint::black_box(0); }", recursion] {
             self.writes(&[], &[(ANSWER_VOTE, code)]);
             let text = self.grades("--test a_node_votes_once_a_term --backstop 3", 1);
             has(&text, &["never returned: `step`", "RequestVote", "--seed 1 --debugger"]);
+            let text = self.grades("play docs/scripts/election.play", 1);
+            has(&text, &["n1 candidate", "failed: line 3, deliver n1 n2 vote", "an endless"]);
         }
     }
 

@@ -8,5 +8,6 @@ pub mod members;
 pub mod messages;
 pub mod monitor;
 pub mod notation;
+pub mod play;
 pub mod protocol;
 pub mod world;

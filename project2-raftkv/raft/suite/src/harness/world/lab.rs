@@ -41,7 +41,7 @@ pub struct Lab<'w> {
     count: Box<dyn Fn() + 'w>,
     deposit: Box<dyn Fn(Trace, Vec<String>) + 'w>,
     seed: u64,
-    level: Level,
+    level: Cell<Level>,
     trace: Cell<u64>,
     clock: Cell<Option<u64>>,
     recorder: RefCell<Recorder>,
@@ -69,7 +69,7 @@ impl<'w> Lab<'w> {
                 given.borrow_mut().deposit(0, trace, &Coverage::default());
             }),
             seed,
-            level,
+            level: Cell::new(level),
             trace: Cell::new(seed),
             clock: Cell::new(None),
             recorder,
@@ -123,7 +123,12 @@ impl<'w> Lab<'w> {
 
     /// Returns the parts of a node that this test needs. They depend on the stage.
     pub fn level(&self) -> Level {
-        self.level
+        self.level.get()
+    }
+
+    /// Sets the level of the nodes that start from now on.
+    pub(crate) fn set_level(&self, level: Level) {
+        self.level.set(level);
     }
 
     /// Returns a separate random number generator for the part called `name`.
@@ -148,7 +153,7 @@ impl<'w> Lab<'w> {
     }
 
     /// Adds an event to the trace, with the current time.
-    pub(super) fn tell(&self, what: impl FnOnce(&mut Recorder, Option<u64>)) {
+    pub(crate) fn tell(&self, what: impl FnOnce(&mut Recorder, Option<u64>)) {
         let mut recorder = self.recorder.borrow_mut();
         if recorder.on() {
             what(&mut recorder, self.clock.get());

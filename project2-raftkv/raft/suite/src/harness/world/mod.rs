@@ -10,7 +10,7 @@
 //! - [`chaos`]: several nodes, an unreliable network, slow disks and crashes, all from one seed.
 
 mod lab;
-mod recorder;
+pub(crate) mod recorder;
 
 pub mod chaos;
 pub mod disk;

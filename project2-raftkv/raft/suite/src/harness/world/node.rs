@@ -237,7 +237,7 @@ impl<'l> Node<'l> {
 
     // This request is only for the trace and is not an input of the test. Wrong answers are found
     // elsewhere.
-    pub(super) fn show(&mut self) {
+    pub(crate) fn show(&mut self) {
         if !self.lab.recording() {
             return;
         }

@@ -32,7 +32,7 @@ struct Shown {
 
 /// A trace that is being recorded.
 #[derive(Debug, Default)]
-pub(super) struct Recorder {
+pub(crate) struct Recorder {
     seed: u64,
     on: bool,
     trace: Trace,

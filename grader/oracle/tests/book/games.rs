@@ -1,0 +1,165 @@
+//! Tests the games of `cargo grade play`: their parser, their verdicts, and the search.
+
+use proptest::prelude::*;
+use proptest::sample::{Index, select};
+use proptest::test_runner::{Config, RngSeed};
+use prost::Message as _;
+use proto::eraftpb::{Message, MessageType};
+use raft_suite::harness::protocol::{Effect, Input, RaftNode};
+use sim::link::{InProcess, Launch};
+use sim::play::{Cause, MAX_BYTES, MAX_MOVES, Played, Request};
+use sim::seam::Subject;
+use txn_suite::harness::protocol::{self as store, Cf, Change, Txn};
+
+use crate::project2::subject::Node;
+use crate::project4::subject::Store;
+use crate::scripts::{play, read};
+
+const OPENINGS: [&str; 3] = ["", "nodes 5\ntimeout n1\nrun\n", "clients a b c\n"];
+
+const WORDS: &str = "timeout deliver drop run cut log nodes stage expect leader value propose all \
+    votes n1 n2 n9 0 1 5 18446744073709551615 a b put get commit prewrite data clients é <b> # \n \n \n";
+
+fn explore(node: &dyn Launch<RaftNode>, walks: u64) -> Played {
+    let mut request = Request::default();
+    request.walks = walks;
+    raft_suite::harness::play::play(node, &request, &mut ())
+}
+
+proptest! {
+    #![proptest_config(Config { cases: 60, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
+
+    #[test]
+    fn every_offered_move_is_possible_however_it_is_typed(
+        opening in select(&OPENINGS[..]),
+        choices in prop::collection::vec(any::<Index>(), 30),
+    ) {
+        let mut script = opening.to_owned();
+        for choice in choices {
+            let played = play(&script);
+            prop_assert_eq!(&played.stop, &None, "{}", played);
+            let moves: Vec<&String> = played.board.possible().collect();
+            script = format!("{script}{}\n", choice.get(&moves));
+        }
+        let saved = script.to_uppercase().replace(' ', "\t\u{a0}").replace('\n', " #\r\n\r\n");
+        prop_assert_eq!(play(&format!("\u{feff}{saved}")).to_string(), play(&script).to_string());
+    }
+
+    #[test]
+    fn no_text_blames_the_reference(
+        opening in select(&OPENINGS[..]),
+        words in prop::collection::vec(select(WORDS.split(' ').collect::<Vec<_>>()), 200),
+        noise in any::<String>(),
+    ) {
+        let lines = (1..=5).flat_map(|length| words.chunks(length).take(20)).map(|line| line.join(" "));
+        for line in lines.chain([noise]) {
+            let cause = play(&format!("{opening}{line}")).stop.map(|stop| stop.cause);
+            prop_assert!(matches!(cause, None | Some(Cause::Wrong | Cause::Unexpected)), "{}", line);
+        }
+    }
+
+    /// Unlike the offered moves, these include every way to leave the protocol.
+    #[test]
+    fn no_order_of_requests_blames_the_reference(moves in prop::collection::vec(
+        "wait|[ab] (begin|scan|timestamp|rollback|check|resolve|(get|delete|lock) [xy]|put [xy] [12]( long)?|(prewrite|commit)( [xy])?)", 40,
+    )) {
+        let mut script = "clients a b\na put x 0\na put y 0\na prewrite".to_owned();
+        for next in moves {
+            let longer = format!("{script}\n{next}");
+            match play(&longer).stop {
+                Some(stop) => prop_assert_eq!(stop.cause, Cause::Wrong, "{}\n{}", longer, stop),
+                None => script = longer,
+            }
+        }
+    }
+}
+
+#[test]
+fn a_stop_has_its_line_and_its_cause() {
+    let elected = "timeout n1\nrun\npropose n1 x\nrun\nread n1\nrun\n";
+    for claim in [
+        "leader n2",
+        "leader none",
+        "log n1 1",
+        "term n1 2",
+        "commit n1 1",
+        "value n1 y",
+        "read n1 y",
+    ] {
+        let stop = play(&format!("{elected}expect {claim}")).stop.unwrap();
+        assert_eq!((stop.cause, stop.line), (Cause::Unexpected, 7), "{claim}");
+    }
+    for (script, line, why) in [
+        ("# a comment\n\ntimeout n4", 3, "there is no n4"),
+        ("timeout n1\nnodes 5", 2, "before all other moves"),
+        ("log n1 1 3\nlog n2 2 3", 2, "Log Matching"),
+        ("stage 2aa\ntimeout n1\nrun\npropose n1", 4, "write stage 2ab"),
+        ("clients a\na die\na get x", 3, "a is dead"),
+        ("clients wait", 1, "not moves"),
+        ("heal # \u{1b}[2J", 1, "control character"),
+        (&"heal\n".repeat(MAX_MOVES + 1), MAX_MOVES + 1, "more than 1000 moves"),
+        (&"#".repeat(MAX_BYTES + 1), 0, "larger than 64 KiB"),
+    ] {
+        let stop = play(script).stop.unwrap();
+        assert_eq!((stop.cause, stop.line), (Cause::Wrong, line), "{stop}");
+        assert!(stop.what.contains(why), "{stop}");
+    }
+    assert_eq!(play(&"heal\n".repeat(MAX_MOVES)).stop, None);
+    assert_eq!(play(&"#".repeat(MAX_BYTES)).stop, None);
+}
+
+/// A node that takes every candidate's log for the best one.
+#[derive(Default)]
+struct Credulous(Node);
+
+impl Subject<RaftNode> for Credulous {
+    fn handle(&mut self, mut input: Input) -> Vec<Effect> {
+        if let Input::Step(bytes) = &mut input
+            && let Ok(m) = Message::decode(&bytes[..])
+            && m.msg_type() == MessageType::MsgRequestVote
+        {
+            *bytes = Message { log_term: m.term, index: 1_000, ..m }.encode_to_vec().into();
+        }
+        self.0.handle(input)
+    }
+}
+
+#[test]
+fn the_search_finds_a_short_script_for_a_faulty_raft_only() {
+    let found = explore(&InProcess(Credulous::default), 300);
+    assert!(found.stop.is_some() && found.steps.len() <= 8, "{found}");
+    assert_eq!(explore(&InProcess(Node::default), 300).stop, None);
+    assert_eq!(explore(&InProcess(crate::track::Subject::default), 300).stop, None);
+}
+
+/// A store that loses its records, or its locks, before each call but a commit.
+#[derive(Default)]
+struct Forgetful<const LOCKS: bool>(Store);
+
+impl<const LOCKS: bool> Subject<Txn> for Forgetful<LOCKS> {
+    fn handle(&mut self, input: store::Input) -> Vec<store::Effect> {
+        if matches!(&input, store::Input::Calls(calls) if calls[0].1 != "KvCommit") {
+            let family = if LOCKS { Cf::Lock } else { Cf::Write };
+            self.0.handle(store::Input::Load(vec![Change::DeleteRange(
+                family,
+                b"x".into(),
+                b"y".into(),
+            )]));
+        }
+        self.0.handle(input)
+    }
+}
+
+#[test]
+fn a_faulty_store_breaks_a_named_rule() {
+    let records: &dyn Launch<Txn> = &InProcess(Forgetful::<false>::default);
+    let locks: &dyn Launch<Txn> = &InProcess(Forgetful::<true>::default);
+    for (store, script, rule) in [
+        (records, &*read("docs/scripts/read-skew.play"), "does not see its snapshot"),
+        (records, "clients a b\na put x 1\nb put x 2\na commit\nb commit", "an update is lost"),
+        (locks, "clients a\na put x 1\na put y 1\na prewrite y\na commit", "not atomic"),
+    ] {
+        let played = txn_suite::harness::play::play(store, &Request::new(script), &mut ());
+        assert!(played.stop.as_ref().is_some_and(|stop| stop.what.contains(rule)), "{played}");
+    }
+}

@@ -1,0 +1,74 @@
+//! Runs the scripts in `docs/scripts`, and compares their output with the chapters.
+//!
+//! After a change, `UPDATE_BOOK=1` makes these tests write the new output into the chapters.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use sim::link::InProcess;
+use sim::play::{Played, Request, Script};
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+const BLOCK: &str = "```text\n$ cargo grade play ";
+
+/// Plays a script on the reference.
+pub fn play(script: &str) -> Played {
+    let request = Request::new(script);
+    if Script::parse(script).is_ok_and(|script| script.is_about_transactions()) {
+        let store = InProcess(crate::project4::subject::Store::default);
+        txn_suite::harness::play::play(&store, &request, &mut ())
+    } else {
+        let node = InProcess(crate::project2::subject::Node::default);
+        raft_suite::harness::play::play(&node, &request, &mut ())
+    }
+}
+
+pub fn read(path: impl AsRef<Path>) -> String {
+    fs::read_to_string(Path::new(ROOT).join(path)).unwrap()
+}
+
+fn files(folder: &str) -> Vec<PathBuf> {
+    let all = fs::read_dir(Path::new(ROOT).join(folder)).unwrap();
+    all.map(|entry| entry.unwrap().path()).filter(|path| path.is_file()).collect()
+}
+
+#[test]
+fn the_chapters_show_the_real_output_of_every_script() {
+    let mut unused = files("docs/scripts");
+    for page in files("docs/src") {
+        let old = read(&page);
+        let mut parts: Vec<String> = old.split(BLOCK).map(String::from).collect();
+        for part in &mut parts[1..] {
+            let script = part.lines().next().unwrap();
+            unused.retain(|path| !path.ends_with(script));
+            let played = play(&read(script));
+            assert_eq!(played.stop, None, "{script}");
+            *part = format!("{script}\n{played}```{}", part.split_once("```").unwrap().1);
+        }
+        let new = parts.join(BLOCK);
+        if new != old {
+            let may_write = std::env::var_os("UPDATE_BOOK").is_some();
+            assert!(may_write, "{} is out of date; set UPDATE_BOOK=1", page.display());
+            fs::write(page, new).unwrap();
+        }
+    }
+    assert!(unused.is_empty(), "no chapter shows {unused:?}");
+}
+
+#[test]
+fn the_small_raft_can_follow_every_script() {
+    let node = InProcess(crate::track::Subject::default);
+    for script in files("docs/scripts").iter().map(read).filter(|s| !s.starts_with("clients")) {
+        let played = raft_suite::harness::play::play(&node, &Request::new(&script), &mut ());
+        assert_eq!(played.stop, None, "{played}");
+    }
+}
+
+#[test]
+fn the_manual_lists_every_move() {
+    let page = read("docs/src/play.md");
+    for (form, meaning) in ["", "clients a"].into_iter().flat_map(|game| play(game).board.help) {
+        let row = format!("| `{form}` | {meaning} |");
+        assert!(page.contains(&row), "play.md lacks {row}");
+    }
+}
