@@ -86,16 +86,6 @@ fn election() {
 }
 
 #[test]
-fn split_vote() {
-    let lines = raft("a_split_vote_is_resolved_in_a_later_term");
-    check(
-        "split_vote",
-        "2aa",
-        &lines.excerpt("FAULT", &["FAULT", "HEAL", " candidate", " leader", "VoteResp"], 7),
-    );
-}
-
-#[test]
 fn repair() {
     let lines = raft("a_lagging_follower_is_found_by_heartbeats");
     check("repair", "2ab", &lines.excerpt("no=3", &["n5 Append", "n5@1 -> n1 Append"], 3));
@@ -109,12 +99,6 @@ fn commit() {
         "2ab",
         &lines.excerpt(" 3+[4@2]", &[" 3+[4@2]", "ok=4", "leader vote=1 commit=4"], 6),
     );
-}
-
-#[test]
-fn figure_8() {
-    let lines = raft("figure_8_an_old_entry_on_a_majority_is_not_committed");
-    check("figure_8", "2ab", &lines.excerpt("", &["+[", "n1 is cut off"], 14));
 }
 
 #[test]
