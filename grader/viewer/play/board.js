@@ -16,8 +16,9 @@ const LEGEND = "2@1 is entry 2, of term 1. Bold and underlined: this node knows 
  * Creates an element. Strings among the children stay text.
  * @template {keyof HTMLElementTagNameMap} Name
  * @param {Name} name
- * @param {Partial<HTMLElementTagNameMap[Name]>} properties
+ * @param {Record<string, string | number | boolean>} properties
  * @param {(Node | string)[]} children
+ * @returns {HTMLElementTagNameMap[Name]}
  */
 export function make(name, properties, ...children) {
   const made = Object.assign(document.createElement(name), properties);

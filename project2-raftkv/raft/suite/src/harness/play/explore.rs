@@ -12,7 +12,7 @@ use sim::shrink::{class, minimise};
 
 use super::group::Group;
 use super::moves::{Action, Fate, Kind, Move, Setting, Stage};
-use crate::harness::protocol::RaftNode;
+use crate::harness::protocol::{RaftNode, Role};
 use crate::harness::world::Lab;
 
 /// The number of moves that a walk draws. Those that are not possible are skipped.
@@ -35,7 +35,7 @@ enum Choice {
 
 /// Each choice, with its lowest and its highest weight.
 const MIX: [(Choice, usize, usize); 16] = [
-    (Choice::At(Action::Timeout), 2, 6),
+    (Choice::At(Action::Timeout), 1, 6),
     (Choice::Run(Some(Kind::Vote)), 3, 10),
     (Choice::Run(None), 0, 6),
     (Choice::Continue, 2, 20),
@@ -155,10 +155,17 @@ fn wider(one: Option<&Move>) -> Vec<Move> {
 
 fn draw(choice: Choice, group: &Group, rng: &mut Rng) -> Move {
     let (id, flights) = (1 + rng.below(group.nodes.len()) as u64, group.flights.len());
+    let leads = |id: &u64| group.statuses.get(id).is_some_and(|status| status.role == Role::Leader);
+    let leader = (id..=group.start.size).chain(1..id).find(leads);
     match choice {
+        Choice::At(action @ (Action::Heartbeat | Action::Read)) => {
+            Move::At(leader.unwrap_or(id), action)
+        }
         Choice::At(action) => Move::At(id, action),
-        Choice::Propose => Move::Propose(id, None),
-        _ if flights == 0 => Move::At(id, Action::Timeout),
+        Choice::Propose => Move::Propose(leader.unwrap_or(id), None),
+        _ if flights == 0 => {
+            leader.map_or(Move::At(id, Action::Timeout), |id| Move::Propose(id, None))
+        }
         Choice::DropAll => Move::DropAll,
         Choice::Message(fate) => Move::Message(fate, group.pick(rng.below(flights))),
         Choice::Continue => {
