@@ -8,6 +8,7 @@
 //! - The [guides] of the first stages, or of all, go into the documentation of their holes.
 //! - Files that only authors need are left out, and so are projects without a graded stage. The
 //!   workspace's manifest, its lock file and the book's summary are changed accordingly.
+//! - [Private tests](private_tests) are left out.
 //! - `README.md` and `AGENTS.md` are written for the student. `grader/base.json` records the files
 //!   (see [`grader::model::base`]). All other files are copied byte for byte.
 //!
@@ -33,6 +34,7 @@ use grader::model::course::{Course, Stage};
 use grader::model::dependencies;
 use grader::model::guides;
 use grader::model::manifest;
+use grader::model::private_tests;
 use grader::model::track;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::{COURSE, Workspace};
@@ -163,6 +165,7 @@ pub fn starter(workspace: &Workspace, course: &Course, scope: &Scope) -> Result<
 fn make(workspace: &Workspace, course: &Course, scope: &Scope, guided: bool) -> Result<Files> {
     let mut original = tree::read_course(&workspace.root)?;
     leave_out_authors_parts(&mut original)?;
+    private_tests::leave_out(&mut original, course)?;
     let mut files = original.clone();
     let folders = workspace.student_folders(course)?;
     let solved = scope.solved(course)?;

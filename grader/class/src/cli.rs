@@ -9,6 +9,7 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use author::handout;
@@ -20,13 +21,13 @@ use grader::model::workspace::Workspace;
 use grader::model::{given, tree};
 
 use crate::gradebook::{self, Gradebook};
-use crate::intake::Intake;
 use crate::record::Score;
 use crate::report::table;
 use crate::run::{self, Plan};
 use crate::sandbox::inner::Inside;
 use crate::sandbox::selftest::SandboxProbe;
 use crate::sandbox::{Kind, NOBODY};
+use crate::tracks::{self, Tracks};
 use crate::{files, seeds, sum};
 
 /// Grades many submissions. Each is a folder, or a zip or tar file, named after its student.
@@ -62,6 +63,9 @@ struct Class {
     /// Grade every N-th submission, starting with the I-th
     #[arg(long, value_name = "I/N", value_parser = shard, default_value = "1/1", conflicts_with = "only")]
     shard: (usize, usize),
+    /// Stop building and testing submissions this long after the start; the rest is undecided
+    #[arg(long, value_name = "SECONDS")]
+    time_limit: Option<u32>,
     #[command(flatten)]
     book: gradebook::Options,
     #[command(flatten)]
@@ -74,7 +78,7 @@ struct How {
     /// Grade only these stages, separated by commas; `2` means all stages that begin with 2
     #[arg(long, value_name = "STAGES", value_delimiter = ',')]
     stages: Vec<String>,
-    /// The class is on the track "Raft from a blank file"
+    /// Assume "Raft from a blank file" for submissions that do not show their track
     #[arg(long)]
     own_raft: bool,
     /// The hidden seeds, separated by commas
@@ -150,7 +154,7 @@ enum Command {
         /// Report missing files only for these stages, separated by commas
         #[arg(long, value_name = "STAGES", value_delimiter = ',')]
         stages: Vec<String>,
-        /// The class is on the track "Raft from a blank file"
+        /// Assume "Raft from a blank file" for submissions that do not show their track
         #[arg(long)]
         own_raft: bool,
     },
@@ -224,13 +228,14 @@ fn dispatch(cli: Cli) -> Result<ExitCode> {
 }
 
 fn grade(class: Class) -> Result<ExitCode> {
+    let end = class.time_limit.map(|seconds| Instant::now() + Duration::from_secs(seconds.into()));
     let here = here()?;
     let saved = class.out.map(|out| here.join(out));
     let out = saved.clone().unwrap_or_default();
-    let (workspace, mut plan) =
+    let (tracks, mut plan) =
         class.how.plan(&here, class.folder.unwrap_or_default(), out.clone())?;
     (plan.only, plan.shard) = (class.only, class.shard);
-    let course = workspace.course()?;
+    let course = tracks.first().course()?;
     let stages = course.select(&plan.stages)?;
     let earlier = saved.as_deref().map(Gradebook::load).transpose()?.unwrap_or_default();
     let mut book = earlier.clone();
@@ -245,10 +250,16 @@ fn grade(class: Class) -> Result<ExitCode> {
     }
     decided.check()?;
     if class.plan {
+        for (reference, entries) in tracks.sort(book.entries.iter().collect())? {
+            let ids: Vec<&str> = entries.iter().map(|entry| entry.id.as_str()).collect();
+            if grader::model::track::is_on(&reference) && !ids.is_empty() {
+                say(&format!("On the track \"Raft from a blank file\": {}\n", ids.join(", ")));
+            }
+        }
         return Ok(grader::cli::success(!decided.needs_a_person()));
     }
     let progress = Progress::detect(false);
-    let done = run::run_entries(workspace, &plan, &book, &progress, &say)?;
+    let done = run::run_entries(tracks, &plan, &book, end, &progress, &say)?;
     drop(progress);
     let scores = decided.publish(&out, &done.scores, &say)?;
     let absent = book.absent(&scores);
@@ -310,12 +321,17 @@ fn unpack(
     handout::refuse_occupied(out)?;
     let mut book = Gradebook::default();
     book.update(folder, &gradebook::Options { roster, ..Default::default() })?;
-    let workspace = course_at(&here()?, own_raft)?;
-    let course = workspace.course()?;
-    let starter = handout::starter(&workspace, &course, &handout::Scope::default())?;
-    let intake = Intake::new(&workspace, &course, &course.select(stages)?, &starter)?;
+    let tracks = Tracks::of(Workspace::find(&here()?)?, own_raft)?;
+    let mut sorted = tracks.sort(book.entries.iter().collect())?;
+    sorted.retain(|(_, entries)| !entries.is_empty());
+    let intakes = sorted.iter().map(|(reference, _)| tracks::intake(reference, stages));
+    let intakes = intakes.collect::<Result<Vec<_>>>()?;
     let mut code = ExitCode::SUCCESS;
-    for entry in &book.entries {
+    for (intake, entry) in intakes
+        .iter()
+        .zip(&sorted)
+        .flat_map(|(intake, (_, entries))| entries.iter().map(move |entry| (intake, entry)))
+    {
         let (sources, flags) = match intake.read(entry) {
             Ok(accepted) => (accepted.sources, accepted.flags),
             Err(why) => (tree::Files::new(), vec![why]),
@@ -339,11 +355,11 @@ fn unpack(
 /// Grades one submission. Its record is deleted afterwards.
 fn one(submission: PathBuf, why: bool, how: How) -> Result<ExitCode> {
     let here = here()?;
-    let (workspace, mut plan) = how.plan(&here, submission, PathBuf::new())?;
+    let (tracks, mut plan) = how.plan(&here, submission, PathBuf::new())?;
     (plan.out, plan.single) = (plan.place.join("one"), true);
     files::remove(&plan.out)?;
     let progress = Progress::detect(false);
-    let done = run::run(workspace, &plan, &progress, &say);
+    let done = run::run_tracks(tracks, &plan, &progress, &say);
     drop(progress);
     files::remove(&plan.out)?;
     let scores = done?.scores;
@@ -358,19 +374,13 @@ fn one(submission: PathBuf, why: bool, how: How) -> Result<ExitCode> {
     Ok(if full { verdict(&scores) } else { ExitCode::FAILURE })
 }
 
-/// Finds the course, with Raft's holes or with the track.
-fn course_at(here: &Path, own_raft: bool) -> Result<Workspace> {
-    let workspace = Workspace::find(here)?;
-    if own_raft { grader::model::track::reference(&workspace) } else { Ok(workspace) }
-}
-
 fn here() -> Result<PathBuf> {
     std::env::current_dir().context("the current folder no longer exists")
 }
 
 impl How {
-    fn plan(self, here: &Path, folder: PathBuf, out: PathBuf) -> Result<(Workspace, Plan)> {
-        let workspace = course_at(here, self.own_raft)?;
+    fn plan(self, here: &Path, folder: PathBuf, out: PathBuf) -> Result<(Tracks, Plan)> {
+        let workspace = Workspace::find(here)?;
         let hidden = match &self.secret {
             Some(file) => seeds::draw(&seeds::secret(file)?, self.hidden),
             None => self.hidden_seeds,
@@ -394,7 +404,7 @@ impl How {
             jobs: self.jobs,
             backstop: self.backstop,
         };
-        Ok((workspace, plan))
+        Ok((Tracks::of(workspace, self.own_raft)?, plan))
     }
 }
 

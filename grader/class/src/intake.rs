@@ -77,8 +77,8 @@ impl Intake {
         Ok(Intake { layout, given, moves, base, graded, earlier })
     }
 
-    /// Reads an entry. The error is the reason for a refusal.
-    pub fn read(&self, entry: &Entry) -> Result<Accepted, String> {
+    /// Returns the files of an entry, and its record of its starter.
+    fn unpack(&self, entry: &Entry) -> Result<(Unpacked, Option<Base>), String> {
         if entry.parts.is_empty() {
             return Err(MISSING.into());
         }
@@ -86,19 +86,27 @@ impl Intake {
         let read = std::panic::catch_unwind(|| unpack::read_parts(&entry.parts, &self.layout));
         let read =
             read.unwrap_or_else(|_| Err("it cannot be read; please hand in a new zip".into()));
-        let Unpacked { sources, others, notes, flags } = read.map_err(|why| printable(&why))?;
+        let files = read.map_err(|why| printable(&why))?;
+        let record = files.others.get(BASE).map(|text| given::plain(text));
+        Ok((files, record.and_then(|text| serde_json::from_slice(&text).ok())))
+    }
+
+    /// Returns true if an entry is on the track "Raft from a blank file", or `None` if it does not
+    /// show its track.
+    pub fn is_on_track(&self, entry: &Entry) -> Option<bool> {
+        let (files, record) = self.unpack(entry).ok()?;
+        record.as_ref().map(is_on_track).or_else(|| track::is_in(&files.sources))
+    }
+
+    /// Reads an entry. The error is the reason for a refusal.
+    pub fn read(&self, entry: &Entry) -> Result<Accepted, String> {
+        let (Unpacked { sources, others, notes, flags }, record) = self.unpack(entry)?;
         let mut found = Accepted { sources, notes, flags };
-        let record = others.get(BASE).map(|text| given::plain(text));
-        let record: Option<Base> = record.and_then(|text| serde_json::from_slice(&text).ok());
-        let is_on_track = |base: &Base| base.others.contains_key(track::FILE);
-        match record.as_ref().map(is_on_track) {
-            Some(true) if !is_on_track(&self.base) => found.flags.push(
-                "it is on the track \"Raft from a blank file\", so its Raft was not graded; grade it with --own-raft".into(),
-            ),
-            Some(false) if is_on_track(&self.base) => found.flags.push(
-                "it was written with Raft's holes, so its Raft was not graded; grade it without --own-raft".into(),
-            ),
-            _ => {}
+        if record.as_ref().is_some_and(|record| is_on_track(record) != is_on_track(&self.base)) {
+            found.flags.push(
+                "this course lacks the track that it was written on, so its Raft was not graded"
+                    .into(),
+            );
         }
         self.upgrade(&mut found, record.as_ref(), &others);
         let base = record.as_ref().unwrap_or(&self.base);
@@ -180,6 +188,10 @@ impl Intake {
             }
         }
     }
+}
+
+fn is_on_track(record: &Base) -> bool {
+    record.others.contains_key(track::FILE)
 }
 
 /// Returns the files with holes that `stages` need, but that are not graded with them.

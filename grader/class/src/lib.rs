@@ -5,6 +5,7 @@
 //!
 //! - [`inbox`] finds the submissions, and [`unpack`] reads their sources without trusting the
 //!   archives. [`intake`] completes the sources with the starter's.
+//! - [`tracks`] tells Raft's holes from "Raft from a blank file", for each submission.
 //! - [`sandbox`] isolates the submissions' code. It is tested before each use.
 //! - [`builder`] builds the programs in the sandbox, and [`files`] manages the files on disk.
 //! - [`submission`] lets the judge test one student's programs. [`sum`] computes the points, and
@@ -47,6 +48,7 @@ pub mod seeds;
 pub mod submission;
 pub mod sum;
 mod text;
+mod tracks;
 pub mod unpack;
 
 #[allow(deprecated)]

@@ -23,6 +23,7 @@ pub mod holes;
 pub mod included;
 pub mod manifest;
 pub(crate) mod outline;
+pub mod private_tests;
 pub mod releases;
 pub mod suggest;
 pub mod suites;

@@ -112,6 +112,12 @@ fn needs_track(manifest: &str) -> bool {
     manifest::needs(manifest).iter().any(|name| name == PACKAGE)
 }
 
+/// Returns true if sources are on the track, and false if they are not, as far as they show it.
+pub fn is_in(sources: &Files) -> Option<bool> {
+    let store = tree::text(sources, SWITCH[1].0).ok().map(|text| text.contains("= ownraft::"));
+    store.or(sources.contains_key(NODE).then_some(true))
+}
+
 /// Returns true for the id of a hole or a rule in a stage that the track replaces.
 pub fn replaces(id: &str) -> bool {
     id.split('.').next().is_some_and(|stage| STAGES.contains(&stage))

@@ -41,6 +41,8 @@ const AUTHORS_ONLY: &[&str] = &[
     "docs/src/instructors.md",
     "docs/src/performance.md",
     "docs/src/rosters.md",
+    "docs/src/sandbox.md",
+    "docs/src/semester.md",
     "docs/src/similarity.md",
     "grader/class",
     "grader/interop",

@@ -19,6 +19,8 @@ cargo fetch --locked
 work=$(mktemp -d)
 mkdir -m 700 "$work/in"
 cargo grade handout "$work/in/starter"
+# Remove this line if you do not offer the track "Raft from a blank file".
+cargo grade handout "$work/in/track" --own-raft
 # A starter earns no points, so exit code 1 asks for a review.
 # shellcheck disable=SC2086 # the options are split into words
 cargo grade class "$work/in" --out "$work/out" ${CLASS_OPTIONS:---sandbox uid --open-network --work /opt/work} || [ $? -eq 1 ]

@@ -1,13 +1,12 @@
 //! Gradescope's `results.json`: <https://gradescope-autograders.readthedocs.io/en/latest/specs/>.
 //!
 //! Each row is a stage, because 700 rows would be too many to read. The text of a stage only
-//! describes failures with public seeds, so hidden seeds stay hidden until the instructor publishes
-//! them.
+//! describes failures of public tests with public seeds, because students read it before the deadline.
 
 use grader::grading::verdict::Status;
 use serde::Serialize;
 
-use crate::record::{Conditions, GradingResult, Score, StageScore};
+use crate::record::{GradingResult, Score, StageScore, TestScore};
 use crate::sum;
 
 /// The content of `results.json`.
@@ -47,6 +46,8 @@ pub struct Row {
 
 /// Creates the results of a submission for Gradescope.
 pub fn results(score: &Score) -> Results {
+    // This covers `extra_data`, which Gradescope puts into the container of the next submission.
+    let score = &super::withheld::of(score);
     let mut output = match &score.result {
         GradingResult::Graded => format!("{:.2} of {} points", score.points, score.worth),
         GradingResult::Refused { why } => format!("This submission could not be graded: {why}."),
@@ -75,15 +76,13 @@ pub fn results(score: &Score) -> Results {
         output: told(stage),
         visibility: "visible",
     };
-    // Gradescope puts `extra_data` into the container of the student's next submission.
-    let conditions = Conditions { hidden_seeds: Vec::new(), ..score.conditions.clone() };
     Results {
         score: score.points + score.extra,
         output,
         output_format: "text",
         stdout_visibility: "hidden",
         tests: score.stages.iter().enumerate().map(row).collect(),
-        extra_data: serde_json::json!({ "conditions": conditions, "sources": score.sources }),
+        extra_data: serde_json::json!({ "conditions": score.conditions, "sources": score.sources }),
     }
 }
 
@@ -92,9 +91,21 @@ fn told(stage: &StageScore) -> String {
     const FAILURES: usize = 5;
     let green = sum::count(stage, Status::Pass);
     let mut text = format!("{green} of {} tests pass.", stage.tests.len());
+    let is_undecided = |test: &&TestScore| {
+        [&test.ours]
+            .into_iter()
+            .chain(&test.hidden)
+            .chain(&test.own)
+            .any(|one| one.verdict == Status::Undecided)
+    };
+    match stage.tests.iter().filter(is_undecided).count() {
+        0 => {}
+        count => text += &format!(" Undecided: {count}. These points are not final."),
+    }
     let broken =
         stage.tests.iter().filter(|t| matches!(t.ours.verdict, Status::Fail | Status::Undecided));
-    for test in broken.clone().take(FAILURES) {
+    let described = broken.clone().filter(|test| !test.ours.broke.is_empty()).take(FAILURES);
+    for test in described.clone() {
         text += &format!("\n\n{}\n  rule   {}\n  broke  {}", test.name, test.rule, test.ours.broke);
         for fact in &test.ours.facts {
             text += &format!("\n  fact   {fact}");
@@ -106,7 +117,7 @@ fn told(stage: &StageScore) -> String {
         }
         text += &format!("\n  read   {}", test.reading);
     }
-    let more = broken.count().saturating_sub(FAILURES);
+    let more = broken.count() - described.count();
     if more > 0 {
         text += &format!("\n\n{more} more tests did not pass.");
     }

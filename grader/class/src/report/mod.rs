@@ -15,6 +15,7 @@ pub mod overview;
 pub mod page;
 pub(crate) mod shown;
 pub mod table;
+pub(crate) mod withheld;
 
 use std::path::Path;
 

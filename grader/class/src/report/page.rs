@@ -153,9 +153,15 @@ fn verdict(where_: &str, verdict: &Verdict, test: &TestScore) -> String {
             told += &format!("\nfact   {fact}");
         }
         let seed = verdict.seed.unwrap_or(1);
-        told += &format!("\nagain  cargo grade replay {} --seed {seed}", test.name);
+        let is_public = !grader::model::private_tests::is_private(&test.name);
+        told += &match is_public {
+            true => format!("\nagain  cargo grade replay {} --seed {seed}", test.name),
+            false => {
+                format!("\nseed   {seed}; this test is private, so `cargo grade` does not have it")
+            }
+        };
         // Every test with a seed writes a trace.
-        if verdict.seed.is_some() {
+        if verdict.seed.is_some() && is_public {
             told += &format!("\nsee    cargo grade view {} --seed {seed}", test.name);
         }
         told += &format!("\nread   {}", test.reading);
@@ -166,11 +172,14 @@ fn verdict(where_: &str, verdict: &Verdict, test: &TestScore) -> String {
 
 fn conditions(conditions: &Conditions) -> String {
     let hidden = match conditions.hidden_seeds.as_slice() {
-        [] => "none".to_owned(),
-        seeds => seeds.iter().map(u64::to_string).collect::<Vec<_>>().join(", "),
+        [] => String::new(),
+        seeds => format!(
+            ", hidden seeds: {}",
+            Vec::from_iter(seeds.iter().map(u64::to_string)).join(", ")
+        ),
     };
     format!(
-        "<p class=dim>Course {} (rules {}), {}, sandbox {}, stages {}, hidden seeds: {hidden}.</p>\n",
+        "<p class=dim>Course {} (rules {}), {}, sandbox {}, stages {}{hidden}.</p>\n",
         text(&conditions.course),
         text(&conditions.rules),
         text(&conditions.rustc),

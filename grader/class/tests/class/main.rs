@@ -15,6 +15,7 @@ mod ordinary;
 mod plans;
 mod refusals;
 mod rosters;
+mod semester;
 mod staged;
 mod sums;
 mod toy;

@@ -26,8 +26,9 @@ fn walk(scope: Scope, options: &[&str], missed: &str) {
     files.retain(|path, _| path == "grader/base.json" || is_staged(path));
     tree::write(&inbox.join("partial"), &files).unwrap();
 
+    // The class finds the track by itself.
     let mut unpack = Command::new(env!("CARGO_BIN_EXE_grade-class"));
-    unpack.arg("unpack").args([&inbox, &out]).args(["--stages", "3a,3b,3c"]).args(options);
+    unpack.arg("unpack").args([&inbox, &out]).args(["--stages", "3a,3b,3c"]);
     let done = unpack.output().unwrap();
     let said = String::from_utf8([done.stdout, done.stderr].concat()).unwrap();
     assert!(said.starts_with("review: partial: it lacks earlier work"), "{said}");

@@ -25,7 +25,8 @@ fn pause(elapsed: Duration) -> Duration {
 pub struct Progress {
     shared: Option<Arc<Shared>>,
     drawer: Option<JoinHandle<()>>,
-    cancelled: AtomicBool,
+    /// The time from which the work counts as cancelled.
+    end: Mutex<Option<Instant>>,
 }
 
 #[derive(Default)]
@@ -69,7 +70,7 @@ impl Progress {
                 draw("");
             }
         });
-        Progress { shared: Some(shared), drawer: Some(drawer), cancelled: AtomicBool::new(false) }
+        Progress { shared: Some(shared), drawer: Some(drawer), end: Mutex::default() }
     }
 
     /// Starts a phase with `total` steps (0: unknown).
@@ -105,11 +106,19 @@ impl Progress {
 
     /// Ends the tests that report to this line. They count as not run.
     pub(crate) fn cancel(&self) {
-        self.cancelled.store(true, Ordering::Relaxed);
+        self.cancel_at(Some(Instant::now()));
     }
 
-    pub(crate) fn is_cancelled(&self) -> bool {
-        self.cancelled.load(Ordering::Relaxed)
+    /// Sets or removes the time at which the work that reports to this line is cancelled.
+    pub fn cancel_at(&self, end: Option<Instant>) {
+        *self.end.lock().unwrap_or_else(PoisonError::into_inner) = end;
+    }
+
+    pub fn is_cancelled(&self) -> bool {
+        self.end
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .is_some_and(|end| end <= Instant::now())
     }
 
     /// Returns true if the line shows nothing.

@@ -53,6 +53,7 @@ pub fn plant(source: &Workspace, hunt: &Hunt, progress: &Progress) -> Result<(Pa
         }
     }
     let mut files = tree::read_course(&source.root)?;
+    crate::model::private_tests::leave_out(&mut files, &source.course()?)?;
     leave_out_authors_parts(&mut files)?;
     files.remove(BASE);
     for bug in bugs.iter().take(TRIES) {

@@ -1,0 +1,261 @@
+//! Grades the submissions of one track: prepares its workshop, and takes one entry after the other.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use anyhow::{Context, Result};
+use grader::grading::report::progress::Progress;
+use grader::grading::verdict::{Outcome, Status};
+use grader::model::workspace::Workspace;
+use grader::model::{private_tests, track, tree};
+
+use super::{Plan, checks, set_mode};
+use crate::builder::Workshop;
+use crate::gradebook::Gradebook;
+use crate::inbox::Entry;
+use crate::intake::Accepted;
+use crate::record::{self, Conditions, GradingResult, Score, Times, Verdict, score_file};
+use crate::sandbox::{Kind, Sandbox};
+use crate::submission::Grading;
+use crate::{regrade, seeds, sum, tracks};
+
+/// The flag of a score that the run's time limit has cut short.
+const OUT_OF_TIME: &str =
+    "the grader ran out of time, so some tests are undecided; this submission needs a regrade";
+
+/// A run in progress, over all tracks.
+pub(super) struct Running<'a> {
+    pub plan: &'a Plan,
+    pub book: &'a Gradebook,
+    pub progress: &'a Progress,
+    pub say: &'a dyn Fn(&str),
+    /// The time at which no more submissions are built or tested.
+    pub end: Option<Instant>,
+    /// The number of entries of this run.
+    pub entries: usize,
+    pub counts: Counts,
+}
+
+/// The work of a run so far.
+#[derive(Default)]
+pub(super) struct Counts {
+    begun: usize,
+    pub graded: usize,
+    /// The time that the graded entries took.
+    seconds: f64,
+    pub reweighed: usize,
+    /// See [`super::Done::same`].
+    pub same: Option<bool>,
+}
+
+impl Running<'_> {
+    /// Grades entries against this reference. Returns a blank score with the current conditions.
+    pub fn grade_track(&mut self, workspace: Workspace, entries: &[&Entry]) -> Result<Score> {
+        let Running { book, progress, say, .. } = *self;
+        let (is_on_track, has_work) = (track::is_on(&workspace), !entries.is_empty());
+        let mut plan = self.plan.clone();
+        if is_on_track {
+            say("the track \"Raft from a blank file\":\n");
+            plan.place.push("own-raft");
+        }
+        let plan = &plan;
+        set_mode(&plan.place, 0o711)?;
+        let helper = own_copy(&plan.place)?;
+        let sandbox = Sandbox::find(plan.sandbox, plan.uid, helper)?;
+        let mut workshop =
+            Workshop::new(workspace, sandbox, plan.place.clone(), plan.shown.clone())?;
+        workshop.clean()?;
+        checks::hide_control(plan)?;
+        checks::try_walls(&workshop, plan, &book.table_paths, say)?;
+        let private = hash_of_private_tests(&workshop.workspace)?;
+        let confidential = !plan.hidden.is_empty() || !private.is_empty() || book.is_confidential();
+        if workshop.sandbox.kind == Kind::Uid && confidential {
+            // Otherwise a submission could read the hidden seeds and the roster in the reports.
+            set_mode(&plan.out, 0o700)?;
+        }
+        book.save(&plan.out)?;
+        regrade::adopt(&plan.out)?;
+
+        let course = workshop.course.clone();
+        let stages = course.select(&plan.stages)?;
+        if has_work {
+            // The judges contain the private tests.
+            set_mode(&plan.place.join("judges"), 0o700)?;
+            workshop.make_judges(&stages, progress)?;
+        }
+        let conditions = Conditions {
+            course: course.version.clone() + if is_on_track { tracks::MARK } else { "" },
+            rules: private + &workshop.rules(),
+            rustc: workshop.rustc.clone(),
+            sandbox: workshop.sandbox.kind.word().to_owned()
+                + if plan.open_network { ", open network" } else { "" },
+            stages: stages.iter().map(|s| s.id.clone()).collect(),
+            hidden_seeds: plan.hidden.clone(),
+        };
+        let options = grader::grading::grade::Options {
+            judge: true,
+            jobs: plan.jobs,
+            backstop: plan.backstop,
+            ..Default::default()
+        };
+        let mut runner = grader::grading::grade::runner(&course, &options)?;
+        // If a submission hangs in many tests, the others are skipped after a few of them.
+        runner.give_up = true;
+        let mut grading = Grading {
+            workshop: &workshop,
+            stages,
+            runner,
+            conditions,
+            tripwires: BTreeMap::new(),
+            progress,
+        };
+        if has_work {
+            say("building the dependencies of the submissions\n");
+            workshop.warm(&grading.packages(), progress)?;
+            checks::control(&mut grading, plan, say)?;
+            progress.cancel_at(self.end);
+            self.grade_entries(&grading, entries)?;
+            progress.cancel_at(None);
+        }
+        Ok(grading.blank("", GradingResult::Graded))
+    }
+
+    fn grade_entries(&mut self, grading: &Grading<'_>, entries: &[&Entry]) -> Result<()> {
+        let (plan, intake) = (self.plan, grading.workshop.intake(&grading.stages)?);
+        let mut by_code = BTreeMap::new();
+        for entry in entries {
+            self.counts.begun += 1;
+            let started = Instant::now();
+            let kept = score_file(&plan.out, &entry.id);
+            let before = fs::read(&kept).ok();
+            let old = before.as_deref().filter(|_| plan.only.is_none() && !plan.fresh);
+            let old: Option<Score> = old.and_then(|text| serde_json::from_slice(text).ok());
+            let old = old.filter(|old| !old.flags.iter().any(|flag| flag == OUT_OF_TIME));
+            let (score, mut times) = match intake.read(entry) {
+                Err(why) => {
+                    let score = grading.blank(&entry.id, GradingResult::Refused { why });
+                    if old.as_ref() == Some(&score) {
+                        continue;
+                    }
+                    (score, Times::default())
+                }
+                Ok(accepted) => {
+                    let (code, sources) = accepted.hashes();
+                    let blank = grading.blank(&entry.id, GradingResult::Graded);
+                    if let Some(old) = old.filter(|old| old.sources == sources)
+                        && let Some(score) = regrade::reweigh(&old, blank)
+                    {
+                        if old.conditions != score.conditions {
+                            record::write(&kept, record::json(&score))?;
+                            self.counts.reweighed += 1;
+                        }
+                        continue;
+                    }
+                    let (score, times) =
+                        grade_once(grading, accepted, by_code.entry(code).or_default())?;
+                    (Score { id: entry.id.clone(), sources, ..score }, times)
+                }
+            };
+            (times.id, times.total) = (entry.id.clone(), started.elapsed().as_secs_f64());
+            let text = record::json(&score);
+            if plan.only.is_some() {
+                self.counts.same = before.map(|before| before == text.as_bytes());
+            }
+            record::write(&kept, &text)?;
+            record::write(&kept.with_file_name("times.json"), record::json(&times))?;
+            self.counts.graded += 1;
+            self.report(&score, times.total);
+        }
+        Ok(())
+    }
+
+    /// Prints a new score, and the time that the other entries will take if all need grading.
+    fn report(&mut self, score: &Score, seconds: f64) {
+        self.counts.seconds += seconds;
+        let (at, of) = (self.counts.begun, self.entries);
+        let result = match &score.result {
+            GradingResult::Graded => format!("{:.2} of {}", score.points, score.worth),
+            GradingResult::Refused { why } => format!("refused: {why}"),
+            GradingResult::Void { why } => format!("void: {why}"),
+        };
+        let flag = if score.flags.is_empty() { "" } else { "  (needs review)" };
+        let minutes =
+            (self.counts.seconds / self.counts.graded as f64 * (of - at) as f64 / 60.0).ceil();
+        let rest = match minutes {
+            _ if at == of => String::new(),
+            ..120.0 => format!("; about {minutes} min left"),
+            _ => format!("; about {:.1} h left", minutes / 60.0),
+        };
+        (self.say)(&format!("{at:>4}/{of}  {}  {result}  {seconds:.1} s{flag}{rest}\n", score.id));
+    }
+}
+
+/// Grades a submission, unless the score of identical sources is `known` from this run.
+fn grade_once(
+    grading: &Grading<'_>,
+    accepted: Accepted,
+    known: &mut Option<Score>,
+) -> Result<(Score, Times)> {
+    let (mut score, times) = match known {
+        Some(score) => (score.clone(), Times::default()),
+        None => grading.grade("", &accepted.sources)?,
+    };
+    if known.is_none() && grading.progress.is_cancelled() {
+        leave_undecided(grading, &mut score);
+    }
+    grading.workshop.clean()?;
+    // A result that needs review may depend on the machine's load, so it is not passed on.
+    *known = Some(score.clone()).filter(|score| !score.needs_a_person());
+    if score.builds.iter().any(|build| build.error.contains("`cargo add ")) {
+        score.notes.push("the compiler suggests `cargo add`, but a class builds with the course's dependencies only; write the code without that crate".into());
+    }
+    score.notes.extend(accepted.notes);
+    score.flags.extend(accepted.flags);
+    Ok((score, times))
+}
+
+/// Marks each test that the time limit has stopped or left out.
+fn leave_undecided(grading: &Grading<'_>, score: &mut Score) {
+    let undecided =
+        Verdict::of(&Outcome::without_line(Status::Undecided, "the grader ran out of time"));
+    for (stage, found) in grading.stages.iter().zip(&mut score.stages) {
+        for test in &mut found.tests {
+            if !grading.workshop.below(&stage.package).is_empty() {
+                test.own.get_or_insert_with(|| undecided.clone());
+            }
+            let verdicts =
+                [&mut test.ours].into_iter().chain(&mut test.hidden).chain(&mut test.own);
+            verdicts
+                .filter(|one| one.verdict == Status::NotRun)
+                .for_each(|one| one.clone_from(&undecided));
+        }
+    }
+    score.flags.push(OUT_OF_TIME.into());
+    sum::settle(score);
+}
+
+/// Returns an empty string if there are none. The workshop's hash covers only the starter's tests.
+fn hash_of_private_tests(reference: &Workspace) -> Result<String> {
+    let mut files = tree::read_course(&reference.root)?;
+    files.retain(|path, _| private_tests::is_source(path));
+    Ok(if files.is_empty() {
+        String::new()
+    } else {
+        seeds::hash(files.values().map(Vec::as_slice))
+    })
+}
+
+/// Copies this program to a path that is visible in the sandbox and does not change while a class
+/// is graded.
+fn own_copy(place: &Path) -> Result<PathBuf> {
+    use std::os::unix::fs::PermissionsExt;
+    let me = std::env::current_exe().context("the grader cannot find its own program")?;
+    let helper = place.join("helper");
+    let _ = fs::remove_file(&helper);
+    fs::copy(&me, &helper).context("the grader cannot copy its own program")?;
+    fs::set_permissions(&helper, fs::Permissions::from_mode(0o755))
+        .context("the helper cannot be made executable for all users")?;
+    Ok(helper)
+}

@@ -1,0 +1,76 @@
+//! Sorts a class by track: Raft's holes, or "Raft from a blank file".
+//!
+//! Each track has its own reference, tests and builds, so a run grades one after the other. Both have
+//! the same stages and points. A student may choose either, so there is nothing to gain by posing as
+//! the other.
+
+use anyhow::Result;
+use author::handout;
+use grader::model::track;
+use grader::model::workspace::Workspace;
+
+use crate::inbox::Entry;
+use crate::intake::Intake;
+use crate::record::Conditions;
+
+/// Follows the course's version in the conditions of a record of the blank-file track.
+pub(crate) const MARK: &str = "+own-raft";
+
+/// The references of a class.
+pub(crate) struct Tracks {
+    /// One or two. The first is for submissions that do not show their track.
+    references: Vec<Workspace>,
+}
+
+impl Tracks {
+    /// Finds the tracks that a course offers. `own_raft` makes the blank file the first.
+    pub fn of(course: Workspace, own_raft: bool) -> Result<Self> {
+        let has_two =
+            !track::is_on(&course) && (own_raft || course.root.join(track::FILE).exists());
+        let blank_file = has_two.then(|| track::reference(&course)).transpose()?;
+        let mut references: Vec<Workspace> = [course].into_iter().chain(blank_file).collect();
+        if own_raft {
+            references.reverse();
+        }
+        Ok(Tracks { references })
+    }
+
+    pub fn first(&self) -> &Workspace {
+        &self.references[0]
+    }
+
+    /// Returns each reference with its entries.
+    pub fn sort(self, entries: Vec<&Entry>) -> Result<Vec<(Workspace, Vec<&Entry>)>> {
+        let mut parts = (entries, Vec::new());
+        if let [first, second] = &self.references[..] {
+            // The blank-file track has the source folders of both.
+            let is_second = track::is_on(second);
+            let reader = intake(if is_second { second } else { first }, &[])?;
+            parts =
+                parts.0.into_iter().partition(|entry| reader.is_on_track(entry) != Some(is_second));
+        }
+        Ok(self.references.into_iter().zip([parts.0, parts.1]).collect())
+    }
+}
+
+/// Returns the reader of submissions for one reference.
+pub(crate) fn intake(reference: &Workspace, stages: &[String]) -> Result<Intake> {
+    let course = reference.course()?;
+    let starter = handout::starter(reference, &course, &handout::Scope::default())?;
+    Intake::new(reference, &course, &course.select(stages)?, &starter)
+}
+
+/// Returns true for a record of the blank-file track.
+pub(crate) fn is_marked(conditions: &Conditions) -> bool {
+    conditions.course.ends_with(MARK)
+}
+
+/// Returns true if scores with these conditions may stand in one report.
+pub(crate) fn are_comparable(one: &Conditions, other: &Conditions) -> bool {
+    let shared = |conditions: &Conditions| Conditions {
+        course: conditions.course.trim_end_matches(MARK).into(),
+        rules: conditions.rules.rsplit('-').next().unwrap_or_default().into(),
+        ..conditions.clone()
+    };
+    if is_marked(one) == is_marked(other) { one == other } else { shared(one) == shared(other) }
+}
