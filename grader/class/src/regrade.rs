@@ -75,6 +75,10 @@ impl Published {
         Published { points, sources, conditions, adjustment }
     }
 
+    fn adjustments(&self) -> impl Iterator<Item = &str> {
+        self.adjustment.iter().flat_map(|all| all.split("; "))
+    }
+
     fn why(&self, before: &Published) -> String {
         let (now, then) = (&self.conditions, &before.conditions);
         let rules =
@@ -82,8 +86,10 @@ impl Published {
                 true => "the weights changed",
                 false => "the course changed",
             };
-        let adjustment =
-            self.adjustment.as_deref().unwrap_or("late days or points by hand were removed");
+        let mut parts: Vec<String> = self.adjustments().map(str::to_owned).collect();
+        let removed = before.adjustments().filter(|old| self.adjustments().all(|new| new != *old));
+        parts.extend(removed.map(|old| format!("no longer applies: {old}")));
+        let adjustment = &*parts.join("; ");
         let causes = [
             (self.sources != before.sources, "the graded files changed"),
             (now.rules != then.rules, rules),

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::inbox::Entry;
 use crate::roster::columns::{self, GROUP, Identity, POINTS};
-use crate::roster::sheet::{Sheet, number};
+use crate::roster::sheet::{Sheet, fold, number};
 use crate::roster::{Owner, Roster, agree};
 
 const REASON: &[&str] = &["reason", "comment"];
@@ -22,6 +22,16 @@ const REASON: &[&str] = &["reason", "comment"];
 pub(super) enum Kind {
     Override,
     Addition,
+}
+
+/// A word in the table of overrides that ends a review without setting the points.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Word {
+    /// The grader's number counts, as long as it equals the row's points.
+    Accept,
+    /// The cell stays as the platform has it.
+    Keep,
 }
 
 /// A row of such a table.
@@ -39,6 +49,8 @@ pub(super) struct Manual {
     /// The 10 in `7.5 of 10`.
     #[serde(default)]
     pub out_of: Option<f64>,
+    #[serde(default)]
+    pub word: Option<Word>,
     pub reason: String,
 }
 
@@ -69,9 +81,12 @@ pub(super) fn parse(sheet: &Sheet, kind: Kind) -> Result<Vec<Manual>> {
             _ => bail!("the row {:?} has no student; add one", row.join(",")),
         };
         let (cell, reason) = (row[points].trim(), row[reason].trim().to_owned());
+        let accepted = cell.to_lowercase().strip_prefix("accept").and_then(number);
+        let word = accepted.map(|_| Word::Accept).or((fold(cell) == "keep").then_some(Word::Keep));
         let (points, out_of) = match kind {
+            Kind::Override if word.is_some() => (accepted.unwrap_or(0.0), None),
             Kind::Override => total(cell).with_context(|| {
-                format!("{cell:?} in the row of {student} is not a score; write the total, such as 7.5 of 10, or add points with --add")
+                format!("{cell:?} in the row of {student} is not a score; write the total, such as 7.5 of 10, or `accept` with the number in the review, or `keep`, or add points with --add")
             })?,
             Kind::Addition => number(cell).map(|points| (points, None)).with_context(|| {
                 format!("{cell:?} in the row of {student} is not a number of points; write a number such as 2 or -1")
@@ -84,6 +99,7 @@ pub(super) fn parse(sheet: &Sheet, kind: Kind) -> Result<Vec<Manual>> {
             keys: texts,
             points,
             out_of,
+            word,
             reason,
         })
     };
@@ -93,7 +109,7 @@ pub(super) fn parse(sheet: &Sheet, kind: Kind) -> Result<Vec<Manual>> {
 /// Parses `7.5`, `7.5 of 10` or `7.5/10`.
 fn total(cell: &str) -> Option<(f64, Option<f64>)> {
     // "+1" looks like a bonus, but would set the total to 1.
-    if cell.starts_with(['+', '-']) {
+    if !cell.starts_with(|c: char| c.is_numeric() || ".,".contains(c)) {
         return None;
     }
     match ["out of", "of", "/"].iter().find_map(|word| cell.split_once(word)) {

@@ -13,7 +13,10 @@
 //!
 //! Invariant: the written roster gets no number that depends on a guess. A doubt about one student
 //! leaves that student's cell as it is. A doubt about a table or the scale stops the run.
+//! [`deadline`] compares the sources of late days, and [`history`] recognizes the marks of staff.
 
+mod deadline;
+mod history;
 mod manual;
 mod plan;
 #[cfg(test)]
@@ -38,6 +41,7 @@ use crate::roster::late::Due;
 use crate::roster::sheet::{Sheet, number};
 use crate::roster::uploads::{self, LARGEST_METADATA, METADATA, Submitters};
 use crate::roster::{Roster, columns};
+use history::History;
 use manual::{Directory, Kind, Manual};
 
 /// The name of the saved decisions in a report folder.
@@ -98,6 +102,8 @@ pub(crate) struct Gradebook {
     rules: Rules,
     /// The names of the instructor's tables inside the folder of submissions.
     table_names: BTreeSet<String>,
+    /// The past of each student's cell, by id.
+    history: BTreeMap<String, History>,
     /// The tables that this command names.
     #[serde(skip)]
     pub table_paths: Vec<PathBuf>,
@@ -244,6 +250,7 @@ impl Gradebook {
     /// Adds the entries of another shard. Returns false if that shard has other decisions.
     pub fn absorb(&mut self, other: Gradebook) -> bool {
         self.table_names.extend(other.table_names);
+        self.history.extend(other.history);
         self.entries.extend(other.entries);
         self.entries.sort_by(|a, b| a.id.cmp(&b.id));
         self.entries.dedup_by(|a, b| a.id == b.id);
@@ -268,16 +275,15 @@ impl Gradebook {
         Ok(directory.only(name, candidates)?[0])
     }
 
-    /// Returns the ids of the students who work together: a group, or those with one submission.
+    /// Returns the ids of the students who share a submission. A common group is not enough,
+    /// because the column may list lab sections.
     pub fn partners(&self) -> Result<Vec<Vec<String>>> {
-        let Some(roster) = self.roster()? else { return Ok(Vec::new()) };
+        if self.roster()?.is_none() {
+            return Ok(Vec::new());
+        }
         let mut teams = BTreeMap::<_, Vec<String>>::new();
         for entry in self.entries.iter().filter(|entry| !entry.upload.is_empty()) {
-            let team = match entry.row.map(|row| &roster.students[&row].group) {
-                Some(group) if !group.is_empty() => (group.as_str(), ""),
-                _ => ("", entry.upload.as_str()),
-            };
-            teams.entry(team).or_default().push(entry.id.clone());
+            teams.entry(&entry.upload).or_default().push(entry.id.clone());
         }
         Ok(teams.into_values().filter(|ids| ids.len() > 1).collect())
     }

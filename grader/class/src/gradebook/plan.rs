@@ -9,16 +9,17 @@ use std::collections::BTreeMap;
 
 use anyhow::{Result, bail};
 
-use super::Gradebook;
-use super::manual::{Directory, Manual};
+use super::manual::{Directory, Manual, Word};
+use super::{Gradebook, deadline};
 use crate::inbox::Entry;
-use crate::roster::late::{DAY, Due};
+use crate::roster::Roster;
+use crate::roster::late::Due;
 use crate::roster::target::Target;
-use crate::roster::{Roster, Student};
 use crate::text::printable;
 
 /// The default percentage of the earned points that a late day costs.
 const LATE_PENALTY: u8 = 10;
+const DRAFT: &str = "Moodle lists it as a draft that was not submitted; if it counts, change its status in the roster";
 
 /// The decisions about one entry.
 #[derive(Debug)]
@@ -30,6 +31,10 @@ pub(super) struct Row<'a> {
     pub is_excused: bool,
     /// The override, and its value in the course's points.
     pub set: Option<(&'a Manual, f64)>,
+    /// The student's row in the table of overrides: the one with a [`Word`], if there are two.
+    pub decision: Option<&'a Manual>,
+    /// The mark that the export already has.
+    pub mark: Option<String>,
     pub added: Vec<&'a Manual>,
     /// The questions for a person. While there is one, the roster gets no number.
     pub doubts: Vec<String>,
@@ -94,6 +99,12 @@ impl<'a> Plan<'a> {
         f64::from(self.book.rules.late_penalty.unwrap_or(LATE_PENALTY))
     }
 
+    /// Returns the mark in a student's cell, unless the grader may replace it.
+    pub(super) fn foreign_mark<'r>(&self, row: &'r Row<'_>) -> Option<&'r str> {
+        let history = self.book.history.get(&row.entry.id).cloned().unwrap_or_default();
+        row.mark.as_deref().filter(|mark| !row.is_kept() && !history.allows(mark, row.decision))
+    }
+
     fn check_columns(&mut self) {
         for title in self.roster.iter().flat_map(|r| r.near_misses(self.target.as_ref())) {
             self.stops.push(format!(
@@ -113,17 +124,31 @@ impl<'a> Plan<'a> {
         let rules = &self.book.rules;
         let due = rules.due.as_deref().map(Due::parse).transpose()?;
         let (grace, mut any_time) = (f64::from(rules.grace.unwrap_or(0)), false);
-        for entry in &self.book.entries {
+        let entries = &self.book.entries;
+        let late = self.roster.as_ref().map(|r| deadline::decide(r, entries, due.as_ref(), grace));
+        for entry in entries {
             let doubts = entry.flags.clone();
-            let mut row =
-                Row { entry, late_days: None, is_excused: false, set: None, added: vec![], doubts };
+            let mut row = Row {
+                entry,
+                late_days: None,
+                is_excused: false,
+                set: None,
+                decision: None,
+                mark: None,
+                added: vec![],
+                doubts,
+            };
             if let Some((roster, at)) = self.roster.as_ref().zip(entry.row)
                 && let Some(student) = roster.students.get(&at)
             {
                 row.is_excused = self.target.as_ref().is_some_and(|t| roster.is_excused(t, at));
-                if !entry.upload.is_empty() {
+                row.mark = self.target.as_ref().and_then(|t| roster.mark(t, at)).map(Into::into);
+                if let Some(late) = late.as_ref().and_then(|all| all.get(&*entry.id)) {
                     any_time |= entry.time.is_some() || !student.time.is_empty();
-                    row.add_status(student, due.as_ref(), grace);
+                    row.late_days = late.charged(student);
+                    row.doubts.extend(student.is_draft.then(|| DRAFT.into()));
+                    let ask = |why| format!("{why}; enter its `late days` in the roster");
+                    row.doubts.extend(late.doubt.as_ref().map(ask));
                 }
             }
             self.rows.insert(&entry.id, row);
@@ -158,9 +183,19 @@ impl<'a> Plan<'a> {
         for (id, set) in overrides {
             let (points, doubt) = self.course_points(set);
             let Some(row) = self.rows.get_mut(id) else { continue };
-            // A person has decided, so the doubts about the files no longer matter.
-            row.doubts = Vec::from_iter(doubt);
-            if row.set.replace((set, points)).is_some() {
+            // Points and a word may come together, so that an unusual override can be accepted.
+            let has_word = row.decision.is_some_and(|known| known.word.is_some());
+            let is_second = if set.word.is_some() { has_word } else { row.set.is_some() };
+            if !has_word {
+                row.decision = Some(set);
+            }
+            match set.word {
+                // A person has decided, so the doubts about the files no longer matter.
+                None => (row.set, row.doubts) = (Some((set, points)), Vec::from_iter(doubt)),
+                Some(Word::Keep) if row.entry.flags.is_empty() => row.doubts.clear(),
+                Some(_) => {}
+            }
+            if is_second {
                 self.stops.push(format!("{id} has two overrides; keep only one"));
             }
         }
@@ -214,26 +249,9 @@ impl Row<'_> {
         self.entry.marked_late && self.late_days.is_none()
     }
 
-    /// Decides about drafts and late days. Days that the instructor has entered come first, then
-    /// the deadline, then the platform's own count.
-    fn add_status(&mut self, student: &Student, due: Option<&Due>, grace: f64) {
-        if student.is_draft {
-            self.doubts.push(
-                "Moodle lists it as a draft that was not submitted; if it counts, change its status in the roster".into(),
-            );
-        }
-        let time = self.entry.time.as_deref().unwrap_or(&student.time);
-        let due = due.filter(|_| !student.has_own_deadline);
-        let minutes = due.map_or(student.late_minutes, |due| due.minutes_until(time));
-        let days = student.late_days.or(minutes.map(|minutes| (minutes.floor() - grace) / DAY));
-        if due.is_some() && days.is_none() {
-            let why = if time.is_empty() {
-                "is unknown".into()
-            } else {
-                format!("{time:?} cannot be read")
-            };
-            self.doubts.push(format!("its time {why}; enter its `late days` in the roster"));
-        }
-        self.late_days = days.map(|days| (days - student.extension).ceil().max(0.0) + 0.0);
+    /// Returns true if a person has decided that the cell stays as it is.
+    pub fn is_kept(&self) -> bool {
+        self.is_excused && self.set.is_none()
+            || self.decision.is_some_and(|row| row.word == Some(Word::Keep))
     }
 }

@@ -3,12 +3,17 @@
 //! The order is: the tests' points, less the late days, or the override; then the added points.
 //! Each result has two versions. The instructor's has all reasons for a review. The student's lacks
 //! those that tell the instructor what to do, or that name the files of other students.
+//!
+//! Only [`Plan::apply`] makes a number for a cell, and it makes none while the score has any reason
+//! for a review. So a new kind of doubt only has to add a flag.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::Result;
 
+use super::history;
+use super::manual::Word;
 use super::plan::{Plan, Row};
 use crate::record::{self, GradingResult, Score};
 use crate::roster::target::Mark;
@@ -26,6 +31,8 @@ pub(crate) struct Final {
     pub adjustments: Vec<String>,
     /// The number for the roster's column, unless a person must decide first.
     cell: Option<f64>,
+    /// The number that the instructor can accept to end the review.
+    proposal: Option<f64>,
 }
 
 impl Plan<'_> {
@@ -45,18 +52,72 @@ impl Plan<'_> {
         let row = self.rows.get(record.id.as_str());
         let total =
             row.and_then(|row| self.adjust(row, &mut score, &mut adjustments, &mut private));
+        let limit = self.target.as_ref().and_then(|t| t.maximum.filter(|_| t.is_capped));
+        let number = total.map(|total| (total * self.factor()).min(limit.unwrap_or(f64::MAX)));
+        if let Some((row, number)) = row.zip(number) {
+            self.review(row, number, &mut score, &mut private);
+        }
+        private.extend(row.into_iter().flat_map(|row| row.doubts.clone()));
         score.notes.splice(..0, adjustments.clone());
         let mut public = score.clone();
+        // With --out-of, the added points are for other work, so they are not part of "8 of 8".
+        if let Some((row, (total, number))) = row.zip(total.zip(number))
+            && self.book.rules.out_of.is_some()
+            && added(row) > 0.0
+        {
+            public.points = sum::round((total - added(row) / self.factor() - score.extra).max(0.0));
+            let most = self.maximum().map(|most| format!(" of {most}")).unwrap_or_default();
+            let note = format!("with the added points, the total is {number:.2}{most}");
+            public.notes.insert(adjustments.len(), note);
+        }
         if !private.is_empty() {
             public.flags.push("the instructor checks this result before it counts".into());
         }
         score.flags.extend(private);
-        let limit = self.target.as_ref().and_then(|t| t.maximum.filter(|_| t.is_capped));
-        let cell = total.map(|total| (total * self.factor()).min(limit.unwrap_or(f64::MAX)));
-        Final { score, public, adjustments, cell }
+        let number = number.filter(|_| row.is_some_and(|row| !row.is_kept()));
+        let cell = number.filter(|_| !score.needs_a_person());
+        let proposal = number.filter(|_| row.is_some_and(|row| row.doubts.is_empty()));
+        Final { score, public, adjustments, cell, proposal }
     }
 
-    /// Changes the points of a score. Returns their sum before rounding, if it may be written.
+    fn maximum(&self) -> Option<f64> {
+        self.target.as_ref()?.maximum
+    }
+
+    /// Compares the number for a cell with the instructor's word, and with the cell's present mark.
+    fn review(&self, row: &Row<'_>, number: f64, score: &mut Score, private: &mut Vec<String>) {
+        let number = format!("{number:.2}");
+        if let Some((decision, word)) = row.decision.and_then(|row| Some((row, row.word?))) {
+            let accepted = format!("{:.2}", decision.points);
+            if word == Word::Accept && accepted != number {
+                private.push(format!("{accepted} was accepted, but the score is now {number}"));
+            } else {
+                let what = match word {
+                    Word::Accept => "the instructor accepted this result",
+                    Word::Keep => "the mark in the gradebook counts instead of these points",
+                };
+                score.notes.push(format!("{what}: {}", decision.reason));
+                score.notes.append(&mut score.flags);
+                private.clear();
+            }
+        }
+        if let Some(mark) = self.foreign_mark(row).filter(|mark| history::plain(mark) != number) {
+            private.push(format!(
+                "the roster has the mark {mark:?}, which this report did not write, but the score is {number}; if that mark counts, write `keep` for --override"
+            ));
+        }
+    }
+
+    /// Returns true if points that are added to a score look like a typing error.
+    fn is_implausible(&self, added: f64, score: &Score) -> bool {
+        let (full, earned) = (self.worth * self.factor(), score.points * self.factor());
+        let room = self
+            .maximum()
+            .map_or(full, |most| most - if most > full + 1e-9 { full.max(earned) } else { earned });
+        added > room.max(0.0) + 1e-9 || -added > full + 1e-9
+    }
+
+    /// Changes the points of a score. Returns their sum before rounding, if it was graded.
     fn adjust(
         &self,
         row: &Row<'_>,
@@ -70,7 +131,7 @@ impl Plan<'_> {
             score.notes.extend(score.reasons());
             score.flags.clear();
             private.clear();
-            let maximum = self.target.as_ref().and_then(|t| t.maximum).unwrap_or(0.0);
+            let maximum = self.maximum().unwrap_or(0.0);
             if points > f64::from(score.worth).max(maximum / self.factor()) + 1e-9 {
                 private.push(format!("the override exceeds {} points; check it", score.worth));
             } else if score.points > points {
@@ -82,7 +143,6 @@ impl Plan<'_> {
             adjustments
                 .push(format!("the instructor set the points to {points:.2}{scale}: {reason}"));
         }
-        private.extend(row.doubts.clone());
         if score.result != GradingResult::Graded {
             return None;
         }
@@ -101,6 +161,9 @@ impl Plan<'_> {
         if row.is_only_marked_late() {
             score.notes.push("Canvas marks it as late; the grader deducted nothing".into());
         }
+        if self.is_implausible(added(row), score) {
+            private.push(format!("{:+} added points do not fit the scale; check them", added(row)));
+        }
         for added in &row.added {
             score.points += added.points / self.factor();
             let unit = if self.out_of().is_some() { " in the gradebook" } else { "" };
@@ -110,11 +173,10 @@ impl Plan<'_> {
         score.points = score.points.max(-score.extra);
         let total = score.points + score.extra;
         (score.points, score.extra) = (sum::round(score.points), sum::round(score.extra));
-        let is_excused = row.is_excused && row.set.is_none();
-        if is_excused {
+        if row.is_excused && row.set.is_none() {
             score.notes.push("the student is excused, so these points do not count".into());
         }
-        (row.doubts.is_empty() && !is_excused).then_some(total + 0.0)
+        Some(total + 0.0)
     }
 
     /// Writes all reports for these records. Returns the final scores.
@@ -122,8 +184,7 @@ impl Plan<'_> {
         let finals: Vec<Final> = records.iter().map(|record| self.apply(record)).collect();
         let (scores, public): (Vec<_>, Vec<_>) =
             finals.iter().map(|result| (result.score.clone(), result.public.clone())).unzip();
-        self.book.save(out)?;
-        report::write_for(out, &scores, &public)?;
+        let mut book = self.book.clone();
         let (mut pages, mut marks) = (Vec::new(), BTreeMap::new());
         for (result, record) in finals.iter().zip(records) {
             let Some(row) = self.rows.get(record.id.as_str()) else { continue };
@@ -131,10 +192,23 @@ impl Plan<'_> {
             if is_certain {
                 pages.push((row.entry, &result.public, record));
             }
-            let comment =
-                if is_certain { comment(&result.public) } else { "not graded yet".into() };
+            if let Some(points) = result.cell.filter(|_| row.entry.row.is_some()) {
+                let history = book.history.entry(record.id.clone()).or_default();
+                history.add(points, row.mark.as_deref(), row.decision);
+            }
+            let is_held =
+                result.score.result == GradingResult::Graded && result.score.needs_a_person();
+            let comment = if is_certain && !is_held {
+                comment(&result.public)
+            } else {
+                "not graded yet".into()
+            };
+            // A mark that stays keeps its comment.
+            let comment = (result.cell.is_some() || row.mark.is_none()).then_some(comment);
             marks.extend(row.entry.row.map(|at| (at, Mark { points: result.cell, comment })));
         }
+        book.save(out)?;
+        report::write_for(out, &scores, &public)?;
         let uploads = self.book.entries.iter().map(|entry| entry.upload.as_str());
         let download = Download::of(self.roster.as_ref(), uploads);
         record::write(&out.join("feedback.zip"), report::feedback::archive(&pages, download)?)?;
@@ -150,11 +224,21 @@ impl Plan<'_> {
         }
         let joined = |result: &Final| Some(result.adjustments.join("; ")).filter(|a| !a.is_empty());
         say(&regrade::log_changes(out, &scores, &Vec::from_iter(finals.iter().map(joined)))?);
-        for score in scores.iter().filter(|score| score.needs_a_person()) {
+        for Final { score, proposal, .. } in finals.iter().filter(|f| f.score.needs_a_person()) {
             say(&format!("review: {}: {}\n", score.id, printable(&score.reasons().join("; "))));
+            if let Some(number) = proposal.filter(|_| self.target.is_some()) {
+                say(&format!(
+                    "  The cell is unchanged. If the score is right, write `accept {number:.2}` for --override.\n"
+                ));
+            }
         }
         Ok(scores)
     }
+}
+
+/// Returns the sum of a student's added points, in the column's points.
+fn added(row: &Row<'_>) -> f64 {
+    row.added.iter().map(|added| added.points).sum()
 }
 
 fn comment(score: &Score) -> String {

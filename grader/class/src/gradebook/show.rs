@@ -6,6 +6,7 @@ use grader::model::course::Stage;
 use grader::model::given::some;
 use grader::student::list::count;
 
+use super::manual::Word;
 use super::plan::{Plan, Row};
 use crate::text::printable;
 
@@ -42,12 +43,17 @@ impl Plan<'_> {
             lines.push(format!("roster: none, so each of {uploads} is graded under its own name"));
         }
         lines.extend(ignored.iter().map(|why| format!("ignored: {why}")));
+        let marked = rows().filter(|row| self.foreign_mark(row).is_some());
         for (what, ids) in [
             ("missing", ids(|row| row.is_missing() && row.doubts.is_empty())),
             ("excused, so the cell stays", ids(|row| row.is_excused && row.set.is_none())),
             ("late", ids(|row| row.late_days > Some(0.0) && row.set.is_none())),
             ("marked as late by Canvas, nothing deducted", ids(|row| row.is_only_marked_late())),
-            ("with an override", ids(|row| row.set.is_some())),
+            ("with an override", ids(|row| row.decision.is_some())),
+            (
+                "already marked, so another score needs review",
+                marked.map(|row| &*row.entry.id).collect(),
+            ),
             ("with added points", ids(|row| !row.added.is_empty())),
             ("in doubt", ids(|row| !row.doubts.is_empty())),
         ] {
@@ -137,9 +143,15 @@ impl Plan<'_> {
             ),
             None => format!("set to {points:.2} of {}", self.worth),
         });
+        let word = row.decision.and_then(|decision| match decision.word? {
+            Word::Accept => Some(format!("accept {:.2}", decision.points)),
+            Word::Keep => Some("keep".to_owned()),
+        });
+        let mark = row.mark.iter().filter(|_| !row.is_excused).map(|mark| format!("has {mark}"));
         let excused = (row.is_excused && set.is_none()).then(|| "excused".to_owned());
         let added = row.added.iter().map(|added| format!("{:+} ({})", added.points, added.reason));
-        let by_hand: Vec<String> = set.into_iter().chain(excused).chain(added).collect();
+        let by_hand: Vec<String> =
+            mark.chain(set).chain(word).chain(excused).chain(added).collect();
         [student, file, entry.group.clone(), attempt, late, by_hand.join("; ")]
     }
 }

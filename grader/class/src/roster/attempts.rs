@@ -1,4 +1,4 @@
-//! Gives each student the files that count: those of the latest attempt.
+//! Gives each student the files that count: those of the latest attempt with code.
 //!
 //! Only names decide, because modification times change when files are copied. If the names leave a
 //! doubt about a student's files, the student's row gets a flag. Such a row gets no number in the
@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
+use std::path::Path;
 
 use grader::model::given::some;
 
@@ -21,6 +22,24 @@ pub(crate) struct File {
     /// The row that the file gets if it has no owner.
     pub entry: Entry,
     pub is_folder: bool,
+}
+
+impl File {
+    /// Returns true for a document such as a report, and for a folder with only documents.
+    fn is_document(&self) -> bool {
+        let fits = |path: &Path| {
+            let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+            let endings = [".pdf", ".doc", ".docx", ".odt", ".md", ".txt", ".png", ".jpg"];
+            !name.contains(".rs.") && endings.iter().any(|ending| name.ends_with(ending))
+        };
+        let path = &self.entry.parts[0].0;
+        match self.is_folder {
+            true => {
+                path.read_dir().is_ok_and(|mut all| all.all(|e| e.is_ok_and(|e| fits(&e.path()))))
+            }
+            false => fits(path),
+        }
+    }
 }
 
 /// Returns a row for each student, and for each file without a student, sorted by id.
@@ -78,7 +97,9 @@ fn without_owner(candidates: &[String]) -> String {
 
 /// Picks one folder or archive of the latest attempt, and the loose files of that attempt.
 fn latest(all: &[(&File, Reading<'_>)], submitters: &Submitters) -> Entry {
-    let time = all.iter().filter_map(|(_, reading)| reading.upload.time).max();
+    let last = all.iter().filter_map(|(_, reading)| reading.upload.time).max();
+    let code = all.iter().filter(|(file, r)| r.upload.time.is_some() && !file.is_document());
+    let time = code.filter_map(|(_, reading)| reading.upload.time).max().or(last);
     let mut attempt: Vec<_> = all.iter().filter(|(_, r)| r.upload.time == time).collect();
     attempt.sort_by_key(|(_, reading)| (reading.upload.version, &reading.order));
     let (mut older, loose): (Vec<_>, Vec<_>) = attempt
@@ -125,9 +146,10 @@ fn latest(all: &[(&File, Reading<'_>)], submitters: &Submitters) -> Entry {
         ));
     } else if !unused.is_empty() {
         let choice = format!("{} was graded, and not {}", entry.upload, some(&unused));
-        entry.notes.push(format!("the latest attempt counts: {choice}"));
+        let which = if time == last { "" } else { " with code" };
+        entry.notes.push(format!("the latest attempt{which} counts: {choice}"));
     }
     let times: BTreeSet<_> = all.iter().map(|(_, reading)| reading.upload.time).collect();
-    entry.attempts = times.len() + older.len();
+    entry.attempts = times.range(..=time).count() + older.len();
     entry
 }

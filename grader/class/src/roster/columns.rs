@@ -31,7 +31,7 @@ const NAME: &[&str] = &["student", "fullname", "studentname", "name"];
 const FIRST_NAME: &[&str] = &["firstname", "givenname"];
 const LAST_NAME: &[&str] = &["lastname", "surname", "familyname"];
 pub(crate) const GROUP: &[&str] = &["group", "team", "groupname", "teamname"];
-pub(super) const GITHUB: &[&str] = &["githubusername", "github"];
+const GITHUB: &[&str] = &["githubusername", "github"];
 pub(super) const LATE: &[&str] = &["latedays", "dayslate", "late"];
 pub(super) const EXTENSION: &[&str] = &["extension", "extensiondays"];
 pub(super) const STATUS: &[&str] = &["status"];
@@ -110,6 +110,18 @@ pub(super) fn platform(sheet: &Sheet) -> Option<Platform> {
     }
 }
 
+/// Returns the titles of the column with user names on GitHub.
+pub(super) fn github(sheet: &Sheet) -> &'static [&'static str] {
+    // Classroom 50 has the columns `username` and `github_id`.
+    let is_classroom = sheet.column(GITHUB).is_none() && sheet.column(&["githubid"]).is_some();
+    if is_classroom { &["username"] } else { GITHUB }
+}
+
+/// Returns the titles of the column with each student's deadline. Only Moodle has one.
+pub(super) fn deadline(sheet: &Sheet) -> &'static [&'static str] {
+    if platform(sheet) == Some(Platform::Moodle) { &["duedate"] } else { &[] }
+}
+
 /// Returns the row in which Canvas states the maximum of each assignment.
 pub(super) fn maximum_row(sheet: &Sheet) -> Option<&Vec<String>> {
     let is_label = |cell: &String| cell.trim().eq_ignore_ascii_case("points possible");
@@ -131,10 +143,10 @@ pub(crate) fn assignment(title: &str) -> Option<&str> {
     if let Some((name, _)) = title.split_once(" Points Grade") {
         return Some(name.trim());
     }
-    let (name, id) = title.trim().strip_suffix(')')?.rsplit_once('(')?;
-    match name.split_once(':') {
+    let (name, id) = title.trim().strip_suffix([')', '）'])?.rsplit_once(['(', '（'])?;
+    match name.split_once([':', '：']) {
         Some((_, name)) if id == "Real" => Some(name.trim()),
-        _ => id.parse::<u64>().is_ok().then_some(name.trim()),
+        _ => (!id.is_empty() && id.chars().all(char::is_numeric)).then_some(name.trim()),
     }
 }
 
@@ -162,6 +174,7 @@ pub(super) fn uses(sheet: &Sheet) -> Vec<Option<&'static str>> {
         (STATUS, "lateness and drafts, in Moodle's words"),
         (DELAY, "lateness"),
         (TIME, "the time for --due"),
+        (deadline(sheet), "a student's own deadline"),
         (SUBMISSION, "identifies the submission"),
         (FEEDBACK, "gets a comment, unless it has yours"),
     ] {
@@ -174,12 +187,17 @@ pub(super) fn uses(sheet: &Sheet) -> Vec<Option<&'static str>> {
 
 /// Returns true if the title of an unused column seems to be about lateness.
 pub(super) fn is_near_miss(title: &str) -> bool {
-    let starts = ["late", "slip", "exten", "grace", "overdue", "delay", "penalt", "tardy"];
+    let starts = [
+        "late", "slip", "exten", "grace", "overdue", "delay", "penalt", "tardy", "due", "accommod",
+    ];
     let is_telling =
         |word: String| word != "latest" && starts.iter().any(|start| word.starts_with(start));
     let folded = fold(title);
     let is_typo = |known: &&str| known.len() > 4 && strsim::osa_distance(known, &folded) <= 1;
     title.split(|c: char| !c.is_alphabetic()).map(fold).any(is_telling)
+        || ["deadline", "duedate", "extradays", "extratime"]
+            .iter()
+            .any(|part| folded.contains(part))
         || folded.ends_with("slate")
         || LATE.iter().chain(EXTENSION).any(is_typo)
 }

@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, bail};
 
-use columns::{DELAY, EXTENSION, GITHUB, GROUP, Identity, LATE, STATUS, SUBMISSION, TIME};
+use columns::{DELAY, EXTENSION, GROUP, Identity, LATE, STATUS, SUBMISSION, TIME};
 use sheet::{Sheet, fold};
 use uploads::Platform;
 
@@ -41,8 +41,6 @@ pub(crate) struct Student {
     pub label: String,
     /// The name, or an empty string.
     name: String,
-    /// The name of the student's group, or an empty string.
-    pub group: String,
     /// The late days that the instructor has entered.
     pub late_days: Option<f64>,
     /// The days that the instructor has granted.
@@ -51,8 +49,12 @@ pub(crate) struct Student {
     pub late_minutes: Option<f64>,
     /// The time of the submission in the platform's words, or an empty string.
     pub time: String,
-    /// True if the platform has a separate deadline for this student.
-    pub has_own_deadline: bool,
+    /// The student's due date in Moodle's words, or an empty string.
+    pub deadline: String,
+    /// True if Moodle has granted an extension. The due date does not include it.
+    pub is_extended: bool,
+    /// True if Moodle lists the work as submitted. It then also says whether the work is late.
+    pub is_submitted: bool,
     /// True if the student has uploaded files, but has not submitted them.
     pub is_draft: bool,
 }
@@ -128,16 +130,19 @@ impl Roster {
         let identity = Identity::of(&sheet);
         let id: &[&str] =
             if platform == Some(Platform::Moodle) { &["identifier"] } else { &["id"] };
-        let columns = [id, GROUP, LATE, EXTENSION, STATUS, DELAY, TIME, SUBMISSION, GITHUB]
-            .map(|titles| sheet.column(titles));
+        let (github, deadline) = (columns::github(&sheet), columns::deadline(&sheet));
+        let columns =
+            [id, GROUP, LATE, EXTENSION, STATUS, DELAY, TIME, SUBMISSION, github, deadline]
+                .map(|titles| sheet.column(titles));
         for (row, cells) in sheet.rows.iter().enumerate() {
-            let [id, group, late, extension, status, delay, time, submission, github] =
+            let [id, group, late, extension, status, delay, time, submission, github, deadline] =
                 columns.map(|column| column.map_or("", |at| cells[at].trim()));
             let (name, keys) = (identity.name(cells), identity.keys(cells));
             let label = match (name.as_str(), keys.first()) {
                 (name, None) if ["", "total", "sum", "average"].contains(&&*fold(name)) => continue,
                 // Canvas has rows for the maximum points and for a test student.
                 ("Student, Test", _) => continue,
+                ("Test Student", _) if platform == Some(Platform::Canvas) => continue,
                 _ if platform == Some(Platform::Canvas) && id.is_empty() => continue,
                 ("", Some(key)) => (*key).to_owned(),
                 (name, Some(key)) => format!("{name} ({key})"),
@@ -153,14 +158,16 @@ impl Roster {
             roster.numbers.add(id.trim_start_matches(|c: char| !c.is_ascii_digit()).into(), row);
             roster.submissions.add(submission.into(), row);
             roster.github.add(github.to_lowercase(), row);
+            roster.join(group, row);
             let student = Student {
-                group: roster.join(group, row),
                 late_days: late::days(late, &label)?,
                 extension: late::days(extension, &label)?.unwrap_or(0.0),
                 late_minutes: late::gradescope_minutes(delay, &label)?
                     .or_else(|| late::moodle_minutes(status)),
                 time: time.trim_start_matches('-').to_owned(),
-                has_own_deadline: status.contains("Extension granted"),
+                deadline: deadline.trim_start_matches('-').to_owned(),
+                is_submitted: status.starts_with("Submitted for grading"),
+                is_extended: status.contains("Extension granted"),
                 is_draft: status.starts_with("Draft"),
                 label,
                 name,
@@ -173,11 +180,11 @@ impl Roster {
         Ok(roster)
     }
 
-    /// Adds a student to a group. Returns the first spelling of its name.
-    fn join(&mut self, group: &str, row: usize) -> String {
+    /// Adds a student to a group, which keeps the first spelling of its name.
+    fn join(&mut self, group: &str, row: usize) {
         let folded = fold(group);
         if folded.is_empty() {
-            return String::new();
+            return;
         }
         let similar = self.groups.entry(folded).or_default();
         let known = similar.iter().position(|o| o.group.to_lowercase() == group.to_lowercase());
@@ -186,7 +193,6 @@ impl Roster {
             similar.len() - 1
         });
         similar[at].rows.insert(row);
-        similar[at].group.clone()
     }
 
     /// Returns the students with this name.

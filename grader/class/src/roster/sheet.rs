@@ -10,6 +10,7 @@ use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization;
 
+use super::columns::{GROUP, SUBMISSION};
 use crate::text::{BOM, tame};
 
 /// The maximum size of a table, in bytes.
@@ -94,7 +95,22 @@ impl Sheet {
             }
             row.resize(header.len(), String::new());
         }
-        Ok(Sheet { delimiter, header, rows })
+        let mut sheet = Sheet { delimiter, header, rows };
+        sheet.restore_integers(&[known, GROUP, SUBMISSION].concat());
+        Ok(sheet)
+    }
+
+    /// Turns `101.0` into `101` in these columns. Programs that take ids for numbers save them so.
+    fn restore_integers(&mut self, titles: &[&str]) {
+        for at in self.columns(titles) {
+            for row in &mut self.rows {
+                if let Some((whole, "0" | "00")) = row[at].trim().split_once(['.', ','])
+                    && whole.parse::<u64>().is_ok()
+                {
+                    row[at] = whole.to_owned();
+                }
+            }
+        }
     }
 
     /// Returns the columns that have one of these titles, in the order of the titles.
@@ -180,6 +196,6 @@ pub(crate) fn fold(text: &str) -> String {
 
 /// Parses a finite number with a decimal point or a decimal comma.
 pub(crate) fn number(text: &str) -> Option<f64> {
-    let text: String = text.nfkd().collect();
+    let text: String = text.nfkd().map(|c| if "−–".contains(c) { '-' } else { c }).collect();
     text.trim().replace(',', ".").parse().ok().filter(|number: &f64| number.is_finite())
 }

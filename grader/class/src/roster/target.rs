@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail};
 
 use super::Roster;
-use super::columns::{self, END_OF_LINE, FEEDBACK, POINTS, assignment, has_grades};
+use super::columns::{self, END_OF_LINE, FEEDBACK, POINTS, STATUS, assignment, has_grades};
 use super::sheet::{Sheet, fold, number};
 use super::uploads::Platform;
 
@@ -63,7 +63,8 @@ pub(crate) struct Target {
 pub(crate) struct Mark {
     /// The number for the column. Without it, the cell stays as it is.
     pub points: Option<f64>,
-    pub comment: String,
+    /// The text for the column of comments. Without it, that cell stays as it is.
+    pub comment: Option<String>,
 }
 
 impl Roster {
@@ -83,7 +84,7 @@ impl Roster {
             (Some(asked), _) => {
                 let fits = |at: &usize| {
                     let title = header[*at].as_str();
-                    let short = title.rsplit_once(['(', '[']).map(|(short, _)| short);
+                    let short = title.rsplit_once(['(', '（', '[']).map(|(short, _)| short);
                     let names = [Some(title), short, assignment(title)];
                     names.iter().flatten().any(|name| !name.is_empty() && fold(name) == fold(asked))
                 };
@@ -92,8 +93,14 @@ impl Roster {
             (None, Some(column)) => vec![column],
             (None, None) => assignments.clone(),
         };
+        let is_converted = |title: &String| {
+            ["(Percentage)", "(Letter)"].iter().any(|end| title.trim().ends_with(end))
+        };
         let (column, title) = match fitting[..] {
             [at] => (Some(at), header[at].clone()),
+            [] if assignments.is_empty() && header.iter().any(is_converted) => bail!(
+                "the roster has its grades as percentages or letters, but an import needs points; export it from Moodle with the display type \"Real\""
+            ),
             [] if assignments.is_empty() => {
                 let is_brightspace = self.platform == Some(Platform::Brightspace);
                 let ending = if is_brightspace { " Points Grade" } else { "" };
@@ -142,6 +149,20 @@ impl Roster {
     pub fn is_excused(&self, target: &Target, row: usize) -> bool {
         let cell = target.column.map(|at| fold(&self.sheet.rows[row][at]));
         matches!(cell.as_deref(), Some("ex" | "excused" | "exempt"))
+    }
+
+    /// Returns the mark that a student already has. A platform's placeholder is not a mark.
+    pub fn mark(&self, target: &Target, row: usize) -> Option<&str> {
+        let cells = &self.sheet.rows[row];
+        // Blackboard writes `Needs Grading(80.00)` if a graded attempt came before the new one.
+        let cell = cells[target.column?].trim().trim_start_matches("Needs Grading");
+        let cell = cell.trim_matches([' ', '(', ')']);
+        // Gradescope's total is a sum, so it may be 0 before anything is graded.
+        let is_empty_sum = number(cell) == Some(0.0)
+            && self.sheet.column(STATUS).is_some_and(|at| fold(&cells[at]) == "ungraded");
+        let is_blank = ["", "na", "nan", "null", "needsgrading", "needsmarking", "inprogress"]
+            .contains(&&*fold(cell));
+        (!is_blank && !is_empty_sum).then_some(cell)
     }
 
     /// Returns true if the written roster has this column.
@@ -225,7 +246,9 @@ impl Roster {
             }
             // Keep a comment that a person wrote.
             let ours = |cell: &str| cell.trim().is_empty() || cell.starts_with(COMMENT);
-            if let Some(at) = feedback.filter(|at| ours(&cells[*at])) {
+            if let Some((at, comment)) =
+                feedback.filter(|at| ours(&cells[*at])).zip(comment.as_ref())
+            {
                 // Platforms show comments as HTML, and the text contains names from the submission.
                 cells[at] = format!("{COMMENT}{comment}.").replace('<', "&lt;");
             }

@@ -51,7 +51,16 @@ Participant 2,B,,10,Submitted - Extension granted until: Friday,\"Monday, 26 Oct
 #[test]
 fn a_column_about_lateness_is_used_or_stops_the_run() {
     let class = Class::new();
-    for title in ["Extensions", "Slip days", "Hours late", "HoursLate", "Extention", "Days late"] {
+    for title in [
+        "Extensions",
+        "Slip days",
+        "Hours late",
+        "HoursLate",
+        "Extention",
+        "Days late",
+        "new deadline",
+        "Due",
+    ] {
         let ran = plan(&class, &format!("name,late days,{title}\na,,1"), &["a.zip"], &[]);
         ran.ends(2).complains(&format!("{title:?} seems to be about lateness"));
     }
@@ -159,4 +168,72 @@ fn a_report_folder_of_an_earlier_release_keeps_its_decisions() {
             "table_names": [], "entries": [{"id": "ann", "upload": "ann.zip", "row": 0, "notes": [], "flags": []}]}"#,
     );
     class.grade(&["--plan"]).ends(0).says("each costs 5%").says("set to 7.50 of 10");
+}
+
+#[test]
+fn a_personal_deadline_counts_and_other_disagreements_go_to_review() {
+    let class = Class::new();
+    let due = ["--due", "2026-10-05 23:59 UTC"];
+    let moodle =
+        "Identifier,Name,Grade,Maximum Grade,Status,Due date,Last modified (submission),extension
+1,A,,10,Submitted for grading,9 October 2026 23:59,9 October 2026 10:00
+2,B,,10,Submitted for grading - 11 hours late,9 October 2026 23:59,10 October 2026 11:00
+3,C,,10,Submitted for grading - 1 day late,5 October 2026 23:59,7 October 2026 00:30";
+    let names = ["A.zip", "B.zip", "C.zip"];
+    plan(&class, moodle, &names, &due)
+        .ends(0)
+        .says("10:00 no\n")
+        .says("11:00 1 d")
+        .says("00:30 2 d");
+    let ran = plan(&class, moodle, &names, &["--due", "2026-10-04 23:59 UTC"]);
+    ran.ends(1).says("C (3): its late days are 3 by --due, but 2 by its due date");
+    let ran = plan(&class, &moodle.replace("11:00", "11:00,4"), &names, &due);
+    ran.ends(1).says("B (2): the column `extension` may repeat");
+
+    let gradescope =
+        "name,Submission Time,Lateness (H:M:S),late days\nA,2026-10-07 10:00:00 +0000,00:00:00,";
+    plan(&class, gradescope, &["A.zip"], &due).ends(1).says("2 by --due, but 0 by the platform");
+    plan(&class, &format!("{gradescope}0"), &["A.zip"], &due).ends(0);
+    let pair = "name,group,late days\na,t,2\nb,t,";
+    plan(&class, pair, &["t.zip"], &[])
+        .ends(1)
+        .says("b: its late days are 0, but 2 for the partner a");
+    plan(&class, &format!("{pair}0"), &["t.zip"], &[]).ends(0);
+}
+
+#[test]
+fn a_later_report_does_not_replace_the_code() {
+    let class = Class::new();
+    for (later, chosen) in [("/r.PDF", "21:00"), (" - r.pdf", "21:00"), ("/lib.rs", "21:05")] {
+        let later = format!("4-9 - Bo Li - Oct 5, 2026 905 PM{later}");
+        let names = ["4-9 - Bo Li - Oct 5, 2026 900 PM/w.zip", &later];
+        plan(&class, "name\nBo Li", &names, &[]).ends(0).says(chosen);
+    }
+}
+
+#[test]
+fn tables_are_read_as_people_save_them() {
+    let class = Class::new();
+    let canvas = "LastName,FirstName,ID,SIS Login ID,P（7）\nPoints Possible,,,,50\nLi,Bo,101.0,bo,\nStudent,Test,9.0,f0,";
+    class.write("add.csv", "student,points,reason\n101.0,−2,oral");
+    let ran = plan(&class, canvas, &["libo_101_9_w.zip"], &["--add", "../add.csv"]);
+    ran.ends(0).says("become 50").says("-2 (oral)");
+    plan(&class, canvas, &["bo.zip"], &["--override", "../add.csv"])
+        .ends(2)
+        .complains("not a score");
+    plan(&class, "username,github_id\na-b,1\ncd,2", &["ds-kv-a-b", "ds-kv-cd"], &[]).ends(0);
+    plan(&class, "name,Assignment: P (Percentage)\na,-", &["a.zip"], &[])
+        .ends(2)
+        .complains("\"Real\"");
+}
+
+#[test]
+fn a_lab_section_does_not_make_partners() {
+    let class = Class::new();
+    class.write("list.csv", "name,group\nann,lab\nbo,lab\ncy,team\ndi,team\n");
+    for name in ["ann", "bo", "team"] {
+        class.hand_in(name, &class.reference);
+    }
+    class.run(&["unpack", "../in", "../one", "--roster", "../list.csv"]).ends(0);
+    assert_eq!(class.read("one/.partners"), "cy\tdi\n");
 }

@@ -229,3 +229,61 @@ fn outdated_records_are_never_published_silently() {
     let ran = class.run(&["merge", "../whole", "../out"]);
     ran.ends(1).says("1 records are in").says("No shard has graded Bo Li (bo)");
 }
+
+/// Returns the last column of the written roster.
+fn marks(class: &Class) -> String {
+    let roster = unquoted(&class.read("out/roster.csv"));
+    Vec::from_iter(roster.lines().skip(1).map(|row| row.rsplit(',').next().unwrap())).join("|")
+}
+
+#[test]
+fn a_regrade_replaces_only_the_graders_own_marks() {
+    let class = Class::new();
+    let run = |[a, b, c]: [&str; 3], late: u8, decisions: &str| {
+        class.write("set.csv", format!("student,points,reason\n{decisions}"));
+        let roster = format!("name,late days,points\na,{late},{a}\nb,,{b}\nc,,{c}");
+        grade(&class, roster, &["--override", "../set.csv"])
+    };
+    ["a.zip", "b.zip", "c.zip"].iter().for_each(|name| upload(&class, name, true));
+    run(["", "-", "10"], 2, "").ends(0);
+    run(["8", "0", "B+"], 0, "")
+        .ends(1)
+        .says("b: the roster has the mark \"0\"")
+        .says("`accept 10.00`");
+    assert_eq!(marks(&class), "10.00|0|B+");
+    let decisions = "b,keep,copied\nc,Accept 10,typing error";
+    for _ in 0..2 {
+        run(["8", "0", "B+"], 0, decisions).ends(0);
+        assert_eq!(marks(&class), "10.00|0|10.00");
+    }
+    // The decision about c is older than this mark.
+    run(["10", "0", "3"], 0, decisions).ends(1);
+    assert_eq!(marks(&class), "10.00|0|3");
+}
+
+#[test]
+fn a_score_in_doubt_reaches_its_cell_only_when_it_is_accepted() {
+    let class = Class::new();
+    ["a.zip", "b.zip", "d.zip"].iter().for_each(|name| upload(&class, name, true));
+    class.hand_in("c", &class.starter);
+    let run = |late: u8, added: &str, decisions: &str| {
+        class.write("add.csv", format!("student,points,reason\n{added}"));
+        class.write("set.csv", format!("student,points,reason\nd,110 of 100,prize\n{decisions}"));
+        let roster = format!("username,late days,P [Total Pts: 100 Score]\na,{late},\nb\nc\nd");
+        grade(
+            &class,
+            roster,
+            &["--out-of", "80", "--add", "../add.csv", "--override", "../set.csv"],
+        )
+    };
+    run(1, "b,180,report", "").ends(1).says("b: +180 added points do not fit");
+    assert_eq!(marks(&class), "72.00|||");
+    let decisions = "b,accept 101,bonus\nc,accept 0,checked\nd,accept 110,checked";
+    let ran = run(0, "a,18,report\nb,21,report", decisions);
+    ran.ends(0).says("report; no longer applies: 1 day late");
+    assert_eq!(marks(&class), "98.00|101.00|0.00|110.00");
+    let page = class.read("out/submissions/a/index.html");
+    assert!(page.contains("<b>10.00</b> of 10") && page.contains("98.00 of 100"), "{page}");
+    run(0, "b,210,report", decisions).ends(1).says("101.00 was accepted, but the score is now 290");
+    assert_eq!(marks(&class), "80.00||0.00|110.00");
+}

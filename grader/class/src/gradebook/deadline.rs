@@ -1,0 +1,143 @@
+//! Decides the late days of each student.
+//!
+//! Days that the instructor has entered are a decision, so they always count. Otherwise there are
+//! up to three *sources*: `--due`, Moodle's due date for the student, and the platform's own count.
+//! A deadline that the platform gave to one student replaces `--due`. The remaining sources must
+//! agree, and so must partners. If they do not, the student is in doubt, and no source wins.
+
+use std::collections::BTreeMap;
+
+use crate::inbox::Entry;
+use crate::roster::late::{DAY, Due};
+use crate::roster::{Roster, Student};
+
+/// The minutes by which two counts of a day or more may differ. Moodle drops the minutes after the
+/// first day, and platforms count the hour that a change of the clocks adds.
+const SLACK: f64 = 60.0;
+
+/// The lateness of one submission.
+#[derive(Debug, Default)]
+pub(super) struct Lateness {
+    /// The days beyond the grace, before the column `extension` is subtracted.
+    days: Option<f64>,
+    /// True if the instructor or the platform has made a decision for this very student.
+    is_personal: bool,
+    /// The reason why a person must enter the late days.
+    pub doubt: Option<String>,
+}
+
+impl Lateness {
+    /// Returns the started days beyond grace and extension, if anything is known about them.
+    pub fn charged(&self, student: &Student) -> Option<f64> {
+        self.days.map(|days| started(days - student.extension))
+    }
+}
+
+fn started(days: f64) -> f64 {
+    days.ceil().max(0.0) + 0.0
+}
+
+/// Returns the lateness of each student with a submission, by id. `grace` is in minutes.
+pub(super) fn decide<'a>(
+    roster: &Roster,
+    entries: &'a [Entry],
+    due: Option<&Due>,
+    grace: f64,
+) -> BTreeMap<&'a str, Lateness> {
+    let mut rules = Rules { due, grace, is_confirmed: false };
+    rules.is_confirmed = roster.students.values().any(|student| !rules.has_other_date(student));
+    let mut teams = BTreeMap::<&str, Vec<_>>::new();
+    for entry in entries.iter().filter(|entry| !entry.upload.is_empty()) {
+        if let Some(student) = entry.row.and_then(|row| roster.students.get(&row)) {
+            let lateness = rules.lateness(student, entry.time.as_deref().unwrap_or(&student.time));
+            teams.entry(&entry.upload).or_default().push((entry.id.as_str(), lateness));
+        }
+    }
+    let days = |lateness: &Lateness| started(lateness.days.unwrap_or(0.0));
+    for team in teams.values_mut() {
+        let all: Vec<_> = team.iter().map(|(id, lateness)| (*id, days(lateness))).collect();
+        for (_, lateness) in team.iter_mut().filter(|(_, lateness)| !lateness.is_personal) {
+            let own = days(lateness);
+            if let Some((partner, other)) = all.iter().find(|(_, other)| *other != own) {
+                let why = format!("its late days are {own}, but {other} for the partner {partner}");
+                lateness.doubt.get_or_insert(why);
+            }
+        }
+    }
+    teams.into_values().flatten().collect()
+}
+
+struct Rules<'a> {
+    due: Option<&'a Due>,
+    grace: f64,
+    /// False if Moodle has another date than `--due` for every student. Then such a date may be the
+    /// deadline of the class, and not a personal one.
+    is_confirmed: bool,
+}
+
+impl Rules<'_> {
+    fn has_other_date(&self, student: &Student) -> bool {
+        !student.deadline.is_empty()
+            && self.due.is_some_and(|due| due.minutes_until(&student.deadline) != Some(0.0))
+    }
+
+    fn lateness(&self, student: &Student, time: &str) -> Lateness {
+        if student.late_days.is_some() {
+            return Lateness { days: student.late_days, is_personal: true, doubt: None };
+        }
+        let is_personal = student.is_extended || self.is_confirmed && self.has_other_date(student);
+        let sources = match self.sources(student, time, is_personal) {
+            Ok(sources) => sources,
+            Err(why) => return Lateness { days: None, is_personal, doubt: Some(why) },
+        };
+        let Some(&(source, minutes)) = sources.first() else {
+            return Lateness { is_personal, ..Lateness::default() };
+        };
+        let days = |minutes: f64| (minutes.floor() - self.grace) / DAY;
+        let charged = |minutes| started(days(minutes) - student.extension);
+        let agrees = |other: f64| {
+            charged(other) == charged(minutes)
+                || other.max(minutes) >= DAY && (other.floor() - minutes.floor()).abs() <= SLACK
+        };
+        let doubt = match sources.iter().find(|(_, other)| !agrees(*other)) {
+            Some((other, count)) => Some(format!(
+                "its late days are {} by {source}, but {} by {other}",
+                charged(minutes),
+                charged(*count)
+            )),
+            None if is_personal && charged(minutes) != started(days(minutes)) => {
+                Some("the column `extension` may repeat an extension on the platform".into())
+            }
+            None => None,
+        };
+        Lateness { days: doubt.is_none().then(|| days(minutes)), is_personal, doubt }
+    }
+
+    /// Returns the name of each source with its minutes of lateness, the most exact one first.
+    fn sources(
+        &self,
+        student: &Student,
+        time: &str,
+        is_personal: bool,
+    ) -> Result<Vec<(&'static str, f64)>, String> {
+        let (mut sources, mut reported) = (Vec::new(), student.late_minutes);
+        if let Some(due) = self.due.filter(|_| !student.is_extended) {
+            let read = |what: &str, text: &str| {
+                due.minutes_until(text).ok_or_else(|| match text {
+                    "" => format!("its {what} is unknown"),
+                    _ => format!("its {what} {text:?} cannot be read"),
+                })
+            };
+            let minutes = read("time", time)?;
+            if !is_personal {
+                sources.push(("--due", minutes));
+            }
+            if self.has_other_date(student) {
+                sources.push(("its due date", minutes - read("due date", &student.deadline)?));
+            }
+            reported = reported.or(student.is_submitted.then_some(0.0));
+        }
+        sources.extend(reported.map(|minutes| ("the platform's count", minutes)));
+        Ok(sources)
+    }
+}
