@@ -9,7 +9,7 @@ use grader::cli::author::{Check, Handout, Similar, Sweep, Tool, Viva, Zoo};
 use grader::cli::{App, say, success};
 use grader::grading::grade::Options;
 use grader::model::course::Course;
-use grader::model::tree;
+use grader::model::{track, tree};
 use grader::student::list::{self, count};
 
 use crate::handout::Scope;
@@ -171,11 +171,23 @@ fn similar(args: Similar, app: &App) -> Result<ExitCode> {
         .collect::<Result<Vec<_>>>()
         .and_then(|all| {
             app.during("comparing", || {
-                similar::similar(&app.workspace, &course, &all[0], &all[1..])
+                similar::with_checkpoints(
+                    &app.workspace,
+                    &course,
+                    &all[0],
+                    &all[1..],
+                    app.checkpoints(),
+                )
             })
         });
     let _ = std::fs::remove_dir_all(&scratch);
-    let found = found?;
+    let (found, takers) = found?;
+    for (checkpoint, names) in takers {
+        say(&format!(
+            "The code of checkpoint {checkpoint} is left out for: {}\n\n",
+            names.join("; ")
+        ));
+    }
     say(&similar::report::text(&found, app.paint()));
     if let Some(file) = args.out {
         let file = app.here.join(file);
@@ -189,12 +201,23 @@ fn similar(args: Similar, app: &App) -> Result<ExitCode> {
 }
 
 fn viva(args: Viva, app: &App) -> Result<ExitCode> {
-    let course = app.workspace.course()?;
     let folder = app.here.join(&args.submission);
+    let workspace = match similar::handed::is_on_track(&app.workspace, &folder) {
+        true => track::reference(&app.workspace)?,
+        false => app.workspace.clone(),
+    };
+    let course = workspace.course()?;
     let options = Options { stages: args.stages, ..Options::default() };
     let progress = app.progress();
-    let (questions, left_out) =
-        viva::viva(&app.workspace, &course, &folder, &options, args.seed, &progress)?;
+    let (questions, left_out) = viva::with_checkpoints(
+        &workspace,
+        &course,
+        &folder,
+        &options,
+        args.seed,
+        app.checkpoints(),
+        &progress,
+    )?;
     drop(progress);
     let name = folder.file_name().map_or_else(String::new, |n| n.to_string_lossy().into_owned());
     say(&viva::render(&name, &questions, &left_out, app.paint()));

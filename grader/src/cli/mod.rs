@@ -73,8 +73,22 @@ enum Command {
     Pack(pack::Pack),
     Bughunt(student::Bughunt),
     Upgrade(student::Upgrade),
-    Similar(author::Similar),
-    Viva(author::Viva),
+    /// For instructors: find submissions that share code
+    Similar {
+        #[command(flatten)]
+        options: author::Similar,
+        /// Leave out the solutions of this checkpoint for the students who took it; repeatable
+        #[arg(long = "checkpoint", value_name = "STAGE")]
+        checkpoints: Vec<String>,
+    },
+    /// For instructors: draw three questions about a submission, with answers
+    Viva {
+        #[command(flatten)]
+        options: author::Viva,
+        /// Do not ask about solutions that came with this checkpoint; repeatable
+        #[arg(long = "checkpoint", value_name = "STAGE")]
+        checkpoints: Vec<String>,
+    },
     Check(author::Check),
     /// For authors: make a starter, the workspace that students get
     Handout {
@@ -151,7 +165,8 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
     if cli.own_raft {
         workspace = track::reference(&workspace)?;
     }
-    let app = App { workspace, here, home, plain: cli.plain, guided: false };
+    let app =
+        App { workspace, here, home, plain: cli.plain, guided: false, checkpoints: Vec::new() };
     if let Some(version) = upgrade::finish(&app.workspace)? {
         say(&format!("The interrupted upgrade to course {version} is now complete.\n"));
     }
@@ -180,8 +195,12 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
         Some(Command::Pack(pack)) => pack.run(&app),
         Some(Command::Bughunt(bughunt)) => bughunt.run(&app),
         Some(Command::Upgrade(upgrade)) => upgrade.run(&app),
-        Some(Command::Similar(similar)) => run_tool(Tool::Similar(similar), &app),
-        Some(Command::Viva(viva)) => run_tool(Tool::Viva(viva), &app),
+        Some(Command::Similar { options, checkpoints }) => {
+            run_tool(Tool::Similar(options), &App { checkpoints, ..app })
+        }
+        Some(Command::Viva { options, checkpoints }) => {
+            run_tool(Tool::Viva(options), &App { checkpoints, ..app })
+        }
         Some(Command::Check(check)) => run_tool(Tool::Check(check), &app),
         Some(Command::Handout { options, guided }) => {
             run_tool(Tool::Handout(options), &App { guided, ..app })
@@ -205,9 +224,15 @@ pub struct App {
     home: PathBuf,
     plain: bool,
     guided: bool,
+    checkpoints: Vec<String>,
 }
 
 impl App {
+    /// Returns the stages after `--checkpoint`, for `similar` and `viva`.
+    pub fn checkpoints(&self) -> &[String] {
+        &self.checkpoints
+    }
+
     /// Returns true for `handout --guided`.
     pub fn is_guided(&self) -> bool {
         self.guided

@@ -3,6 +3,8 @@
 
 use author::similar::tokens::{names, tokens};
 use author::similar::winnow::{RUN, WINDOW, prints};
+use grader::generate::cut::{Cut, cut_some};
+use grader::model::track::replaces;
 
 use crate::support::Course;
 
@@ -133,7 +135,7 @@ fn a_viva_asks_about_submitted_code_and_runs_it_for_the_answers() {
     );
     course.write(&format!("ada/{LIB}"), &own);
     course
-        .grade(&["viva", "ada"])
+        .grade(&["viva", "ada", "--checkpoint", "2"])
         .ends(0)
         .says("Questions for ada")
         .says("checks `stored_under_this_key.is_some()`")
@@ -143,4 +145,41 @@ fn a_viva_asks_about_submitted_code_and_runs_it_for_the_answers() {
         .says("One question is missing");
     assert_eq!(own, course.read(&format!("ada/{LIB}")), "a submission is never written to");
     course.grade(&["viva", "docs"]).ends(2).complains("is not a submission");
+}
+
+#[test]
+fn a_checkpoint_is_left_out_only_for_the_students_who_took_it() {
+    let course = Course::toy("similar-checkpoint");
+    let solution = audit(["total", "key", "value"], "");
+    course.append(LIB, &format!("\n// BEGIN SOLUTION 1.get{solution}// END SOLUTION\n"));
+    let _ = std::fs::remove_dir_all(course.root.join("class"));
+    course.grade(&["handout", "class/ada", "--checkpoint", "2"]).ends(0);
+    submit(&course, "bob", &solution);
+    course.grade(&["similar", "class"]).ends(0).says("ada reference");
+    let ran = course.grade(&["similar", "class", "--checkpoint", "2", "--checkpoint", "1"]);
+    ran.ends(0).says("checkpoint 2 is left out for: ada").says("bob reference");
+    assert_eq!(ran.out.matches("ada").count(), 1, "{}", ran.out);
+    course.grade(&["similar", "class", "--checkpoint", "9"]).ends(2);
+    course
+        .grade(&["viva", "class/ada", "--checkpoint", "2"])
+        .ends(2)
+        .complains("apart from the checkpoint's");
+}
+
+#[test]
+fn one_run_compares_both_tracks() {
+    let reference = &crate::track::trees().holes.0;
+    let files = grader::model::tree::read_course(&reference.root).unwrap();
+    let course = crate::track::written("similar", &files);
+    let [core, own] =
+        ["raft/src/election", "own-raft/src/node"].map(|f| format!("project2-raftkv/{f}.rs"));
+    let election = cut_some(&course.read(&core), Cut::Starter, &|id| !replaces(id)).unwrap();
+    for name in ["ada", "bob"] {
+        course.write(&format!("class/{name}/{core}"), &election);
+    }
+    course.write(&format!("class/bob/{own}"), "");
+    course.write(&format!("class/cyd/{own}"), &course.read(&own));
+    let ran = course.grade(&["similar", "class"]);
+    ran.ends(0).says("ada reference").says("cyd reference");
+    assert!(!ran.out.contains("bob"), "{}", ran.out);
 }

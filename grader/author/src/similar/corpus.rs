@@ -4,16 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
+use grader::generate::cut::Cut;
 use grader::generate::markers;
+use grader::generate::packages::cut_package;
 use grader::model::course::Course;
 use grader::model::track;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 
+use super::handed::{self, Handed};
 use super::partners;
 use super::tokens::{Token, names, tokens};
 use super::winnow::{Print, prints, runs};
-use crate::handout::{self, Scope};
 use crate::zoo;
 
 /// The maximum size of a source file, in bytes. Larger files are skipped.
@@ -94,33 +96,37 @@ pub struct Corpus {
 pub struct Starter {
     names: BTreeSet<String>,
     runs: BTreeSet<u64>,
+    /// False if the workspace has no solutions, and so is a starter itself.
+    pub(super) is_cut: bool,
 }
 
 impl Starter {
-    fn of(workspace: &Workspace, course: &Course) -> Result<(Self, Files)> {
-        let reference = student_files(workspace, course, &tree::read_course(&workspace.root)?)?;
+    /// Combines the starters of the tracks in a class. Also returns the files of the reference.
+    fn of(tracks: &[(&Workspace, &Course)]) -> Result<(Self, Files)> {
         let marked = |content: &Vec<u8>| {
             String::from_utf8_lossy(content).lines().any(|line| markers::begin(line).is_some())
         };
-        // A workspace without solutions is a starter itself.
-        let cut = if reference.values().any(marked) {
-            let files = handout::starter(workspace, course, &Scope::default())
-                .context("the starter cannot be created, so the works cannot be compared")?;
-            student_files(workspace, course, &files)?
-        } else {
-            reference.clone()
-        };
-        // On the track, every student takes the course's Raft.
-        let is_taken =
-            |path: &str| track::is_on(workspace) && path.starts_with(track::CORE_SOURCES);
-        let taken: Vec<&Vec<u8>> =
-            reference.iter().filter(|(path, _)| is_taken(path)).map(|(_, text)| text).collect();
-        let all = || cut.values().chain(taken.iter().copied());
-        let texts = || all().filter_map(|content| std::str::from_utf8(content).ok());
+        let (mut reference, mut cut) = (Files::new(), BTreeSet::new());
+        for (workspace, course) in tracks.iter().rev() {
+            let mut files = tree::read_course(&workspace.root)?;
+            reference.extend(student_files(workspace, course, &files)?);
+            for folder in workspace.student_folders(course)?.values() {
+                cut_package(&mut files, folder, Cut::Starter, &|_| true)
+                    .context("the starter cannot be created, so the works cannot be compared")?;
+            }
+            cut.extend(student_files(workspace, course, &files)?.into_values());
+        }
+        let texts = || cut.iter().filter_map(|content| std::str::from_utf8(content).ok());
         let names: BTreeSet<String> = texts().flat_map(names).collect();
         let known = |text| tokens(text, &names).unwrap_or_default();
         let runs = texts().flat_map(|text| runs(&known(text))).collect();
-        Ok((Starter { names, runs }, reference))
+        Ok((Starter { names, runs, is_cut: reference.values().any(marked) }, reference))
+    }
+
+    /// Returns the hashes of a file's token sequences that are not in the starter.
+    pub(super) fn lacks(&self, content: &[u8]) -> BTreeSet<u64> {
+        let tokens = tokens(&String::from_utf8_lossy(content), &self.names).unwrap_or_default();
+        runs(&tokens).into_iter().filter(|run| !self.runs.contains(run)).collect()
     }
 
     fn source(&self, path: &str, text: &str) -> Result<Source, String> {
@@ -158,8 +164,35 @@ pub fn read(
     class: &Path,
     others: &[std::path::PathBuf],
 ) -> Result<Corpus> {
-    let (starter, reference) = Starter::of(workspace, course)?;
-    let folders: Vec<String> = workspace.student_folders(course)?.into_values().collect();
+    Ok(with_checkpoints(workspace, course, class, others, &[])?.0)
+}
+
+/// The names of the submissions that took each checkpoint.
+pub(crate) type Takers = BTreeMap<String, Vec<String>>;
+
+/// Works like [`read`], but leaves out these checkpoints for the students who took them.
+pub(super) fn with_checkpoints(
+    workspace: &Workspace,
+    course: &Course,
+    class: &Path,
+    others: &[std::path::PathBuf],
+    checkpoints: &[String],
+) -> Result<(Corpus, Takers)> {
+    let entries = std::fs::read_dir(class).into_iter().flatten().flatten();
+    let mut roots = entries.map(|entry| entry.path()).chain([class.to_owned()]);
+    let (copy, its_course);
+    let mut tracks = vec![(workspace, course)];
+    if !track::is_on(workspace) && roots.any(|root| handed::is_on_track(workspace, &root)) {
+        copy = track::reference(workspace)?;
+        its_course = copy.course()?;
+        tracks.push((&copy, &its_course));
+    }
+    let (starter, reference) = Starter::of(&tracks)?;
+    // The track has all crates of the other course, and one more.
+    let (widest, course) = tracks[tracks.len() - 1];
+    let handed = Handed::of(widest, course, &starter, checkpoints)?;
+    let mut takers = Takers::new();
+    let folders: Vec<String> = widest.student_folders(course)?.into_values().collect();
     let given: BTreeSet<&str> =
         course.stages.iter().flat_map(|s| s.given.iter().map(String::as_str)).collect();
     let mut corpus = Corpus::default();
@@ -170,7 +203,10 @@ pub fn read(
     let mut begun = BTreeMap::new();
     for (name, root) in found {
         let group = groups.iter().position(|group| group.contains(&name));
-        let work = starter.work(name, Kind::Submission, &theirs(&root, &folders, &given)?);
+        let mut work = starter.work(name, Kind::Submission, &theirs(&root, &folders, &given)?);
+        if let Some(checkpoint) = handed.leave_out(&mut work) {
+            takers.entry(checkpoint.into()).or_default().push(work.name.clone());
+        }
         let next = corpus.works.len();
         match group.and_then(|group| corpus.works.get_mut(*begun.entry(group).or_insert(next))) {
             Some(partner) => partner.absorb(work),
@@ -195,7 +231,7 @@ pub fn read(
     let solution = starter.work("reference".into(), Kind::Reference, &reference);
     corpus.mistakes = mistakes(workspace, &reference, &starter, &solution)?;
     corpus.works.push(solution);
-    Ok(corpus)
+    Ok((corpus, takers))
 }
 
 /// Returns the workspaces in a folder, which may be a workspace itself. Also returns the names of
@@ -271,9 +307,7 @@ fn mistakes(
         let Ok(changed) = bug.patch.apply(reference) else { continue };
         let mut own = BTreeSet::new();
         for content in changed.values() {
-            let text = String::from_utf8_lossy(content);
-            let all = runs(&tokens(&text, &starter.names).unwrap_or_default());
-            own.extend(all.into_iter().filter(|r| !known.contains(r) && !starter.runs.contains(r)));
+            own.extend(starter.lacks(content).difference(&known));
         }
         if !own.is_empty() {
             found.push(Mistake { id: bug.id, what: bug.mistake, runs: own });

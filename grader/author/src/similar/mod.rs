@@ -6,7 +6,8 @@
 //! tokens](tokens), so that renaming, formatting and comments make no difference. The code of the
 //! starter is removed. [Winnowing](winnow) selects some fingerprints of the rest. A fingerprint
 //! that most of the class has [counts less](compare). The [`report`] shows the lines side by side.
-//! [`partners`] may share code, so their submissions form one work.
+//! [`partners`] may share code, so their submissions form one work. Checkpoints are removed only
+//! for the students who were [`handed`] them.
 //!
 //! The result is not a verdict. Students who worked together at a whiteboard, copied from each
 //! other, or read the same book all look the same. The report only shows where a person should
@@ -16,6 +17,7 @@
 
 pub mod compare;
 pub mod corpus;
+pub(crate) mod handed;
 pub mod partners;
 pub mod report;
 pub mod tokens;
@@ -48,8 +50,20 @@ pub fn similar(
     class: &Path,
     against: &[PathBuf],
 ) -> Result<Similar> {
-    let corpus = corpus::read(workspace, course, class, against)?;
+    Ok(with_checkpoints(workspace, course, class, against, &[])?.0)
+}
+
+/// Works like [`similar`], but leaves out these checkpoints for the students who took them.
+pub(crate) fn with_checkpoints(
+    workspace: &Workspace,
+    course: &Course,
+    class: &Path,
+    against: &[PathBuf],
+    checkpoints: &[String],
+) -> Result<(Similar, corpus::Takers)> {
+    let (corpus, takers) =
+        corpus::with_checkpoints(workspace, course, class, against, checkpoints)?;
     let pairs = compare::pairs(&corpus);
     let carriers = compare::carriers(&corpus);
-    Ok(Similar { corpus, pairs, carriers })
+    Ok((Similar { corpus, pairs, carriers }, takers))
 }

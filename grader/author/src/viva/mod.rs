@@ -34,6 +34,8 @@ use grader::model::holes::{Holes, State};
 use grader::model::tree;
 use grader::model::workspace::Workspace;
 
+use crate::similar::handed;
+
 /// A question and its answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Question {
@@ -78,13 +80,35 @@ pub fn viva(
     seed: u64,
     progress: &Progress,
 ) -> Result<(Vec<Question>, Vec<String>)> {
+    with_checkpoints(workspace, course, folder, options, seed, &[], progress)
+}
+
+/// Works like [`viva`], but asks about no function that is still as one of these checkpoints has it.
+pub(crate) fn with_checkpoints(
+    workspace: &Workspace,
+    course: &Course,
+    folder: &Path,
+    options: &Options,
+    seed: u64,
+    checkpoints: &[String],
+    progress: &Progress,
+) -> Result<(Vec<Question>, Vec<String>)> {
     let (copy, _) = submission::prepare(workspace, course, folder, "viva")?;
     let stages = course.select(&options.stages)?;
-    let own = own(workspace, &copy, course, &stages)?;
+    let mut own = own(workspace, &copy, course, &stages)?;
+    // The copy has the course's solutions for the projects that the submission lacks.
+    own.retain(|own| folder.join(&own.file).is_file());
+    for checkpoint in checkpoints {
+        let solved = handed::solved(course, checkpoint)?;
+        own.retain(|own| {
+            solved.iter().all(|s| s.id != own.stage.id) || !own.is_as_in(workspace, &copy)
+        });
+    }
     if own.is_empty() {
         bail!(
-            "no hole of these stages is written in {}, so there are no questions",
-            folder.display()
+            "no hole of these stages is written in {}{}, so there are no questions",
+            folder.display(),
+            if checkpoints.is_empty() { "" } else { " apart from the checkpoint's" }
         );
     }
     let exam = Exam { workspace, copy: &copy, course, own, options, progress, seed };
@@ -161,6 +185,20 @@ impl Exam<'_> {
 }
 
 impl Own<'_> {
+    /// Returns true if the function in `copy` is the reference's, apart from layout and comments.
+    fn is_as_in(&self, reference: &Workspace, copy: &Workspace) -> bool {
+        let body = |text: &str, function: &Function| {
+            let tokens: proc_macro2::TokenStream =
+                text.get(function.body..function.end)?.parse().ok()?;
+            // A formatter adds and removes commas and braces.
+            Some(tokens.to_string().replace([' ', ',', '{', '}'], ""))
+        };
+        let theirs = body(&copy.read(&self.file).unwrap_or_default(), &self.function);
+        let text = reference.read(&self.hole.file).unwrap_or_default();
+        let ours = cut::functions(&text).unwrap_or_default();
+        ours.iter().any(|f| f.path == self.function.path && body(&text, f) == theirs)
+    }
+
     fn place(&self) -> String {
         format!("`{}` ({}:{})", self.function.path, self.file, self.function.open)
     }
