@@ -74,6 +74,18 @@ pub(crate) struct Options {
     /// Points that you add by hand, such as for a report: a table with the same columns; repeatable
     #[arg(long = "add", value_name = "FILE")]
     pub additions: Vec<PathBuf>,
+    /// What students see of private tests and hidden seeds (default: as in the last run, or full)
+    #[arg(long, value_enum)]
+    pub feedback: Option<Feedback>,
+}
+
+/// The content of the students' pages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
+pub(crate) enum Feedback {
+    /// Only whether they passed
+    Partial,
+    /// Also the rules, the failures and the seeds
+    Full,
 }
 
 fn positive(text: &str) -> Result<f64, &'static str> {
@@ -89,6 +101,7 @@ struct Rules {
     out_of: Option<f64>,
     due: Option<String>,
     grace: Option<u32>,
+    feedback: Option<Feedback>,
     late_penalty: Option<u8>,
     overrides: Vec<Manual>,
     additions: Vec<Manual>,
@@ -128,6 +141,7 @@ impl Rules {
         self.column = options.column.clone().or(self.column.take());
         self.due = options.due.clone().or(self.due.take());
         self.out_of = options.out_of.or(self.out_of);
+        self.feedback = options.feedback.or(self.feedback);
         self.grace = options.grace.or(self.grace);
         self.late_penalty = options.late_penalty.or(self.late_penalty);
         let given = [

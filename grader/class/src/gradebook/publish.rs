@@ -59,7 +59,7 @@ impl Plan<'_> {
         }
         private.extend(row.into_iter().flat_map(|row| row.doubts.clone()));
         score.notes.splice(..0, adjustments.clone());
-        let mut public = score.clone();
+        let mut public = self.for_students(&score);
         // With --out-of, the added points are for other work, so they are not part of "8 of 8".
         if let Some((row, (total, number))) = row.zip(total.zip(number))
             && self.book.rules.out_of.is_some()
@@ -179,6 +179,13 @@ impl Plan<'_> {
         Some(total + 0.0)
     }
 
+    fn for_students(&self, score: &Score) -> Score {
+        match self.book.rules.feedback {
+            Some(super::Feedback::Partial) => report::withheld::of(score),
+            _ => score.clone(),
+        }
+    }
+
     /// Writes all reports for these records. Returns the final scores.
     pub fn publish(&self, out: &Path, records: &[Score], say: &dyn Fn(&str)) -> Result<Vec<Score>> {
         let finals: Vec<Final> = records.iter().map(|record| self.apply(record)).collect();
@@ -186,7 +193,8 @@ impl Plan<'_> {
             finals.iter().map(|result| (result.score.clone(), result.public.clone())).unzip();
         let mut book = self.book.clone();
         let (mut pages, mut marks) = (Vec::new(), BTreeMap::new());
-        for (result, record) in finals.iter().zip(records) {
+        let records: Vec<Score> = records.iter().map(|record| self.for_students(record)).collect();
+        for (result, record) in finals.iter().zip(&records) {
             let Some(row) = self.rows.get(record.id.as_str()) else { continue };
             let is_certain = row.doubts.is_empty() || row.entry.row.is_none();
             if is_certain {

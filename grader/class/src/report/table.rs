@@ -59,14 +59,18 @@ pub fn class(scores: &[Score]) -> Result<Vec<u8>> {
 /// # Errors
 /// Writing to memory does not fail in practice.
 pub fn rules(scores: &[Score]) -> Result<Vec<u8>> {
-    let mut counted = BTreeMap::<(usize, usize), [usize; 5]>::new();
+    // The two tracks have different tests, so a name identifies the row.
+    let mut counted = BTreeMap::new();
     for score in scores {
         for (at, stage) in score.stages.iter().enumerate() {
-            for (number, test) in stage.tests.iter().enumerate() {
-                counted.entry((at, number)).or_default()[test.ours.verdict as usize] += 1;
+            for test in &stage.tests {
+                let new = ((at, counted.len()), stage, test, [0_usize; 5]);
+                counted.entry((at, &test.name)).or_insert(new).3[test.ours.verdict as usize] += 1;
             }
         }
     }
+    let mut counted: Vec<_> = counted.into_values().collect();
+    counted.sort_by_key(|(place, ..)| *place);
     let mut table = csv::Writer::from_writer(Vec::new());
     table.write_record([
         "stage",
@@ -78,12 +82,7 @@ pub fn rules(scores: &[Score]) -> Result<Vec<u8>> {
         "undecided",
         "not run",
     ])?;
-    let Some(first) = scores.first() else {
-        return table.into_inner().context("the table of rules");
-    };
-    for ((at, number), counts) in counted {
-        let stage = &first.stages[at];
-        let test = &stage.tests[number];
+    for (_, stage, test, counts) in counted {
         let row = [stage.id.clone(), test.name.clone(), test.rule.clone()];
         table.write_record(row.into_iter().chain(counts.map(|n| n.to_string())))?;
     }

@@ -199,3 +199,12 @@ fn the_class_page_begins_with_reviews_and_draws_the_points() {
     assert!(parts.map(|part| page.find(part).expect(part)).is_sorted());
     assert_eq!(page.matches("<rect").count(), 2);
 }
+
+#[test]
+fn rules_are_counted_by_name_when_two_tracks_have_different_tests() {
+    let (mut fewer, all) = (class().remove(0), class().remove(0));
+    let name = fewer.stages[0].tests.remove(0).name;
+    let table = String::from_utf8(class::report::table::rules(&[fewer, all]).unwrap()).unwrap();
+    let row = table.lines().find(|row| row.contains(&name)).expect("the test has a row");
+    assert_eq!(row.rsplit(',').take(5).map(|n| n.parse::<u32>().unwrap()).sum::<u32>(), 1, "{row}");
+}

@@ -61,9 +61,9 @@ proptest! {
     /// Unlike the offered moves, these include every way to leave the protocol.
     #[test]
     fn no_order_of_requests_blames_the_reference(moves in prop::collection::vec(
-        "wait|[ab] (begin|scan|timestamp|rollback|check|resolve|(get|delete|lock) [xy]|put [xy] [12]( long)?|(prewrite|commit)( [xy])?)", 40,
+        "(wait\n)?[ab] ((begin|timestamp|rollback|check|resolve)|(scan|get [xy])|((delete|lock) [xy]|put [xy] [12]( long)?)|(prewrite|commit)( [xy])?)", 40,
     )) {
-        let mut script = "clients a b\na put x 0\na put y 0\na prewrite".to_owned();
+        let mut script = "clients a b\na put x 0\na put y 0\na prewrite x".to_owned();
         for next in moves {
             let longer = format!("{script}\n{next}");
             match play(&longer).stop {
