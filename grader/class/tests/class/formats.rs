@@ -204,7 +204,8 @@ fn the_class_page_begins_with_reviews_and_draws_the_points() {
 fn rules_are_counted_by_name_when_two_tracks_have_different_tests() {
     let (mut fewer, all) = (class().remove(0), class().remove(0));
     let name = fewer.stages[0].tests.remove(0).name;
-    let table = String::from_utf8(class::report::table::rules(&[fewer, all]).unwrap()).unwrap();
-    let row = table.lines().find(|row| row.contains(&name)).expect("the test has a row");
-    assert_eq!(row.rsplit(',').take(5).map(|n| n.parse::<u32>().unwrap()).sum::<u32>(), 1, "{row}");
+    let table = class::report::table::rules(&[fewer, all]).unwrap();
+    let mut rows = csv::Reader::from_reader(&table[..]).into_records().map(Result::unwrap);
+    let row = rows.find(|row| row[1] == name).expect("the test has a row");
+    assert_eq!(row.iter().skip(3).map(|n| n.parse::<u32>().unwrap()).sum::<u32>(), 1, "{row:?}");
 }

@@ -67,7 +67,7 @@ fn the_commands_of_the_page_lead_to_the_upload() {
         for part in ["min left", "0 of 2 records are new", "identical to the earlier record"] {
             assert!(said.contains(part), "no {part:?} in {said}");
         }
-        let roster = class.read(&format!("assignment-{number}/report/roster.csv"));
+        let roster = class.read(&format!("assignment-{number}/report/roster.csv")).replace('"', "");
         assert!(roster.contains("ada,95.00") && roster.contains(bo), "{roster}");
     }
 }
