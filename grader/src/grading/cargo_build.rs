@@ -48,6 +48,7 @@ pub struct Built {
     pub warnings: Vec<Diagnostic>,
     /// True if the build was ended early, because it took too long or was killed.
     pub cut_short: bool,
+    blames_sources: bool,
 }
 
 /// A message of the compiler, as readable text.
@@ -91,6 +92,7 @@ struct CompilerMessage {
     level: String,
     rendered: Option<String>,
     spans: Vec<Span>,
+    code: Option<serde::de::IgnoredAny>,
     message: String,
 }
 
@@ -111,6 +113,12 @@ impl CompilerMessage {
 }
 
 impl Built {
+    /// Returns true if the build failed, but no error has a place in the sources or an error code.
+    /// For example, cargo, the compiler or the linker could not start, or was killed.
+    pub fn is_undecided(&self) -> bool {
+        (self.cut_short || !self.errors.is_empty()) && !self.blames_sources
+    }
+
     /// Returns the test program of the package in this folder.
     pub fn test_program(&self, folder: &Path) -> Option<&Path> {
         self.tests.get(&folder.join("Cargo.toml")).map(PathBuf::as_path)
@@ -285,6 +293,8 @@ fn read_messages(stdout: impl Read, building: &BuildProgress<'_>) -> Built {
                 }
             }
             Message::Diagnostic { manifest_path, message } => {
+                built.blames_sources |= message.level == "error"
+                    && (!message.spans.is_empty() || message.code.is_some());
                 let brief = message.brief();
                 let text = message.rendered.unwrap_or(message.message);
                 let diagnostic = Diagnostic { manifest: manifest_path, text, brief };

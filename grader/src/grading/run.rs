@@ -7,6 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use sim_base::harness::output::MARK_RUNS;
+use sim_base::link::MACHINE_FAULT;
 
 use crate::grading::limits::Limits;
 use crate::grading::one_run;
@@ -184,7 +185,7 @@ impl Runner {
             Ok(finished) => verdict::read(&one_run::last(finished), asked),
             Err(e) => Outcome::without_line(
                 Status::Undecided,
-                format!("the grader could not start {}: {e}", shown(&job.program)),
+                format!("{MACHINE_FAULT}: the grader could not start {}: {e}", shown(&job.program)),
             ),
         }
     }

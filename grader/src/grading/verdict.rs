@@ -12,6 +12,7 @@
 //! - *Out of time*, by the wall clock or the processor clock. This is undecided, because a clock
 //!   must not decide about correctness. An undecided test earns no points, but does not count as
 //!   wrong.
+//! - *Killed from outside*, for example by a machine that is short of memory. This is undecided.
 //! - *A hole that is not written yet* is not a failure. It is the next task.
 
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use sim_base::link::{MACHINE_FAULT, is_from_outside};
 
 use crate::grading::process::Finished;
 
@@ -134,6 +136,11 @@ impl Outcome {
         self.inputs > STORM
     }
 
+    /// Returns true if the test is undecided because a process could not start or was killed.
+    pub fn is_machine_fault(&self) -> bool {
+        self.status == Status::Undecided && self.broke.contains(MACHINE_FAULT)
+    }
+
     /// Creates an outcome without a verdict line. `broke` explains why there is none.
     pub fn without_line(status: Status, broke: impl Into<String>) -> Self {
         Outcome {
@@ -160,6 +167,8 @@ impl Outcome {
 pub fn read(finished: &Finished, asked: RunRequest<'_>) -> Outcome {
     let (line, said) = split(&finished.stdout);
     let mut outcome = match line {
+        // The grader has killed the judge, so no exit code can confirm its line.
+        Some(_) if asked.judge && finished.timed_out => by_end(finished, asked),
         // The verdict counts even if the process then failed to end in time.
         Some(line) => by_line(line, finished, asked),
         None => by_end(finished, asked),
@@ -239,8 +248,11 @@ fn by_end(finished: &Finished, asked: RunRequest<'_>) -> Outcome {
     }
     if asked.judge {
         // The judge runs no student code, so a person must find the reason.
+        let is_machine =
+            signal(finished).is_some_and(is_from_outside) || finished.status.code() == Some(3);
+        let cause = if is_machine { format!("{MACHINE_FAULT}: ") } else { String::new() };
         return undecided(format!(
-            "the judge itself ended without a verdict ({}): {}",
+            "{cause}the judge itself ended without a verdict ({}): {}",
             finished.status,
             finished.stderr.trim_end().lines().last().unwrap_or("it printed nothing")
         ));
@@ -262,10 +274,9 @@ fn by_end(finished: &Finished, asked: RunRequest<'_>) -> Outcome {
             "the test process ended by signal 11 before the test did; a likely cause is an endless recursion"
                 .into(),
         ),
-        Some(9) => fail(format!(
-            "the test process was killed (signal 9) before the test ended; the memory limit is {} MiB",
-            asked.memory_mib
-        )),
+        Some(signal) if is_from_outside(signal) => {
+            undecided(format!("{MACHINE_FAULT}: the test process was killed by signal {signal}"))
+        }
         Some(signal) => {
             fail(format!("the test process ended by signal {signal} before the test did"))
         }

@@ -7,7 +7,12 @@
 //!
 //! [`serve`] is the subject's end of the pipe. It first replaces the real standard output. Text
 //! that student code prints then goes to standard error, and cannot be mistaken for a frame.
+//!
+//! A subject runs no student code until it has read its first input. So if its process ends before
+//! that, the machine or the sandbox has failed. The same applies if it is killed from outside. The
+//! run is then *undecided*, whatever the test makes of the error.
 
+use std::cell::Cell;
 use std::io::{self, BufReader, BufWriter, Read};
 use std::marker::PhantomData;
 use std::path::PathBuf;
@@ -25,7 +30,8 @@ pub trait Link<P: Protocol> {
     ///
     /// # Errors
     /// [`Failure::Panicked`] or [`Failure::Ended`] if the subject is gone; then the link cannot be
-    /// used again. [`Failure::Undecided`] if it did not answer before the backstop.
+    /// used again. [`Failure::Undecided`] if it did not answer before the backstop, or if the
+    /// machine failed.
     fn exchange(&mut self, input: P::Input) -> Outcome<Vec<P::Effect>>;
 }
 
@@ -65,6 +71,24 @@ fn into_failure(panic: panics::Panic) -> Failure {
 /// needs a few thousandths of this time. If a subject exceeds it, the verdict is *undecided*.
 pub const ANSWER_BACKSTOP: Duration = Duration::from_secs(20);
 
+/// These words are in the reason of a run that is undecided because of the machine.
+pub const MACHINE_FAULT: &str = "the machine or the sandbox failed";
+
+thread_local! {
+    static FAULT: Cell<Option<Failure>> = const { Cell::new(None) };
+}
+
+fn machine_fault(what: &str) -> Failure {
+    let failure = Failure::Undecided { why: format!("{MACHINE_FAULT}: {what}") };
+    FAULT.set(Some(failure.clone()));
+    failure
+}
+
+/// Returns the last fault of the machine on this thread, and forgets it.
+pub(crate) fn take_machine_fault() -> Option<Failure> {
+    FAULT.take()
+}
+
 /// Starts each subject in a process of its own: `PROGRAM subject SUITE`.
 pub struct Process {
     /// The program. It calls [`serve`] if its first argument is `subject`.
@@ -78,8 +102,8 @@ pub struct Process {
 
 impl<P: Protocol> Launch<P> for Process {
     fn launch(&self) -> Outcome<Box<dyn Link<P>>> {
-        let undecided = |e: io::Error| Failure::Undecided {
-            why: format!("the subject {} cannot be started: {e}", self.program.display()),
+        let undecided = |e: io::Error| {
+            machine_fault(&format!("the subject {} cannot be started: {e}", self.program.display()))
         };
         let mut child = Command::new(&self.program)
             .args(["subject", &self.suite])
@@ -95,7 +119,7 @@ impl<P: Protocol> Launch<P> for Process {
         let stdin = BufWriter::new(stdin);
         let answers = BufReader::new(Patient { stdout, until: Instant::now() });
         let (mute, speaks) = (self.mute, PhantomData);
-        Ok(Box::new(PipeLink::<P> { child, stdin, answers, mute, speaks }))
+        Ok(Box::new(PipeLink::<P> { child, stdin, answers, mute, has_answered: false, speaks }))
     }
 }
 
@@ -135,6 +159,7 @@ struct PipeLink<P: Protocol> {
     stdin: BufWriter<ChildStdin>,
     answers: BufReader<Patient>,
     mute: bool,
+    has_answered: bool,
     speaks: PhantomData<fn() -> P>,
 }
 
@@ -142,14 +167,17 @@ impl<P: Protocol> Link<P> for PipeLink<P> {
     fn exchange(&mut self, input: P::Input) -> Outcome<Vec<P::Effect>> {
         // If the pipe is broken, the following read finds the end of the answers, and gives a
         // better reason.
-        let _ = write_frame(&mut self.stdin, &input);
+        let is_sent = write_frame(&mut self.stdin, &input).is_ok();
         // This limit is real time, because a real process may hang. Then the verdict is undecided.
         self.answers.get_mut().until = Instant::now() + ANSWER_BACKSTOP;
-        match read_frame(&mut self.answers) {
+        let answer = read_frame(&mut self.answers);
+        self.has_answered |= matches!(answer, Ok(Some(_)));
+        match answer {
             Ok(Some(Answer::Effects(_))) if self.mute => Ok(Vec::new()),
             Ok(Some(Answer::Effects(effects))) => Ok(effects),
             Ok(Some(Answer::Panicked { message, at })) => Err(Failure::Panicked { message, at }),
-            Ok(None) => Err(self.ended()),
+            Ok(None) => Err(self.ended(is_sent)),
+            Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => Err(self.ended(is_sent)),
             Err(e) if e.kind() == io::ErrorKind::TimedOut => Err(Failure::Undecided {
                 why: format!(
                     "the subject did not answer one input within {} s; it may be in an endless loop",
@@ -164,18 +192,39 @@ impl<P: Protocol> Link<P> for PipeLink<P> {
 }
 
 impl<P: Protocol> PipeLink<P> {
-    fn ended(&mut self) -> Failure {
-        // The subject's output is closed. Wait up to 1 s for the process to end.
-        for _ in 0..100 {
-            if let Ok(Some(status)) = self.child.try_wait() {
-                return describe_end(status);
+    /// Explains why the subject's output has ended. `is_sent` is true if the pipe took the input.
+    fn ended(&mut self, is_sent: bool) -> Failure {
+        let has_started = self.has_answered || (is_sent && !is_unread(self.stdin.get_ref()));
+        let until = Instant::now() + ANSWER_BACKSTOP;
+        while Instant::now() < until {
+            match self.child.try_wait() {
+                Ok(Some(status)) if has_started => return describe_end(status),
+                Ok(Some(status)) => {
+                    return machine_fault(&format!("the subject did not start ({status})"));
+                }
+                // A real process needs real time to end, and its exit status decides the verdict.
+                _ => thread::sleep(Duration::from_millis(10)),
             }
-            // A real process needs real time to end. Its exit status decides the wording, and after
-            // SIGXCPU also the verdict.
-            thread::sleep(Duration::from_millis(10));
         }
-        Failure::Ended { how: "the subject closed its output before the test was over".into() }
+        Failure::Undecided { why: "the subject closed its output, but did not end".into() }
     }
+}
+
+/// Returns true if bytes are left in the pipe. Only Linux tells this to the writer.
+#[cfg(target_os = "linux")]
+fn is_unread(stdin: &ChildStdin) -> bool {
+    rustix::io::ioctl_fionread(stdin).is_ok_and(|bytes| bytes > 0)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn is_unread(_: &ChildStdin) -> bool {
+    false
+}
+
+/// Returns true for SIGHUP, SIGINT, SIGKILL and SIGTERM. They come from an operator or from a
+/// machine that is short of memory. A program that exceeds its own memory limit aborts instead.
+pub fn is_from_outside(signal: i32) -> bool {
+    matches!(signal, 1 | 2 | 9 | 15)
 }
 
 /// Describes how a process ended, if Windows uses this exit code for a crash. The text follows the
@@ -208,6 +257,9 @@ fn describe_end(status: std::process::ExitStatus) -> Failure {
             // 24 is SIGXCPU. A limit on processor time must not decide a verdict.
             Some(24) => {
                 return Failure::Undecided { why: "the subject used up its processor time".into() };
+            }
+            Some(signal) if is_from_outside(signal) => {
+                return machine_fault(&format!("the subject was killed by signal {signal}"));
             }
             Some(signal) => {
                 return Failure::Ended {

@@ -34,7 +34,7 @@ use std::process::ExitCode;
 
 use crate::cluster::digest::Hasher;
 use crate::failure::{Failure, Outcome};
-use crate::link::{InProcess, Launch, Process, serve};
+use crate::link::{InProcess, Launch, Process, serve, take_machine_fault};
 use crate::seam::{Protocol, Subject};
 use crate::trace::{first_difference, render};
 use args::Command;
@@ -231,7 +231,11 @@ pub trait Judged {
     ) -> Option<ExitCode>;
     /// Returns true if there are tests of `module`, such as `stage3a`.
     fn has(&self, module: &str) -> bool {
-        self.names().into_iter().flat_map(former_names::all).any(|name| suite_of(name) == module)
+        // Each subject asks this when it starts, so the table is read only once.
+        let names = self.names();
+        let mut former = former_names::table().iter().filter(|(old, _)| old.starts_with(module));
+        names.iter().any(|name| name.starts_with(module) && suite_of(name) == module)
+            || former.any(|(old, current)| suite_of(old) == module && names.contains(current))
     }
 }
 
@@ -454,6 +458,8 @@ fn run_once<P: Protocol>(
             why: format!("the test itself panicked at {}: {}", panic.at, panic.message),
         })
     });
+    // A test may expect an error of the subject, or reword it.
+    let outcome = take_machine_fault().map_or(outcome, Err);
     let mut state = std::mem::take(&mut run.state);
     state.retain(|_| outcome.as_ref().is_err_and(|failure| failure.hole().is_none()));
     let findings = run.into_findings(outcome.as_ref().err());
