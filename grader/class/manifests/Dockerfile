@@ -1,4 +1,5 @@
-# The image for kubernetes.yaml. Build it from the last commit, in the course's folder:
+# The image for kubernetes.yaml and for the command in docs/src/sandbox.md. Build it from the last
+# commit, in the course's folder:
 #
 #   git archive HEAD | docker build -f grader/class/manifests/Dockerfile -t IMAGE -
 #
@@ -8,6 +9,6 @@
 FROM rust:1
 COPY . /course
 WORKDIR /course
-# The pods have no network, so fetch the dependencies and build the grader now.
-RUN chmod 700 /course && cargo fetch --locked && cargo grade class --help
+# The containers have no network, so fetch the dependencies and build the grader now.
+RUN chmod 700 /course /root && cargo fetch --locked && cargo grade class --help
 ENV CARGO_NET_OFFLINE=true

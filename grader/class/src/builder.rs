@@ -8,6 +8,7 @@
 //! - A sandbox never contains the reference's version of the package that is being graded, neither
 //!   as source nor compiled.
 
+mod profile;
 mod warm;
 
 use std::collections::BTreeMap;
@@ -22,18 +23,18 @@ use grader::grading::cargo_build::{self, Built, Wanted};
 use grader::grading::report::progress::Progress;
 use grader::model::course::{Course, Stage};
 use grader::model::given::Given;
-use grader::model::manifest;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::{COURSE, Workspace};
+use grader::model::{manifest, track};
 
 use crate::files;
 use crate::intake::Intake;
 use crate::sandbox::{Policy, ResourceLimits, Sandbox};
 use crate::seeds;
 
-/// The time limit of a build with a student's code. A build that reaches it is marked for review.
-/// The crates of a submission normally take seconds.
-const BUILD: Duration = Duration::from_secs(600);
+/// The time limit of a build with a student's code. A build that reaches it twice is undecided.
+/// The crates of a submission normally take a minute or two at most.
+pub(crate) const BUILD: Duration = Duration::from_secs(600);
 
 /// The resources that a build may use, except for time.
 const BUILDING: ResourceLimits = ResourceLimits {
@@ -77,6 +78,8 @@ pub struct Workshop {
     cargo_home: PathBuf,
     shown: Vec<PathBuf>,
     judges: BTreeMap<String, PathBuf>,
+    /// True if the dependencies are optimized; see [`profile`].
+    optimizes: bool,
 }
 
 impl Workshop {
@@ -137,6 +140,7 @@ impl Workshop {
             cargo_home,
             shown,
             judges: BTreeMap::new(),
+            optimizes: false,
         })
     }
 
@@ -227,7 +231,13 @@ impl Workshop {
             judges: stages.iter().map(|s| (s.suite.clone(), s.judge.clone())).collect(),
             ..Wanted::default()
         };
-        let built = cargo_build::build(&self.workspace, &wanted, false, progress)?;
+        self.optimizes = self.has_long_tests(stages);
+        let mut command = cargo_build::command(&self.workspace.root);
+        if self.workspace.shared_target.is_some() {
+            self.workspace.build_folders().set(&mut command);
+        }
+        profile::apply(&self.judge_profile(), &mut command);
+        let built = cargo_build::build_with(command, &wanted, false, None, progress)?;
         for (_, judge) in &wanted.judges {
             let Some(program) = built.judge(judge) else {
                 bail!("the judge {judge} does not build:\n{}", built.errors_for(Path::new("")));
@@ -378,12 +388,8 @@ impl Workshop {
             },
         };
         let mut command = self.sandbox.command(&room, &self.sysroot.join("bin/cargo"));
-        command.args(["--locked", "--offline", "--config", "profile.dev.incremental=false"]);
-        // The first packages have short tests, so their builds reuse the starter's compiled
-        // functions. Each build copies such data, so it is not kept for the large later packages.
-        for (package, _) in self.below.iter().filter(|(_, below)| below.is_empty()) {
-            command.args(["--config", &format!("profile.dev.package.{package}.incremental=true")]);
-        }
+        command.args(["--locked", "--offline"]);
+        profile::apply(&self.subject_profile(), &mut command);
         let wanted = Wanted {
             tests: packages.iter().map(|package| (*package).to_owned()).collect(),
             ..Wanted::default()
@@ -402,6 +408,12 @@ pub(crate) fn below(
     let mut below = BTreeMap::<String, Vec<String>>::new();
     // A package only depends on packages that come earlier in the course.
     for package in &packages {
+        // The track's Raft uses only given types of the course's Raft. The starter has them, and
+        // the reference would offer the solution of the same stages.
+        if course.stages.iter().any(|s| s.package == *package && track::replaces(&s.id)) {
+            below.insert((*package).to_owned(), Vec::new());
+            continue;
+        }
         let named =
             manifest::needs(tree::text(files, &format!("{}/Cargo.toml", folders[*package]))?);
         let mut all: Vec<String> = Vec::new();
@@ -448,4 +460,20 @@ fn open_to_all(folder: &Path) -> Result<()> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tracks_raft_is_not_built_on_the_references() {
+        let reference = Workspace::find(env!("CARGO_MANIFEST_DIR").as_ref()).unwrap();
+        let workspace = track::reference(&reference).unwrap();
+        let course = workspace.course().unwrap();
+        let folders = workspace.student_folders(&course).unwrap();
+        let below = below(&course, &folders, &tree::read_course(&workspace.root).unwrap()).unwrap();
+        assert_eq!(below["ownraft"], [""; 0]);
+        assert_eq!(below["raftkv"], ["standalone", "ownraft", "raftcore"]);
+    }
 }

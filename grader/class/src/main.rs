@@ -2,7 +2,7 @@
 
 #[cfg(unix)]
 fn main() -> std::process::ExitCode {
-    class::cli::main()
+    class::sandbox::inner::run_if_asked().unwrap_or_else(class::cli::main)
 }
 
 #[cfg(not(unix))]

@@ -12,8 +12,11 @@
 //!    is possible (`Grading::tripwire`).
 //!
 //! At the end, build the student's packages on each other, and run the tests of those that depend
-//! on other packages again.
+//! on other packages again, unless the first run already had the same sources.
+//!
+//! A fault of the machine is never a verdict ([`machine`]).
 
+mod machine;
 mod mend;
 
 use std::collections::BTreeMap;
@@ -28,6 +31,7 @@ use grader::grading::verdict::{Outcome, Status};
 use grader::model::course::{Stage, Test};
 use grader::model::tree::Files;
 
+use self::machine::UndecidedBuild;
 use crate::builder::{Base, Sources, Workshop};
 use crate::record::{
     BuildNote, Conditions, FORMAT, GradingResult, Score, StageScore, TestScore, Times, Verdict,
@@ -76,6 +80,11 @@ impl Grading<'_> {
     /// The grader itself has a problem, such as a full disk. Problems of the submission are in its
     /// score.
     pub fn grade(&self, id: &str, files: &Files) -> Result<(Score, Times)> {
+        self.grade_timed(id, files).map(|(score, times, _)| (score, times))
+    }
+
+    /// Like [`Grading::grade`], but also returns the time of the slowest test, in seconds.
+    pub(crate) fn grade_timed(&self, id: &str, files: &Files) -> Result<(Score, Times, f64)> {
         let started = Instant::now();
         let (handed_in, notes) = self.workshop.sort(files);
         let sources = seeds::hash(
@@ -86,14 +95,23 @@ impl Grading<'_> {
         let mut times = Times { id: id.to_owned(), ..Times::default() };
 
         let mut stack = handed_in.clone();
+        let (mut again, mut slowest) = (Vec::new(), 0.0);
         for package in self.packages() {
             let building = Instant::now();
-            let ready = self.make(package, &stack, &mut score)?;
+            let ready = self.make(package, &stack, &mut score);
             times.build += building.elapsed().as_secs_f64();
+            let ready = match ready {
+                Ok(ready) => ready,
+                Err(e) => {
+                    let verdict = e.downcast::<UndecidedBuild>()?.record(package, &mut score);
+                    self.tests_of(package, &mut score).for_each(|test| test.ours = verdict.clone());
+                    continue;
+                }
+            };
             for at in self.stages_of(package) {
                 let running = Instant::now();
                 let stage = self.stages[at];
-                score.stages[at] = self.stage(stage, &ready, &mut score.flags);
+                score.stages[at] = self.stage(stage, &ready, &mut score.flags, &mut slowest);
                 if let Some(why) = self.tripwire(stage, &ready) {
                     score.result = GradingResult::Void { why };
                 }
@@ -111,9 +129,14 @@ impl Grading<'_> {
                     "{package} compiles only on the student's own earlier packages, and fails tests there; a mistake in those may have cost more than a tenth"
                 ));
             }
+            if ready.base == Base::Ours && self.has_own_base(package, &stack) {
+                again.push(package);
+            } else if !self.workshop.below(package).is_empty() {
+                self.tests_of(package, &mut score).for_each(|t| t.own = Some(t.ours.clone()));
+            }
             stack.insert(package.to_owned(), ready.sources);
         }
-        self.on_their_own(&stack, &mut score, &mut times)?;
+        self.on_their_own(&again, &stack, &mut score, &mut times)?;
         if let GradingResult::Void { .. } = score.result {
             for test in score.stages.iter_mut().flat_map(|stage| &mut stage.tests) {
                 let none =
@@ -123,7 +146,7 @@ impl Grading<'_> {
         }
         sum::settle(&mut score);
         times.total = started.elapsed().as_secs_f64();
-        Ok((score, times))
+        Ok((score, times, slowest))
     }
 
     /// Creates a score without points.
@@ -156,6 +179,25 @@ impl Grading<'_> {
         (0..self.stages.len()).filter(|at| self.stages[*at].package == package).collect()
     }
 
+    fn tests_of<'s>(
+        &'s self,
+        package: &'s str,
+        score: &'s mut Score,
+    ) -> impl Iterator<Item = &'s mut TestScore> {
+        let stages = self.stages.iter().zip(&mut score.stages);
+        stages.filter(move |(stage, _)| stage.package == package).flat_map(|(_, s)| &mut s.tests)
+    }
+
+    /// Returns true if a package depends on sources that differ from the reference's.
+    fn has_own_base(&self, package: &str, theirs: &Sources) -> bool {
+        // Additional files, such as the starter's `hole.rs`, count only if a changed file names them.
+        self.workshop.below(package).iter().any(|p| {
+            self.workshop.reference()[p]
+                .iter()
+                .any(|(path, text)| theirs[p].get(path) != Some(text))
+        })
+    }
+
     /// Builds a package. Returns its program, or the compiler's text.
     fn attempt(
         &self,
@@ -164,7 +206,7 @@ impl Grading<'_> {
         sources: &Sources,
         score: &mut Score,
     ) -> Result<std::result::Result<Ready, Failure>> {
-        let built = self.workshop.build(base, sources, &[package], self.progress)?;
+        let built = self.build(base, sources, &[package])?;
         if built.cut_short {
             let flag = format!("the build of {package} did not end by itself");
             if !score.flags.contains(&flag) {
@@ -189,13 +231,20 @@ impl Grading<'_> {
         Job { brief: true, secret: true, ..self.programs(stage, subject).job(test, seeds) }
     }
 
-    fn stage(&self, stage: &Stage, ready: &Ready, flags: &mut Vec<String>) -> StageScore {
+    fn stage(
+        &self,
+        stage: &Stage,
+        ready: &Ready,
+        flags: &mut Vec<String>,
+        slowest: &mut f64,
+    ) -> StageScore {
         let mut found = unrun(stage);
         let tests: Vec<&Test> = stage.tests.iter().collect();
         let outcomes =
             self.run(stage, ready, &tests, &|test| grader::grading::grade::seeds(test, None), "");
         for (test, outcome) in found.tests.iter_mut().zip(&outcomes) {
             test.ours = Verdict::of(outcome);
+            *slowest = slowest.max(outcome.seconds);
         }
         let hidden = &self.conditions.hidden_seeds;
         if !hidden.is_empty() {
@@ -205,6 +254,7 @@ impl Grading<'_> {
             let outcomes = self.run(stage, ready, &again, &|_| hidden.clone(), ", hidden seeds");
             for (at, outcome) in green.into_iter().zip(&outcomes) {
                 found.tests[at].hidden = Some(Verdict::of(outcome));
+                *slowest = slowest.max(outcome.seconds);
             }
         }
         let undecided = |verdict: &Verdict| verdict.verdict == Status::Undecided;
@@ -227,7 +277,7 @@ impl Grading<'_> {
         self.progress.phase(&format!("stage {}{what}", stage.id), tests.len());
         let job = |test: &&Test| self.job(stage, &ready.subject, &test.name, seeds(test));
         let jobs: Vec<Job> = tests.iter().map(job).collect();
-        let mut outcomes = self.runner.run(&jobs, self.progress);
+        let mut outcomes = self.run_jobs(&jobs);
         give_up_in_order(&mut outcomes);
         outcomes
     }
@@ -279,17 +329,32 @@ impl Grading<'_> {
         Ok(())
     }
 
-    /// Builds the student's packages on each other and runs their tests.
-    fn on_their_own(&self, stack: &Sources, score: &mut Score, times: &mut Times) -> Result<()> {
-        let standing = |package: &&str| !self.workshop.below(package).is_empty();
-        let upper: Vec<&str> = self.packages().into_iter().filter(standing).collect();
+    /// Builds the student's packages on each other, and runs the tests of those in `upper`.
+    fn on_their_own(
+        &self,
+        upper: &[&str],
+        stack: &Sources,
+        score: &mut Score,
+        times: &mut Times,
+    ) -> Result<()> {
         if upper.is_empty() {
             return Ok(());
         }
         let building = Instant::now();
-        let built = self.workshop.build(Base::Own, stack, &self.packages(), self.progress)?;
+        let built = self.build(Base::Own, stack, &self.packages());
         times.build += building.elapsed().as_secs_f64();
-        for package in upper {
+        let built = match built {
+            Ok(built) => built,
+            Err(e) => {
+                let undecided = e.downcast::<UndecidedBuild>()?;
+                for package in upper {
+                    let verdict = undecided.record(package, score);
+                    self.tests_of(package, score).for_each(|test| test.own = Some(verdict.clone()));
+                }
+                return Ok(());
+            }
+        };
+        for &package in upper {
             let folder = self.workshop.folder(package);
             let subject = built
                 .test_program(&folder)
@@ -306,14 +371,9 @@ impl Grading<'_> {
                             .into(),
                     ],
                 });
-                for at in self.stages_of(package) {
-                    for test in &mut score.stages[at].tests {
-                        test.own = Some(Verdict::of(&Outcome::without_line(
-                            Status::Fail,
-                            "it does not compile",
-                        )));
-                    }
-                }
+                let verdict =
+                    Verdict::of(&Outcome::without_line(Status::Fail, "it does not compile"));
+                self.tests_of(package, score).for_each(|test| test.own = Some(verdict.clone()));
                 continue;
             };
             let ready = Ready { subject, sources: Files::new(), base: Base::Own };

@@ -42,11 +42,20 @@ impl Workshop {
         );
         let starter =
             crate::seeds::hash(self.starter.values().flatten().map(|(_, text)| &text[..]));
-        let stamp =
-            format!("{code} {starter} {} {:?} {packages:?}", self.rustc, self.sandbox.owner());
+        let (owner, profile) = (self.sandbox.owner(), self.subject_profile());
+        let course = format!("{code} {starter} {} {owner:?} {profile:?}\n", self.rustc);
+        let stamp = format!("{course}{packages:?}");
         let kept = self.warm_folders().join("stamp");
-        if fs::read_to_string(&kept).is_ok_and(|old| old == stamp) {
+        let old = fs::read_to_string(&kept).unwrap_or_default();
+        if old == stamp {
             return Ok(());
+        }
+        files::remove(&self.target())?;
+        if old.starts_with(&course) {
+            // Another assignment needs mostly the same dependencies. This folder has no solutions.
+            fs::remove_file(&kept)
+                .and_then(|()| fs::rename(self.warm_folder(&[]), self.target()))
+                .context("the last assignment's warm target folder cannot be reused")?;
         }
         files::remove(&self.warm_folders())?;
         fs::create_dir_all(self.warm_folders())
@@ -85,7 +94,6 @@ impl Workshop {
         progress: &Progress,
     ) -> Result<()> {
         let (target, owner) = (self.target(), self.sandbox.owner());
-        files::remove(&target)?;
         match from {
             Some(from) => files::copy(&self.warm_folder(from), &target, owner)?,
             None => fs::create_dir_all(&target)

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
+use grader::grading::verdict::Status;
 use grader::model::tree::Files;
 use tempfile::NamedTempFile;
 
@@ -20,8 +21,11 @@ use crate::regrade::same_verdicts;
 use crate::sandbox::{Kind, outdated_bubblewrap, selftest};
 use crate::submission::Grading;
 
-/// The time limit of a test, as a multiple of the time that the reference takes here.
+/// The time limit of a test, as a multiple of the time of the reference's slowest test here.
 const TIMEOUT_FACTOR: f64 = 20.0;
+/// The time limit of the reference's tests, as a multiple of the course's. They always end, but take
+/// long on a busy machine.
+const CONTROL_FACTOR: u64 = 10;
 /// The name of the reference's result in the work folder. It contains the hidden seeds.
 const CONTROL: &str = "control.json";
 
@@ -61,12 +65,25 @@ pub(super) fn control(grading: &mut Grading<'_>, plan: &Plan, say: &dyn Fn(&str)
         .flatten()
         .map(|(p, c)| (p.clone(), c.clone()))
         .collect();
-    let (score, times) = grading.grade("the reference", &files)?;
+    let options = grader::grading::grade::Options { judge: true, ..Default::default() };
+    let usual =
+        grader::grading::grade::runner(&grading.workshop.course, &options)?.limits.backstop_seconds;
+    grading.runner.limits.backstop_seconds = plan.backstop.unwrap_or(usual * CONTROL_FACTOR);
+    let (score, _, slowest) = grading.grade_timed("the reference", &files)?;
     for stage in &score.stages {
         for test in &stage.tests {
             for verdict in
                 [Some(&test.ours), test.hidden.as_ref(), test.own.as_ref()].into_iter().flatten()
             {
+                if verdict.verdict == Status::Undecided {
+                    // The rest of the text guesses at a student's mistake.
+                    let what = verdict.broke.split("; ").next().unwrap_or_default();
+                    bail!(
+                        "the reference got no verdict in {} ({what}). This machine is probably too busy. Try again later, with fewer --jobs, or with a --backstop above {} seconds",
+                        test.name,
+                        grading.runner.limits.backstop_seconds
+                    );
+                }
                 if !verdict.passed() {
                     bail!(
                         "the reference does not pass {} on this machine ({:?}: {}), so the class cannot be graded here",
@@ -79,13 +96,8 @@ pub(super) fn control(grading: &mut Grading<'_>, plan: &Plan, say: &dyn Fn(&str)
         }
     }
     grading.lay_tripwires(&score)?;
-    let slowest = times.stages.iter().map(|(_, seconds)| *seconds).fold(0.0, f64::max);
-    let tests = grading.stages.iter().map(|stage| stage.tests.len()).max().unwrap_or(1);
-    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, clippy::cast_precision_loss)]
-    // a stage takes minutes, and has hundreds of tests
-    let patient = (TIMEOUT_FACTOR * slowest / tests as f64).ceil() as u64;
-    let backstop = plan.backstop.unwrap_or(patient.max(grading.runner.limits.backstop_seconds));
-    grading.runner.limits.backstop_seconds = backstop;
+    let backstop = usual.max((TIMEOUT_FACTOR * slowest).ceil() as u64);
+    grading.runner.limits.backstop_seconds = plan.backstop.unwrap_or(backstop);
     let kept = Kept {
         conditions: grading.conditions.clone(),
         backstop,
@@ -136,7 +148,17 @@ pub(super) fn try_walls(
         vec![root, plan.place.clone(), plan.out.clone(), "/".into(), "/usr".into(), "/etc".into()];
     ours.extend(std::env::var_os("HOME").map(PathBuf::from));
     let room = workshop.room(&sandbox.helper);
-    let attempts = selftest::run(sandbox, &room, &secret, &ours)?;
+    let attempts = selftest::run(sandbox, &room, &secret, &ours).map_err(|e| {
+        let is_closed = |folder: &&Path| folder.metadata().is_ok_and(|m| m.permissions().mode() & 1 == 0);
+        match plan.place.ancestors().find(is_closed).filter(|_| sandbox.kind == Kind::Uid) {
+            Some(closed) => anyhow!(
+                "{e:#}\nThe work folder is inside {}, which user {} cannot enter. Choose another, such as `--work /work`.",
+                closed.display(),
+                sandbox.uid
+            ),
+            None => e,
+        }
+    })?;
     if sandbox.kind == Kind::Uid {
         files::sweep_user(sandbox.uid);
     }
@@ -150,7 +172,7 @@ pub(super) fn try_walls(
     if !through.is_empty() {
         let fallback = outdated_bubblewrap().map(|why| format!("\n{why}")).unwrap_or_default();
         bail!(
-            "the sandbox `{}` does not hold, so no submission was run. A program inside it could\n{}\nTo fix this, read `docs/src/instructors.md`.{fallback}",
+            "the sandbox `{}` does not hold, so no submission was run. A program inside it could\n{}\nTo fix this, read `docs/src/sandbox.md`.{fallback}",
             sandbox.kind.word(),
             through.join("\n")
         );

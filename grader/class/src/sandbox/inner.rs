@@ -9,13 +9,14 @@ use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};
 
+use clap::{Args, FromArgMatches};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// The name of the hidden command.
 pub const COMMAND: &str = "__inside";
 
 /// The restrictions for the untrusted program.
-#[derive(Debug, Clone, clap::Args)]
+#[derive(Debug, Clone, Args)]
 pub struct Inside {
     /// The user to change to.
     #[arg(long)]
@@ -37,6 +38,15 @@ pub struct Inside {
     command: Vec<OsString>,
 }
 
+/// Runs this step if the command line asks for it. It runs thousands of times for each submission,
+/// and describing the whole command line to the parser would take longer than the step itself.
+pub fn run_if_asked() -> Option<ExitCode> {
+    std::env::args_os().nth(1).filter(|word| word == COMMAND)?;
+    let parser = Inside::augment_args(clap::Command::new(COMMAND));
+    let matches = parser.try_get_matches_from(std::env::args_os().skip(1)).ok()?;
+    Inside::from_arg_matches(&matches).ok().map(Inside::exec)
+}
+
 impl Inside {
     /// Applies the restrictions and replaces this process with the program. Returns only if that
     /// fails.
@@ -44,6 +54,14 @@ impl Inside {
         let Some((program, arguments)) = self.command.split_first() else {
             return ExitCode::from(3);
         };
+        let mut command = Command::new(program);
+        command.args(arguments);
+        if let Some(uid) = self.uid
+            && let Err(e) = change_user(uid, &mut command)
+        {
+            eprintln!("{COMMAND}: the user cannot be changed to {uid}: {e}");
+            return ExitCode::from(3);
+        }
         for (resource, limit) in [
             (Resource::Core, Some(0)),
             (Resource::Nproc, self.processes),
@@ -62,14 +80,31 @@ impl Inside {
                 return ExitCode::from(3);
             }
         }
-        let mut command = Command::new(program);
-        command.args(arguments);
-        if let Some(uid) = self.uid {
-            // The standard library drops the supplementary groups as well.
-            command.gid(uid).uid(uid);
-        }
         let e = command.exec();
         eprintln!("{COMMAND}: {} cannot be run: {e}", program.display());
         ExitCode::from(3)
     }
+}
+
+/// Changes the user of this thread, which is the only one.
+///
+/// This must precede the limit on processes. Linux refuses the next `exec` if the new user was over
+/// the limit at the change, and it counts that user's processes in all containers of the host.
+#[cfg(target_os = "linux")]
+fn change_user(id: u32, _: &mut Command) -> std::io::Result<()> {
+    use rustix::thread::{Gid, Uid, set_thread_gid, set_thread_groups, set_thread_uid};
+    match set_thread_groups(&[]) {
+        // A user namespace may forbid this call. The standard library accepts that, too.
+        Ok(()) | Err(rustix::io::Errno::PERM) => {}
+        Err(e) => return Err(e.into()),
+    }
+    set_thread_gid(Gid::from_raw(id))?;
+    Ok(set_thread_uid(Uid::from_raw(id))?)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn change_user(id: u32, command: &mut Command) -> std::io::Result<()> {
+    // The standard library drops the supplementary groups as well.
+    command.gid(id).uid(id);
+    Ok(())
 }

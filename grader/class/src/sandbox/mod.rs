@@ -138,7 +138,7 @@ impl Sandbox {
                     Ok(()) => Ok(bwrap),
                     Err(_) if root => Ok(with(Kind::Uid)),
                     Err(e) => bail!(
-                        "no sandbox works here, so no submission will be run. The error of bubblewrap: {e:#}\nInstall `bubblewrap` 0.7 or newer and allow user namespaces, or grade as root inside a container. ResourceLimits --no-sandbox only if you trust all the code."
+                        "no sandbox works here, so no submission will be run. The error of bubblewrap: {e:#}\nInstall `bubblewrap` 0.7 or newer and allow user namespaces, or grade as root inside a container; see `docs/src/sandbox.md`. Use --no-sandbox only if you trust all the code."
                     ),
                 }
             }
@@ -153,7 +153,7 @@ impl Sandbox {
             output.context("`bwrap` cannot be started; install bubblewrap 0.7 or newer")?;
         if !output.status.success() {
             let error = String::from_utf8_lossy(&output.stderr).trim_end().to_owned();
-            bail!("{}", outdated_bubblewrap().unwrap_or(error));
+            bail!("{}", outdated_bubblewrap().unwrap_or_else(|| explain(error)));
         }
         Ok(())
     }
@@ -306,6 +306,18 @@ impl Sandbox {
         }
         line + " \"$@\"\n"
     }
+}
+
+/// Adds the remedy to the errors that bubblewrap prints if AppArmor restricts user namespaces.
+fn explain(error: String) -> String {
+    let signs = ["setting up uid map: Permission denied", "RTM_NEWADDR: Operation not permitted"];
+    if !signs.iter().any(|sign| error.contains(sign)) {
+        return error;
+    }
+    let profile = include_str!("../../manifests/bwrap.apparmor");
+    format!(
+        "{error}\nOn Ubuntu 24.04 and newer, this means that AppArmor restricts user namespaces. As root, save this profile as /etc/apparmor.d/bwrap, and run `apparmor_parser -r /etc/apparmor.d/bwrap`:\n\n{profile}"
+    )
 }
 
 /// Returns an explanation if the installed bubblewrap is too old. Versions before 0.7 cannot limit

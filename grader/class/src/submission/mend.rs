@@ -31,9 +31,9 @@ impl Grading<'_> {
         };
         let mut note =
             BuildNote { package: package.into(), error: failure.text.clone(), mended: Vec::new() };
-        let below = self.workshop.below(package);
-        let stands_on_own = below.iter().any(|p| theirs[p] != self.workshop.reference()[p]);
-        if stands_on_own && let Ok(ready) = self.attempt(Base::Own, package, theirs, score)? {
+        if self.has_own_base(package, theirs)
+            && let Ok(ready) = self.attempt(Base::Own, package, theirs, score)?
+        {
             note.mended
                 .push("graded on the student's own earlier packages, where it compiles".into());
             score.builds.push(note);

@@ -125,6 +125,20 @@ fn a_mistake_costs_its_own_stage_and_a_tenth_of_later_ones() {
     class.hand_in("both", &files);
     class.grade(&[]).ends(1);
     assert!(class.score("both").flags[0].contains("may have cost more than a tenth"));
+
+    // The tests run a second time only if the earlier project differs from that of the first run.
+    for (id, is_twice) in [("right", false), ("more-below", false), ("wrong-below", true)] {
+        let times = class.read(&format!("out/submissions/{id}/times.json"));
+        assert_eq!(times.contains("(own)"), is_twice, "{id}");
+    }
+
+    // Another assignment starts from the compiled starter, but not from the compiled reference.
+    let warm = "course/target/grade/class/warm";
+    class.write(&format!("{warm}/starter/mark"), "");
+    class.run(&["one", "../in/right", "--stages", "1"]).ends(0);
+    assert!(
+        class.path(warm).join("starter/mark").exists() && !class.path(warm).join("kv").exists()
+    );
 }
 
 /// Cargo compares modification times. A build script that watches a folder runs again if the folder
