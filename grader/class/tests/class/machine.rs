@@ -1,0 +1,181 @@
+//! Tests that a fault of the machine is tried again, and never becomes a verdict.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::ExitCode;
+
+use grader::grading::verdict::Status;
+use sim_base::harness::{Program, Run, Show, Test, judged};
+use sim_base::seam::Protocol;
+
+use crate::support::{Class, Ran, can_make_rooms};
+
+fn script(path: &Path, text: &str) {
+    // Another thread may fork while the file is open, which would make it busy. So `install` copies it.
+    let source = path.with_extension("txt");
+    class::record::write(&source, format!("#!/bin/sh\n{text}\n")).unwrap();
+    assert!(
+        std::process::Command::new("install").args([&source, path]).status().unwrap().success()
+    );
+}
+
+/// Grades the class with a `bwrap` that first runs this shell code.
+fn grade_with(class: &Class, code: &str, more: &[&str]) -> Ran {
+    script(&class.path("bin/bwrap"), &format!("{code}\nPATH=${{PATH#*:}} exec bwrap \"$@\""));
+    let path = format!("{}:{}", class.path("bin").display(), std::env::var("PATH").unwrap());
+    let mut command = class.command(&["../in", "--out", "../out", "--sandbox", "bwrap"]);
+    let output = command.args(more).env("PATH", path).output().unwrap();
+    let [out, err] = [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
+    Ran { code: output.status.code().unwrap(), out, err }
+}
+
+struct Bytes;
+
+impl Protocol for Bytes {
+    type Input = Vec<u8>;
+    type Effect = u8;
+}
+
+#[test]
+fn the_judge_blames_a_subject_only_for_its_own_end() {
+    let home = tempfile::tempdir().unwrap();
+    let test = |name: &str, run| Test::<Bytes> { name: name.into(), source: "", run };
+    let judge = judged(vec![
+        test("short", |run: &mut Run<'_, Bytes>| run.start()?.exchange(vec![]).map(drop)),
+        test("long", |run| run.start()?.exchange(vec![0; 1 << 21]).map(drop)),
+        test("ignores", |run| run.start()?.exchange(vec![]).map(drop).or(Ok(()))),
+    ]);
+    let (pass, fail, undecided) = (0, 1, 2);
+    for (test, code, verdict) in [
+        ("short", "exit 3", undecided),
+        ("short", "take 1; exit 1", undecided),
+        ("long", "exit 127", undecided),
+        ("ignores", "exit 3", undecided),
+        ("short", "take 5; kill -9 $$", undecided),
+        ("short", "take 5; printf x; exit 137", undecided),
+        // These subjects have started, and only imitate the launcher.
+        ("short", "take 5; echo '__inside: subject cannot be run' >&2; exit 3", fail),
+        ("short", "take 5; exit 134", fail),
+        ("short", r"take 5; printf '\2\0\0\0\0\0'", pass),
+    ] {
+        let path = home.path().join("subject");
+        script(&path, &format!("take() {{ dd bs=1 count=$1 >/dev/null 2>&1; }}\n{code}"));
+        let program = Some(Program { path: &path, mute: false });
+        let found = judge.grade(test, &[1], program, &Show::default());
+        assert_eq!(found, Some(ExitCode::from(verdict)), "{test}: {code}");
+    }
+}
+
+#[test]
+fn correct_work_gets_all_points_or_a_review() {
+    let Some(_alone) = can_make_rooms() else { return };
+    let class = crate::bases::two_projects();
+    for id in ["build-once", "build-always", "own-always", "judge-thrice"] {
+        class.hand_in(id, &class.with_get(&format!("// {id}")));
+    }
+    let faults = r#"
+        is() { grep -qs "// $1" course/target/grade/class/course/kv/src/lib.rs; }
+        first() { echo >>"$1"; [ "$(wc -l <"$1")" -le "$2" ]; }
+        case "$*" in
+        *'--package kv --package top'*) is own-always && exit 1 ;;
+        *'--package kv'*) is build-always && exit 1; is build-once && first builds 1 && exit 1 ;;
+        *own-top/subject*) is judge-thrice && first judges 3 && kill -9 $PPID ;;
+        esac"#;
+    grade_with(&class, &format!("cd '{}'{faults}", class.path("").display()), &[]).ends(1);
+    assert_eq!((class.read("builds").len(), class.read("judges").len()), (2, 4));
+    for id in ["build-once", "judge-thrice"] {
+        let score = class.score(id);
+        assert!(score.points == 20.0 && !score.needs_a_person(), "{score:#?}");
+    }
+    let (build, own) = (class.score("build-always"), class.score("own-always"));
+    assert!(build.stages[0].tests.iter().all(|test| test.ours.verdict == Status::Undecided));
+    assert_eq!(own.stages[2].tests[0].own.as_ref().unwrap().verdict, Status::Undecided);
+    assert!(build.needs_a_person() && own.needs_a_person());
+    assert_eq!((build.points, own.points), (10.0, 19.0));
+}
+
+#[test]
+fn a_reference_without_a_verdict_names_the_remedy() {
+    let Some(_alone) = can_make_rooms() else { return };
+    let class = Class::new();
+    class.write("in/ann.zip", "");
+    let stuck = "case \"$*\" in *subject) exec sleep 60 ;; esac";
+    let ran = grade_with(&class, stuck, &["--stages", "2", "--backstop", "1"]);
+    assert!(!ran.ends(2).complains("--backstop above 1 ").err.contains("endless loop"));
+}
+
+#[test]
+fn a_refusal_by_apparmor_shows_the_profile_of_the_manual() {
+    let class = Class::new();
+    class.write("in/ann.zip", "");
+    let profile = include_str!("../../manifests/bwrap.apparmor");
+    assert!(MANUAL.contains(profile));
+    for (error, is_apparmor) in [
+        ("setting up uid map: Permission denied", true),
+        ("loopback: Failed RTM_NEWADDR: Operation not permitted", true),
+        ("No space left on device", false),
+    ] {
+        let ran = grade_with(&class, &format!("echo 'bwrap: {error}' >&2; exit 1"), &[]);
+        assert_eq!(ran.ends(2).complains(error).err.contains(profile), is_apparmor);
+    }
+}
+
+/// A separate user id, so that the neighbour does not disturb other tests.
+const USER: u32 = class::sandbox::NOBODY - 2;
+const MANUAL: &str = include_str!("../../../../docs/src/sandbox.md");
+
+/// Runs the manual's `docker run` in namespaces that are laid out like the image. Meanwhile, more
+/// processes than a subject may have run outside, as the same user.
+#[test]
+fn the_container_command_works_as_printed_next_to_a_busy_neighbour() {
+    use std::os::unix::process::CommandExt;
+    use std::process::{Command, Stdio};
+    let Some(_alone) = can_make_rooms() else { return };
+    if !rustix::process::geteuid().is_root() {
+        eprintln!("skipped: only root can become another user");
+        return;
+    }
+    let class = Class::new();
+    class.hand_in("../class/submissions/ann", &class.with_get("// mine"));
+    fs::set_permissions(class.path("course"), PermissionsExt::from_mode(0o700)).unwrap();
+    assert!(include_str!("../../manifests/Dockerfile").contains("chmod 700 /course /root "));
+    let printed = MANUAL.split_once("docker run ").unwrap().1.split_once("```").unwrap().0;
+    let (options, arguments) = printed.split_once("cargo grade class").unwrap();
+    let sysroot = Command::new("rustc").args(["--print", "sysroot"]).output().unwrap().stdout;
+    let run = |arguments: &str| {
+        let mut bwrap = Command::new("bwrap");
+        for folder in ["/usr", "/bin", "/lib", "/lib64", "/etc"] {
+            bwrap.args(["--ro-bind-try", folder, folder]);
+        }
+        let image = "--unshare-pid --proc /proc --dev /dev --perms 1777 --tmpfs /tmp
+            --perms 700 --dir /root --perms 755 --dir /cargo --chdir /course --clearenv
+            --setenv HOME /root --setenv CARGO_HOME /cargo --setenv PATH /rust/bin:/usr/bin";
+        bwrap.args(image.split_whitespace());
+        bwrap.args(["--ro-bind", str::from_utf8(&sysroot).unwrap().trim(), "/rust"]);
+        bwrap.args(["--ro-bind", env!("CARGO_BIN_EXE_grade-class"), "/grade-class"]);
+        bwrap.arg("--bind").arg(class.path("course")).arg("/course");
+        bwrap.args(options.contains("--network none").then_some("--unshare-net"));
+        for (from, to) in options.split(' ').filter_map(|w| w.trim_matches('"').split_once(':')) {
+            let from = class.path(from.trim_start_matches("$HOME/"));
+            fs::create_dir_all(&from).unwrap();
+            bwrap.arg("--bind").arg(from).arg(to);
+        }
+        bwrap
+            .args(["sh", "-c", &format!("/grade-class --uid {USER} {arguments}")])
+            .output()
+            .unwrap()
+    };
+    // Each of them ends when its input is dropped.
+    let mut cat = Command::new("cat");
+    cat.uid(USER).stdin(Stdio::piped());
+    let neighbours: Vec<_> = (0..70).map(|_| cat.spawn().unwrap()).collect();
+    let output = run(arguments);
+    neighbours.into_iter().for_each(|mut cat| drop(cat.wait()));
+    assert!(output.status.success(), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stdout).contains("ann  6.00 of 6"), "{output:?}");
+    assert!(class.path("class/report/index.html").is_file());
+
+    let output = run(&arguments.replace("--work /work", "--work /course/work"));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("`--work /work`"), "{output:?}");
+}
