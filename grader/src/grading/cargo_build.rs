@@ -243,7 +243,9 @@ fn run(
         };
         let ((built, told), ended) = if let Some(backstop) = backstop {
             let mut tree = ProcessTree::spawn(&mut command).context(no_cargo)?;
-            (read(&mut tree.child), process::wait(&mut tree.child, Instant::now() + backstop))
+            let end = Instant::now() + backstop;
+            let is_over = || Instant::now() >= end || progress.is_cancelled();
+            (read(&mut tree.child), process::wait_until(&mut tree.child, is_over))
         } else {
             // A compiler cache may start a server, which must outlive the build.
             let mut child = command.spawn().context(no_cargo)?;

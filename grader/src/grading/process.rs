@@ -167,7 +167,10 @@ pub(crate) fn wait(child: &mut Child, deadline: Instant) -> io::Result<Option<Ex
     wait_until(child, || Instant::now() >= deadline)
 }
 
-fn wait_until(child: &mut Child, mut stop: impl FnMut() -> bool) -> io::Result<Option<ExitStatus>> {
+pub(crate) fn wait_until(
+    child: &mut Child,
+    mut stop: impl FnMut() -> bool,
+) -> io::Result<Option<ExitStatus>> {
     let mut pause = Duration::from_micros(500);
     loop {
         if let Some(status) = child.try_wait()? {

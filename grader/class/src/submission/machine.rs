@@ -22,13 +22,18 @@ use crate::record::{BuildNote, Score, Verdict};
 /// The pauses before the second and the third attempt.
 const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(5)];
 
-/// The error of a build that shows nothing about the sources. It contains cargo's text.
+/// The error of a build that shows nothing about the sources. It contains cargo's text, unless
+/// the run's time limit has ended the build.
 #[derive(Debug)]
-pub(super) struct UndecidedBuild(String);
+pub(super) struct UndecidedBuild(Option<String>);
 
 impl fmt::Display for UndecidedBuild {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the build failed without an error in the sources: {}", self.0)
+        write!(
+            f,
+            "the build failed without an error in the sources: {}",
+            self.0.as_deref().unwrap_or("time is up")
+        )
     }
 }
 
@@ -37,12 +42,12 @@ impl std::error::Error for UndecidedBuild {}
 impl UndecidedBuild {
     /// Asks for a review, and returns the verdict for the tests that needed this build.
     pub(super) fn record(&self, package: &str, score: &mut Score) -> Verdict {
+        let Some(error) = self.0.clone() else { return Verdict::of(&Outcome::not_run()) };
         let what = format!(
             "the build of {package} failed repeatedly without an error in the sources; the machine may be the cause"
         );
         score.flags.push(format!("undecided: {what}"));
-        let (package, error) = (package.to_owned(), self.0.clone());
-        score.builds.push(BuildNote { package, error, mended: Vec::new() });
+        score.builds.push(BuildNote { package: package.into(), error, mended: Vec::new() });
         Verdict::of(&Outcome::without_line(Status::Undecided, what))
     }
 }
@@ -65,16 +70,22 @@ impl Grading<'_> {
     pub(super) fn build(&self, base: Base, sources: &Sources, packages: &[&str]) -> Result<Built> {
         let (started, mut result) = (Instant::now(), Ok(Built::default()));
         retry(|| {
+            if self.progress.is_cancelled() {
+                return true;
+            }
             result =
                 self.workshop.build(base, sources, packages, self.progress).and_then(|built| {
                     if built.is_undecided() {
-                        return Err(UndecidedBuild(built.errors_for("".as_ref())).into());
+                        return Err(UndecidedBuild(Some(built.errors_for("".as_ref()))).into());
                     }
                     Ok(built)
                 });
             // Like a test, a build may reach its time limit only twice.
             result.is_ok() || started.elapsed() >= 2 * BUILD
         });
+        if self.progress.is_cancelled() {
+            return Err(UndecidedBuild(None).into());
+        }
         result
     }
 
