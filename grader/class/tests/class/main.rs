@@ -10,6 +10,7 @@ mod cases;
 mod formats;
 mod hostile;
 mod layouts;
+mod machine;
 mod manifests;
 mod ordinary;
 mod plans;
