@@ -219,7 +219,8 @@ fn dispatch(cli: Cli) -> Result<ExitCode> {
                 .pop()
                 .with_context(|| format!("{} has no record of {id}", report.display()))?;
             let result = book.plan(record.worth)?.apply(&record);
-            say(&sum::why(&result.score));
+            // The total is that of the student's page.
+            say(&sum::why(&Score { points: result.public.points, ..result.score }));
             result.adjustments.iter().for_each(|note| say(&format!("note: {note}\n")));
             Ok(ExitCode::SUCCESS)
         }

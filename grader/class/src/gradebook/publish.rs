@@ -26,7 +26,7 @@ pub(crate) struct Final {
     /// The score for the instructor.
     pub score: Score,
     /// The score for the student.
-    public: Score,
+    pub public: Score,
     /// The descriptions of late days and points by hand.
     pub adjustments: Vec<String>,
     /// The number for the roster's column, unless a person must decide first.
