@@ -74,7 +74,7 @@ pub(crate) struct Options {
     /// Points that you add by hand, such as for a report: a table with the same columns; repeatable
     #[arg(long = "add", value_name = "FILE")]
     pub additions: Vec<PathBuf>,
-    /// What students see of private tests and hidden seeds (default: as in the last run, or full)
+    /// Show or withhold private tests and hidden seeds (default: the saved choice, or full)
     #[arg(long, value_enum)]
     pub feedback: Option<Feedback>,
 }
