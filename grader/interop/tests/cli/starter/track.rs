@@ -88,7 +88,7 @@ impl Student {
 
     /// The search saves a script that fails again.
     fn explores(&self) {
-        let later = ["2AB.reads", "2CA.sending"];
+        let later = ["2CA.sending"];
         self.writes(&later, &[(ANSWER_VOTE, "println!(\"a request\"); self.vote = None;")]);
         has(&self.grades("--test two_leaders_although_messages_come_late", 1), &["play --explore"]);
         assert!(!self.grades("--test a_vote_survives_a_crash", 1).contains("--explore"));
