@@ -13,6 +13,7 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::mem;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use super::saved::{self, Entry, Saved};
@@ -25,7 +26,7 @@ const BLOCK: usize = 4096;
 /// Stands for the checksum of a block that was neither read nor written yet.
 const UNKNOWN: u32 = 0;
 
-/// The first damage that an engine has found in any of its files.
+/// The first damaged page, failed write or failed sync in any file of an engine.
 pub(super) type Damage = Arc<OnceLock<Error>>;
 
 /// The checksums of one file.
@@ -34,6 +35,8 @@ pub(super) struct Checksums {
     /// The name of the database, for errors.
     path: PathBuf,
     damage: Damage,
+    /// True until the copy of a shrink has replaced its original.
+    is_copy: AtomicBool,
     /// The length in bytes from which the checksums are saved.
     large: u64,
     /// `None` until the database is open, and after it was replaced. Locked before `known`.
@@ -50,13 +53,20 @@ struct Known {
     changed: Vec<Entry>,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Returns the checksum of the file's first block, which has zeros after these bytes.
 fn of_header(header: &[u8]) -> u32 {
     crc32fast::hash(&[header, &[0; BLOCK][header.len().min(BLOCK)..]].concat())
+}
+
+/// Returns the number of blocks that a file with this header has at least. The header has the
+/// number of pages in a full region of redb, the number of full regions, and the remaining pages.
+fn blocks_named_in(header: &[u8; BLOCK]) -> u64 {
+    let word = |n: usize| u64::from(u32::from_le_bytes(header.as_chunks().0[n]));
+    1 + word(5) * word(6) + word(7)
 }
 
 /// Returns the number and the checksum of each block in these bytes of the file.
@@ -82,6 +92,7 @@ impl Checksums {
         Arc::new(Checksums {
             path,
             damage,
+            is_copy: false.into(),
             large,
             saved: Mutex::default(),
             known: Mutex::default(),
@@ -90,7 +101,9 @@ impl Checksums {
 
     /// Returns empty checksums for a file that will replace this one.
     pub(super) fn for_copy(&self) -> Arc<Self> {
-        Self::new(self.path.clone(), self.damage.clone(), self.large)
+        let copy = Self::new(self.path.clone(), self.damage.clone(), self.large);
+        copy.is_copy.store(true, Ordering::SeqCst);
+        copy
     }
 
     /// Remembers the bytes that were written at `offset`.
@@ -130,11 +143,28 @@ impl Checksums {
         Err(io::Error::other(self.damage.get_or_init(|| error).clone()))
     }
 
+    /// Makes the engine refuse all further work, and returns the reason.
+    pub(super) fn fail(&self, doing: &'static str, error: &io::Error) -> Error {
+        let what = format!("{}: {error}", self.path.display());
+        self.damage.get_or_init(|| Error::Io { doing, what }).clone()
+    }
+
+    /// Records a failed write, which redb ignores in a reader. A copy may run out of space.
+    pub(super) fn write_failed(&self, error: &io::Error) {
+        if !self.is_copy.load(Ordering::SeqCst) {
+            self.fail("write a file", error);
+        }
+    }
+
     /// Reads the saved checksums. Returns `None` if there are none for the file's last commit.
     pub(super) fn load(&self) -> Option<()> {
         let (mut file, mut first) = (File::open(&self.path).ok()?, [0; BLOCK]);
         let len = file.metadata().ok()?.len();
         file.read_exact(&mut first).ok().filter(|()| len >= self.large)?;
+        if len / (BLOCK as u64) < blocks_named_in(&first) {
+            // redb may panic if it opens a truncated file without verifying it.
+            return None;
+        }
         let entries = saved::load(&self.path, of_header(&first))?;
         let by_block = &mut lock(&self.known).by_block;
         for (block, checksum) in entries {
@@ -147,6 +177,7 @@ impl Checksums {
 
     /// Saves the checksums from now on, while the file is large. All blocks in use must be known.
     pub(super) fn start_saving(&self) {
+        self.is_copy.store(false, Ordering::SeqCst);
         let mut saved = lock(&self.saved);
         if saved.is_none() && self.large < u64::MAX && self.damage.get().is_none() {
             let saved = saved.insert(Saved::of(&self.path));

@@ -1,65 +1,94 @@
-//! The file below redb. It verifies each read with its [`Checksums`], and syncs a large commit in
-//! small portions.
+//! The file below redb. It verifies each read with its [`Checksums`], and syncs only in a durable
+//! commit.
 //!
-//! A durable commit writes all changed pages and then syncs the file. After a second of full load
-//! that is twenty megabytes at once. Other users of the disk, such as the Raft log of the same
-//! store, would wait for the whole sync. With portions they wait for one portion only. The commit
-//! itself takes a little longer. The extra syncs do not affect its atomicity or durability.
+//! Linux reports a failed sync once, and then treats the pages as written. They stay readable in
+//! its cache but never reach the disk, and the next sync succeeds. This leads to three rules:
+//!
+//! - `write` never syncs. Readers call it, too, to free redb's cache, and they ignore its errors.
+//! - A failed sync is final. redb no longer touches the file, and the engine refuses all work.
+//! - A start reads the disk and not the cache; see [`drop_cached_pages`].
+//!
+//! redb also syncs when the file has grown, because no header may name a length that a crash could
+//! undo. That can happen in any commit, even on Raft's thread, and readers would wait for it. So
+//! this sync is postponed until the next header is due.
 
+use std::fs::File;
 use std::io;
 use std::ops::Bound;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 
-use redb::backends::FileBackend;
 use redb::{BackendError, StorageBackend};
 
-use super::checksums::Checksums;
+use super::checksums::{Checksums, lock};
 
-/// A file backend that verifies its reads, and syncs after each portion.
-#[derive(Debug)]
-pub(super) struct CheckedFile {
-    file: FileBackend,
-    checksums: Arc<Checksums>,
-    /// The size of a portion in bytes.
-    portion: usize,
-    /// Bytes written since the last sync.
-    unsynced: AtomicUsize,
+/// Syncs a file, and on Linux removes it from the system's cache. Call this before the first read,
+/// because the cache may have pages that an earlier process has failed to sync.
+///
+/// # Errors
+/// Any error of the operating system. The file must then not be used.
+pub fn drop_cached_pages(file: &File) -> io::Result<()> {
+    // The cache keeps pages that still wait to be written.
+    file.sync_data()?;
+    #[cfg(target_os = "linux")]
+    rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?;
+    Ok(())
 }
 
-impl CheckedFile {
-    pub(super) fn new(file: FileBackend, checksums: Arc<Checksums>, portion: usize) -> Self {
-        CheckedFile { file, checksums, portion, unsynced: AtomicUsize::new(0) }
+/// A backend that verifies its reads, and reports failed writes and syncs to its engine.
+#[derive(Debug)]
+pub(super) struct CheckedFile<F> {
+    file: F,
+    checksums: Arc<Checksums>,
+    /// The header of the commit in progress. It waits for that commit's sync, because other syncs
+    /// must come before it.
+    header: Mutex<Option<Vec<u8>>>,
+    /// True if the file has grown since the last sync.
+    has_grown: AtomicBool,
+}
+
+impl<F: StorageBackend> CheckedFile<F> {
+    pub(super) fn new(file: F, checksums: Arc<Checksums>) -> Self {
+        CheckedFile { file, checksums, header: Mutex::default(), has_grown: false.into() }
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        self.file.sync_data().map_err(|e| io::Error::other(self.checksums.fail("sync a file", &e)))
     }
 }
 
-impl StorageBackend for CheckedFile {
+impl<F: StorageBackend> StorageBackend for CheckedFile<F> {
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         self.file.read(offset, out)?;
         self.checksums.verify(offset, out)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
+        self.has_grown.fetch_or(len > self.file.len()?, Ordering::SeqCst);
         self.checksums.resized(len);
         self.file.set_len(len)
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         if offset == 0 {
-            self.checksums.before_header(data);
-        }
-        self.file.write(offset, data)?;
-        self.checksums.written(offset, data);
-        let before = self.unsynced.fetch_add(data.len(), Ordering::Relaxed);
-        if before.saturating_add(data.len()) >= self.portion {
-            self.sync_data()?;
+            *lock(&self.header) = Some(data.to_vec());
+        } else {
+            self.file.write(offset, data).inspect_err(|e| self.checksums.write_failed(e))?;
+            self.checksums.written(offset, data);
         }
         Ok(())
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.unsynced.store(0, Ordering::Relaxed);
-        self.file.sync_data()
+        let Some(header) = lock(&self.header).take() else {
+            return if self.has_grown.load(Ordering::SeqCst) { Ok(()) } else { self.sync() };
+        };
+        if self.has_grown.swap(false, Ordering::SeqCst) {
+            self.sync()?;
+        }
+        self.checksums.before_header(&header);
+        self.file.write(0, &header)?;
+        self.sync()
     }
 
     // The other methods forward to the file.
@@ -102,27 +131,4 @@ impl StorageBackend for CheckedFile {
 }
 
 #[cfg(test)]
-mod tests {
-    use crate::engine::{CF_DEFAULT, Durability, Engine, Options, WriteBatch};
-
-    #[test]
-    fn a_commit_in_portions_is_there_when_it_is_opened_again() {
-        let dir = tempfile::tempdir().expect("there is room for a file");
-        let options = Options { portion_bytes: 4096, ..Options::default() };
-        let value = vec![7; 100];
-        {
-            let engine = Engine::open(dir.path(), "kv.redb", &options).expect("a new database");
-            let mut batch = WriteBatch::new();
-            for n in 0_u32..1000 {
-                batch.put(CF_DEFAULT, n.to_be_bytes(), value.clone());
-            }
-            engine.write(&batch, Durability::Immediate).expect("there is room for 100 kB");
-        }
-        let engine = Engine::open(dir.path(), "kv.redb", &options).expect("it is whole");
-        let snapshot = engine.snapshot().expect("it can be read");
-        for n in 0_u32..1000 {
-            let found = snapshot.get(CF_DEFAULT, &n.to_be_bytes()).expect("it can be read");
-            assert_eq!(found.as_deref(), Some(&value[..]), "key {n}");
-        }
-    }
-}
+mod tests;

@@ -21,8 +21,8 @@
 //!   batch.
 //! - A commit with [`Durability::None`] is visible at once, and durable with the next `Immediate`
 //!   commit. After a crash the database has the state of the last durable commit.
-//! - A page that has changed in the file is never used. From then on, the engine refuses all work
-//!   ([`Engine::check`]).
+//! - A page that has changed in the file is never used. After such a page, a failed write or a
+//!   failed sync, the engine refuses all work ([`Engine::check`]).
 //!
 //! Why redb and not RocksDB: students need no C++ compiler, copy-on-write pages make commits
 //! crash-safe, and the simulator can replace the `StorageBackend` with a disk that crashes. The
@@ -48,6 +48,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 pub use batch::WriteBatch;
 pub use cursor::{Cursor, Direction};
 pub use expiry::ExpiryCheck;
+pub use file::drop_cached_pages;
 pub use measure::RangeSize;
 pub use open::{Options, sync_dir};
 pub use replace::{database_exists, replace_file};
@@ -165,9 +166,6 @@ impl Engine {
         durability: Durability,
     ) -> Result<()> {
         self.check()?;
-        if let Shrink::Broken(what) = &*shrink {
-            return Err(Error::Io { doing: "sync the data directory", what: what.clone() });
-        }
         self.commit(&self.current(), batch, durability)?;
         self.shared.next_expiry.fetch_min(expiry::first_of(batch.puts()), Ordering::SeqCst);
         if let Shrink::Copying(copy) = &*shrink
@@ -205,11 +203,11 @@ impl Engine {
         Snapshot::new(&self.current(), self.cfs.clone())
     }
 
-    /// Checks that no reader or writer has met a damaged page. A server calls this regularly,
-    /// because the error of a read goes only to its client.
+    /// Checks that no thread has met a damaged page or a failing disk. A server calls this
+    /// regularly, because the error of a call goes only to its client.
     ///
     /// # Errors
-    /// [`Error::Corrupt`]: the server must stop.
+    /// [`Error::Corrupt`] or [`Error::Io`]: the server must stop.
     pub fn check(&self) -> Result<()> {
         self.shared.damage.get().map_or(Ok(()), |damage| Err(damage.clone()))
     }

@@ -5,10 +5,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, RwLock};
 
+use redb::StorageBackend;
 use redb::backends::FileBackend;
 
 use super::checksums::{Checksums, Damage};
-use super::file::CheckedFile;
+use super::file::{CheckedFile, drop_cached_pages};
 use super::shrink::copy_of;
 use super::{CfName, Current, DATA_CFS, Engine, MAX_CFS, Shared, definition};
 use crate::{Error, Result};
@@ -29,8 +30,7 @@ pub struct Options {
     /// it, a page that was damaged before the start may be believed. See also
     /// [`Engine::open_lazily`].
     pub verify: bool,
-    /// Syncs the file after this many bytes while a commit is written, so that a large commit does
-    /// not block other users of the disk. `usize::MAX` means one sync at the end.
+    /// Has no effect: a commit is synced as a whole.
     pub portion_bytes: usize,
 }
 
@@ -54,7 +54,7 @@ impl Options {
 
     /// Opens an existing file. An empty one becomes a new database.
     pub(super) fn open_file(&self, path: &Path, checksums: Arc<Checksums>) -> Result<Current> {
-        self.open_with(&self.builder(), path, checksums)
+        Self::open_with(&self.builder(), path, checksums)
     }
 
     /// Opens a file without reading its pages, if their checksums were saved.
@@ -63,11 +63,10 @@ impl Options {
         let mut builder = self.builder();
         // A repair may read pages that are newer than the saved checksums.
         builder.set_check_integrity_on_open(false).set_repair_callback(redb::RepairSession::abort);
-        self.open_with(&builder, path, checksums).ok()
+        Self::open_with(&builder, path, checksums).ok()
     }
 
     fn open_with(
-        &self,
         builder: &redb::Builder,
         path: &Path,
         checksums: Arc<Checksums>,
@@ -75,7 +74,7 @@ impl Options {
         let file = fs::File::options().read(true).write(true).open(path);
         let file = file.map_err(|e| open_error(path, redb::StorageError::Io(e).into()))?;
         let file = FileBackend::new(file).map_err(|e| open_error(path, e))?;
-        let file = CheckedFile::new(file, checksums.clone(), self.portion_bytes);
+        let file = CheckedFile::new(file, checksums.clone());
         let db = builder.create_with_backend(file).map_err(|e| open_error(path, e))?;
         Ok(Current { db, readers: Arc::default(), checksums: Some(checksums) })
     }
@@ -144,6 +143,9 @@ impl Engine {
             let what = "it is empty".into();
             return Err(Error::Corrupt { file: path.display().to_string(), what });
         }
+        let file = fs::File::options().write(true).open(&path);
+        file.and_then(|file| drop_cached_pages(&file))
+            .map_err(|e| open_error(&path, redb::StorageError::Io(e).into()))?;
         let mut damage = Damage::default();
         let checksums = |damage: &Damage| Checksums::new(path.clone(), damage.clone(), large);
         let current = if let Some(current) = options.open_saved(&path, checksums(&damage)) {
@@ -188,13 +190,24 @@ impl Engine {
     ///
     /// # Errors
     /// [`Error::Corrupt`] or [`Error::Io`].
-    pub fn with_backend(backend: impl redb::StorageBackend, options: &Options) -> Result<Self> {
-        let db = options
-            .builder()
-            .create_with_backend(backend)
-            .map_err(|e| open_error(Path::new("in memory"), e))?;
-        let current = Current { db, readers: Arc::default(), checksums: None };
-        Self::new(current, options, None, Damage::default())
+    pub fn with_backend(backend: impl StorageBackend, options: &Options) -> Result<Self> {
+        Self::without_path(backend, options, Damage::default())
+    }
+
+    /// Works like [`Engine::with_backend`], but verifies reads and orders syncs as for a file.
+    ///
+    /// # Errors
+    /// [`Error::Corrupt`] or [`Error::Io`].
+    pub fn with_checked_backend(backend: impl StorageBackend, options: &Options) -> Result<Self> {
+        let damage = Damage::default();
+        let checksums = Checksums::new("in memory".into(), damage.clone(), u64::MAX);
+        Self::without_path(CheckedFile::new(backend, checksums), options, damage)
+    }
+
+    fn without_path(file: impl StorageBackend, options: &Options, damage: Damage) -> Result<Self> {
+        let db = options.builder().create_with_backend(file);
+        let db = db.map_err(|e| open_error(Path::new("in memory"), e))?;
+        Self::new(Current { db, readers: Arc::default(), checksums: None }, options, None, damage)
     }
 
     fn new(

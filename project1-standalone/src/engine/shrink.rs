@@ -10,7 +10,8 @@
 //! 4. The old file is closed when its last snapshot is dropped.
 //!
 //! Until the rename, a crash leaves the complete old file, and opening it removes the copy. After
-//! the rename, a crash leaves the complete new one. An error in the copy only ends the attempt.
+//! the rename, a crash leaves the complete new one. A failed write to the copy only ends the
+//! attempt. A failed sync is final, as for the old file.
 
 use std::fs;
 use std::mem;
@@ -45,8 +46,6 @@ pub(super) enum Shrink {
     Copying(Current),
     /// A write to the copy has failed, so the copy is incomplete.
     Failed(Error),
-    /// The rename may not be durable, so no later write can be made durable.
-    Broken(String),
 }
 
 /// Returns the path of the unfinished copy of a file.
@@ -133,11 +132,7 @@ impl Engine {
             return Ok(());
         }
         let replaced = self.replace_file(path, options, &mut pause);
-        let mut shrink = self.lock_writers();
-        if !matches!(*shrink, Shrink::Broken(_)) {
-            *shrink = Shrink::Idle;
-        }
-        drop(shrink);
+        *self.lock_writers() = Shrink::Idle;
         // After a successful rename, there is nothing to remove.
         let _ = fs::remove_file(copy_of(path));
         self.shared.shrinking.store(false, Ordering::Release);
@@ -160,10 +155,7 @@ impl Engine {
         let checksums = old_checksums.for_copy();
         let db = options.open_file(&copy, checksums.clone())?;
         options.create_tables(&db.db)?;
-        match &mut *self.lock_writers() {
-            Shrink::Broken(why) => return Err(failed(why)),
-            shrink => *shrink = Shrink::Copying(db),
-        }
+        *self.lock_writers() = Shrink::Copying(db);
         for &cf in self.cfs.iter() {
             let mut from = Bound::Unbounded;
             while let Some(last) = self.copy_piece(cf, from.as_ref().map(Vec::as_slice))? {
@@ -177,15 +169,16 @@ impl Engine {
         let db = match mem::take(&mut *shrink) {
             Shrink::Copying(db) => db,
             Shrink::Failed(error) => return Err(error),
-            Shrink::Idle | Shrink::Broken(_) => unreachable!("only this shrink ends its copy"),
+            Shrink::Idle => unreachable!("only this shrink ends its copy"),
         };
         self.commit(&db, &WriteBatch::new(), Durability::Immediate)?;
         replace::rename_over(&copy, path).map_err(failed)?;
         old_checksums.stop_saving();
-        checksums.start_saving();
         if let Err(error) = sync_dir(path.parent().unwrap_or(path)) {
-            *shrink = Shrink::Broken(error.to_string());
+            checksums.fail("sync a file's directory", &error);
         }
+        // This syncs the directory, too, but ignores errors. So it must come second.
+        checksums.start_saving();
         // Only such a commit can be opened with the saved checksums. If it fails, so does the next.
         let _ = self.commit(&db, &WriteBatch::new(), Durability::Immediate);
         let mut current = self.shared.current.write().unwrap_or_else(PoisonError::into_inner);

@@ -76,6 +76,8 @@ pub struct Journal {
     pub epoch: u64,
     /// The offset of the next record.
     pub end: usize,
+    /// The error of a failed sync. A later sync could succeed without the earlier records.
+    failure: Option<String>,
 }
 
 impl Journal {
@@ -84,7 +86,7 @@ impl Journal {
     /// # Errors
     /// Any error of the disk.
     pub fn create(file: impl StorageBackend, len: usize) -> io::Result<Self> {
-        let journal = Journal { file: Box::new(file), len, epoch: 0, end: 0 };
+        let journal = Journal { file: Box::new(file), len, epoch: 0, end: 0, failure: None };
         journal.file.set_len(journal.file_len())?;
         // Write real zeros, so that a later sync never waits for the file system to allocate space.
         let whole = len + 2 * SECTOR;
@@ -101,7 +103,8 @@ impl Journal {
     /// Any error of the disk, and [`Error::Corrupt`] if the journal has lost a durable record or
     /// belongs to another table.
     pub fn open(file: impl StorageBackend, len: usize, epoch: Epoch) -> Result<(Self, LogBatch)> {
-        let journal = Journal { file: Box::new(file), len, epoch: epoch.number, end: 0 };
+        let journal =
+            Journal { file: Box::new(file), len, epoch: epoch.number, end: 0, failure: None };
         let failed = failed("read the log's journal");
         let (found, whole) = (journal.file.len().map_err(&failed)?, journal.file_len());
         let least = if epoch.marked { whole } else { len as u64 };
@@ -155,10 +158,10 @@ impl Journal {
     /// # Errors
     /// Any error of the disk.
     pub fn append(&mut self, record: &[u8], sync: bool) -> io::Result<()> {
-        self.file.write(self.end as u64, record)?;
+        self.write(self.end as u64, record)?;
         self.end += record.len();
         if sync {
-            self.file.sync_data()?;
+            self.sync()?;
             self.mark(self.epoch, self.end)?;
         }
         Ok(())
@@ -168,9 +171,20 @@ impl Journal {
     ///
     /// # Errors
     /// Any error of the disk.
-    pub fn prepare_next(&self) -> io::Result<()> {
+    pub fn prepare_next(&mut self) -> io::Result<()> {
         self.mark(self.epoch + 1, 0)?;
-        self.file.sync_data()
+        self.sync()
+    }
+
+    fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        match &self.failure {
+            Some(failure) => Err(io::Error::other(failure.clone())),
+            None => self.file.write(offset, bytes),
+        }
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        self.file.sync_data().inspect_err(|error| self.failure = Some(error.to_string()))
     }
 
     /// Starts the next epoch. The table must already name it.
@@ -189,7 +203,7 @@ impl Journal {
         mark[12..].copy_from_slice(&(synced as u64).to_be_bytes());
         let crc = crc32fast::hash(&mark[4..]);
         mark[..4].copy_from_slice(&crc.to_be_bytes());
-        self.file.write(self.mark_offset(epoch), &mark)
+        self.write(self.mark_offset(epoch), &mark)
     }
 
     /// Reads the mark at the position for `epoch`. Returns the epoch in the mark and the number of

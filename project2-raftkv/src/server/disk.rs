@@ -11,7 +11,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use standalone::engine::{CF_DEFAULT, Engine, Options, database_exists, sync_dir};
+use standalone::engine::{
+    CF_DEFAULT, Engine, Options, database_exists, drop_cached_pages, sync_dir,
+};
 use standalone::server::lost_file;
 
 use crate::Result;
@@ -43,11 +45,6 @@ impl MemoryBudget {
         MemoryBudget { data_pages: bytes - log_pages - entries, log_pages, entries }
     }
 }
-
-/// The data is synced in portions of this many bytes. Otherwise the log would wait for twenty
-/// megabytes of data if both are on the same disk. (Smaller portions slow down the data more than
-/// they help the log.)
-const PORTION_BYTES: usize = 1 << 20;
 
 /// An open store with its files.
 pub struct Opened<S> {
@@ -98,11 +95,7 @@ fn open_in<S>(
     store: &impl Fn(&Engine, &Arc<dyn LogStore>) -> Result<S>,
 ) -> Result<Opened<S>> {
     let budget = MemoryBudget::of(cache_bytes);
-    let options = Options {
-        cache_bytes: budget.data_pages,
-        portion_bytes: PORTION_BYTES,
-        ..Options::default()
-    };
+    let options = Options { cache_bytes: budget.data_pages, ..Options::default() };
     let kv = Engine::open_lazily(dir, DATA, &options)?;
     super::stages::check_data(&kv)?;
     let options =
@@ -122,6 +115,7 @@ fn open_in<S>(
         .truncate(false)
         .open(dir.join(JOURNAL))
         .map_err(|e| failed(e.to_string()))?;
+    drop_cached_pages(&journal).map_err(|e| failed(e.to_string()))?;
     // Reading ahead would cache the file in large pages, which are slow to sync. This is only a hint.
     #[cfg(target_os = "linux")]
     let _ = rustix::fs::fadvise(&journal, 0, None, rustix::fs::Advice::Random);

@@ -161,7 +161,7 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
     /// Handles a tick. Returns the receiver of each snapshot that is being sent, in ascending order.
     ///
     /// # Errors
-    /// A reader on any thread has met a damaged page.
+    /// Any thread has met a damaged page or a failing disk.
     pub fn tick(&mut self) -> Result<Vec<u64>> {
         self.kv.check()?;
         self.watchdog.tick();

@@ -135,6 +135,21 @@ fn a_start_verifies_every_page_if_the_saved_file_does_not_fit() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "the open file is locked")]
+fn a_truncated_file_is_refused_or_complete() {
+    let (dir, _engine) = filled();
+    let len = dir.path().join("kv.redb").metadata().unwrap().len();
+    for len in (4096..len).step_by(5 * 4096) {
+        let cut = crash(&dir);
+        File::options().write(true).open(cut.path().join("kv.redb")).unwrap().set_len(len).unwrap();
+        match open(cut.path()) {
+            Ok(engine) => assert_eq!(values(&engine), [0; 300], "{len} bytes"),
+            Err(error) => assert!(matches!(error, Error::Corrupt { .. }), "{len} bytes: {error}"),
+        }
+    }
+}
+
+#[test]
 fn the_saved_file_stays_short_and_a_small_database_has_none() {
     let (dir, engine) = filled();
     let len = |name| dir.path().join(name).metadata().unwrap().len();

@@ -24,6 +24,7 @@ struct Sectors {
     /// The earlier contents of each sector since the last sync, the oldest first. All other sectors
     /// are durable.
     unsynced: BTreeMap<usize, Vec<Vec<u8>>>,
+    fails_next_sync: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -31,7 +32,7 @@ struct Disk(Arc<Mutex<Sectors>>);
 
 impl Disk {
     fn of(bytes: Vec<u8>) -> Disk {
-        Disk(Arc::new(Mutex::new(Sectors { bytes, unsynced: BTreeMap::new() })))
+        Disk(Arc::new(Mutex::new(Sectors { bytes, ..Sectors::default() })))
     }
 
     fn lock(&self) -> MutexGuard<'_, Sectors> {
@@ -76,6 +77,9 @@ impl StorageBackend for Disk {
     }
 
     fn sync_data(&self) -> io::Result<()> {
+        if std::mem::take(&mut self.lock().fails_next_sync) {
+            return Err(io::Error::other("a failed sync"));
+        }
         self.lock().unsynced.clear();
         Ok(())
     }
@@ -96,6 +100,18 @@ impl StorageBackend for Disk {
 fn batch(n: u64, bytes: usize) -> LogBatch {
     let entry = Entry { index: n, data: vec![0x5a; bytes].into(), ..Default::default() };
     LogBatch { ops: vec![LogOp::Append { region: 1, entries: vec![entry] }], sync: false }
+}
+
+/// The shrinker's thread folds, too, so the log writer may not have seen the failure.
+#[test]
+fn a_journal_accepts_nothing_after_a_failed_sync() {
+    let disk = Disk::default();
+    let mut journal = Journal::create(disk.clone(), LEN).unwrap();
+    let record = journal.record(&batch(1, 10));
+    disk.lock().fails_next_sync = true;
+    assert!(journal.prepare_next().is_err());
+    assert!(journal.append(&record, true).is_err());
+    assert!(journal.prepare_next().is_err());
 }
 
 /// A journal after some writes, with its expected content.
@@ -232,7 +248,8 @@ fn any_bytes_can_be_read() {
 fn a_record_in_the_middle_is_named_by_its_offset() {
     let work = work(&[(100, true), (100, true), (100, true)], false);
     let mut bytes = work.disk.killed();
-    let journal = Journal { file: Box::new(Disk::default()), len: LEN, epoch: 1, end: 0 };
+    let journal =
+        Journal { file: Box::new(Disk::default()), len: LEN, epoch: 1, end: 0, failure: None };
     let second = journal.record(&batch(1, 100)).len();
     bytes[second + 50] ^= 1;
     let said = work.open(bytes, true).unwrap_err().to_string();
