@@ -32,6 +32,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
+use farmhash::fingerprint64;
 use proto::deadlock::WaitForEntry;
 use proto::kvrpcpb::{Deadlock, KeyError};
 
@@ -92,7 +93,9 @@ fn cycle<'e, E: Iterator<Item = &'e WaitForEntry>>(
     Some(Deadlock {
         lock_ts: last.wait_for_txn,
         lock_key: last.key.clone(),
-        deadlock_key_hash: held.key_hash,
+        // The Go client looks for this hash among its keys, to decide whether it can retry. An edge
+        // from a store of an older release has another hash.
+        deadlock_key_hash: fingerprint64(&held.key),
         deadlock_key: held.key,
         wait_chain,
     })
@@ -135,7 +138,7 @@ impl LockWaits {
         let edge = WaitForEntry {
             txn: txn.get(),
             wait_for_txn: holder.get(),
-            key_hash: hash(key),
+            key_hash: fingerprint64(key),
             key: key.to_vec().into(),
             resource_group_tag: tag.to_vec().into(),
             wait_time: 0,
@@ -256,13 +259,6 @@ impl Drop for Wait {
     fn drop(&mut self) {
         self.waits.table().waiters.remove(&self.number);
     }
-}
-
-/// FNV-1a. Unlike the hashers of `std`, it returns the same number on every machine.
-fn hash(key: &[u8]) -> u64 {
-    key.iter().fold(0xcbf2_9ce4_8422_2325, |hash, &byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-    })
 }
 
 #[cfg(all(test, feature = "server"))]
