@@ -281,19 +281,30 @@ async fn the_stream_ends_after_the_last_answer() {
     assert_eq!(numbers.len(), 100);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_overtakes_thousands_of_waiting_ones() {
+    const WAITING: u64 = 4095;
+    let server = Server::playground(None);
+    let mut stream = Stream::open(&server).await;
+    stream.send((0..WAITING).map(|n| (n, empty(n, u64::MAX))));
+    stream.send([(WAITING, get("none"))]);
+    stream.until(1).await;
+    assert_eq!(stream.arrived[0].0, WAITING);
+}
+
 /// A stream has a limited number of commands in progress; the others wait in the connection. A
 /// server that shuts down does not wait for a client that keeps its stream open.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stream_has_bounds() {
-    // The service's own limit.
-    const IN_FLIGHT: u64 = 256;
+    // The budget of a connection has room for this many calls.
+    const IN_FLIGHT: u64 = 4096;
     let server = Server::playground(None);
     let mut stream = Stream::open(&server).await;
     let (slow, last) = (2 * IN_FLIGHT, 2 * IN_FLIGHT);
     stream.send((0..slow).map(|n| (n, empty(n, 700))));
     stream.send([(last, get("none"))]);
     stream.until(usize::try_from(slow).expect("small") + 1).await;
-    // The first 256 slow commands used up the limit, and the other 256 were sent before this one.
+    // Half of the slow commands used up the limit, and the others were sent before this one.
     let place = stream.position(last) as u64;
     assert!(place > IN_FLIGHT, "answered as number {place}");
     let ended = timeout(TIMEOUT, tokio::task::spawn_blocking(|| server.terminate())).await;

@@ -11,9 +11,9 @@
 //!
 //! # Bounds
 //!
-//! At most [`IN_FLIGHT`] commands of a stream run at the same time, and only as many as the
-//! connection's [`budget`](super::budget) allows. Further ones stay unread until there is room, and
-//! HTTP/2's flow control then stops the client.
+//! As many commands run at the same time as the connection's [`budget`](super::budget) allows,
+//! which is about 4,000 small ones. Further ones stay unread until there is room, and HTTP/2's flow
+//! control then stops the client.
 //!
 //! Answers share a frame only up to gRPC's usual message limit for clients
 //! ([`CLIENT_MESSAGE_LEN`]). If the client refused a frame, the stream would end for all of its
@@ -42,7 +42,7 @@ use proto::tikvpb::{
     BatchCommandsEmptyRequest, BatchCommandsEmptyResponse, BatchCommandsRequest,
     BatchCommandsResponse,
 };
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 use tonic::body::Body;
@@ -60,9 +60,6 @@ pub use refusal::unserved;
 
 /// The path of the method.
 pub(super) const PATH: &str = "/tikvpb.Tikv/BatchCommands";
-
-/// The maximum number of running commands of one stream. Further ones wait in the network.
-const IN_FLIGHT: usize = 256;
 
 /// The maximum number of answers in one frame.
 const TOGETHER: usize = 64;
@@ -149,7 +146,7 @@ fn answer_frames<C: Commands>(
     budget: Budget,
     stop: Stop,
 ) -> impl Stream<Item = Result<Vec<Bytes>, Status>> + Send + use<C> {
-    // If this channel is full, an answer waits and keeps its place among those in flight.
+    // If this channel is full, an answer waits and keeps its share of the budget.
     let (done, answers) = mpsc::channel(TOGETHER);
     let reader = tokio::spawn(async move {
         tokio::select! {
@@ -233,13 +230,11 @@ async fn take_in<C: Commands>(
     budget: Budget,
     done: &mpsc::Sender<Answer>,
 ) -> Result<(), Status> {
-    let (in_flight, refusals) =
-        (Arc::new(Semaphore::new(IN_FLIGHT)), Arc::new(Refusals::default()));
+    let refusals = Arc::new(Refusals::default());
     while let Some(len) = incoming.next_len().await.inspect_err(log_end)? {
         let received = Arc::new(budget.receive(frame::memory(len)).await);
         let commands = frame::read(&mut incoming, len, MAX_REQUEST_LEN).await;
         for (number, frame::Command { kind, encoded }) in commands.inspect_err(log_end)? {
-            let place = in_flight.clone().acquire_owned().await;
             let weighed = match encoded {
                 Ok(encoded) => weigh(weight::command(), &encoded).await.map(|w| (encoded, w)),
                 Err(len) if len > MAX_REQUEST_LEN => Err(too_large(len)),
@@ -264,7 +259,6 @@ async fn take_in<C: Commands>(
                 };
                 let content = parts.map(|parts| (kind, parts));
                 let _ = done.send(Answer { number, content, admitted: Some(admitted) }).await;
-                drop(place);
             });
         }
     }
