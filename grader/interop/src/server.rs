@@ -65,7 +65,12 @@ impl Server {
 
     /// Starts a `tinykv playground` with a scheduler and three stores, with a data directory.
     pub fn cluster_on(data: &TempDir) -> Server {
-        Self::tinykv(&["--status-addr", "127.0.0.1:0"], Some(data))
+        Self::cluster_with(&[], data)
+    }
+
+    /// Works like [`Server::cluster_on`], with more flags.
+    pub fn cluster_with(flags: &[&str], data: &TempDir) -> Server {
+        Self::tinykv(&[&["--status-addr", "127.0.0.1:0"], flags].concat(), Some(data))
     }
 
     fn tinykv(flags: &[&str], data: Option<&TempDir>) -> Server {

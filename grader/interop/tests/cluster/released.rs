@@ -73,3 +73,27 @@ async fn clusters_of_b1f549f() {
         }
     }
 }
+
+#[tokio::test]
+async fn three_schedulers_of_2695d07() {
+    let data = unpack("2695d07/cluster-killed.tar.gz");
+    // The members' addresses are part of the data. The system never picks such low ports itself.
+    let flags = ["--schedulers", "3", "--pd-addr", "127.0.0.1:30479"];
+    for _ in 0..2 {
+        let mut server = Server::cluster_with(&flags, &data);
+        server.pd_addr = flags[3].into();
+        has_the_raw_keys(&server).await;
+        has_the_accounts(&server).await;
+        server.kill();
+    }
+}
+
+#[tokio::test]
+async fn a_cluster_of_raw_keys_of_2695d07() {
+    let data = unpack("2695d07/cluster-raw.tar.gz");
+    for _ in 0..2 {
+        let server = Server::cluster_with(&["--raw-only"], &data);
+        has_the_raw_keys(&server).await;
+        server.kill();
+    }
+}
