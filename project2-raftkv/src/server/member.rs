@@ -93,7 +93,6 @@ impl Member {
         setup.raft.seed = setup.new_disk;
         setup.gc.entries = config.log_entries;
         setup.tick = TICK;
-        setup.flush_every = super::FLUSH_EVERY;
         setup.raft.pre_vote = config.pre_vote;
         setup.raft.check_quorum = config.check_quorum;
         setup.raft.lease_read = config.lease_read;
@@ -103,7 +102,7 @@ impl Member {
             setup.gc = GcLimits { entries: u64::MAX, bytes: u64::MAX };
         }
         let Opened { kv, log, mut store } = open(&config.data, config.cache_bytes, |kv, log| {
-            Store::open(kv.clone(), log.clone(), setup.clone(), 0)
+            Store::open_as_server(kv.clone(), log.clone(), setup.clone(), 0)
         })?;
         data.complete()?;
         let listener = Listener::bind("--peers", own).await?;
@@ -134,7 +133,6 @@ impl Member {
             // messages.
             transport.way(other);
         }
-        store.commit_lazily();
         let executor = Executor::start(kv, log, transport, done, RegionJob::run, |_, _| ())?;
         let driver = Driver {
             store,

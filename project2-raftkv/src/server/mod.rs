@@ -92,9 +92,9 @@ pub use shrinker::Shrinker;
 // Later projects use the type under this name.
 pub use stages::Extras;
 pub use standalone::server::ServiceRouter;
-pub use sync_pace::FLUSH_EVERY;
 pub use transport::{Neighbours, Transport};
 pub use workers::{Done, KvWriter, REGION_QUEUE, log_writer, worker};
 
 #[allow(deprecated)]
 pub use crate::former::server::*;
+pub use crate::store::limits::FLUSH_EVERY;

@@ -7,12 +7,6 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use crate::peer::Micros;
-
-/// A server's time limit for unsynced data (R5). A page that changes often in this time is written
-/// only once. The log has all of these changes, so a crash loses none of them.
-pub const FLUSH_EVERY: Micros = 3_000_000;
-
 /// The time that a sync should take at most.
 const TARGET: Duration = Duration::from_millis(120);
 

@@ -14,6 +14,10 @@ pub const GATHERED_BYTES: u64 = 64 << 20;
 /// The maximum number of held requests. Further ones are refused at once.
 pub const HELD_REQUESTS: usize = 4096;
 
+/// A server's time limit for unsynced data (R5). A page that changes often in this time is written
+/// only once. The log has all of these changes, so a crash loses none of them.
+pub const FLUSH_EVERY: Micros = 3_000_000;
+
 /// The configuration of a store.
 #[derive(Debug, Clone)]
 pub struct Config {

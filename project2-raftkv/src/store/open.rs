@@ -22,6 +22,20 @@ use crate::snapshot;
 use crate::{Result, keys};
 
 impl Store {
+    /// Works like [`Store::open`], and adds the settings that every server has. The ungraded storms
+    /// call this, too, so a setting without a flag belongs here.
+    pub fn open_as_server(
+        kv: Engine,
+        log: Arc<dyn LogStore>,
+        mut config: Config,
+        now: Micros,
+    ) -> Result<Self> {
+        config.flush_every = super::limits::FLUSH_EVERY;
+        let mut store = Self::open(kv, log, config, now)?;
+        store.commit_lazily();
+        Ok(store)
+    }
+
     /// Opens a store on its data engine and its log, for the first time or after a stop or a crash.
     ///
     /// # Errors

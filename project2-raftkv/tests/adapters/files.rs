@@ -28,6 +28,15 @@ pub fn is_checked(recorder: &Recorder) -> bool {
     recorder.files().iter().any(|name| name == CHECKED)
 }
 
+/// If a file with this name exists beside [`CHECKED`], the store also has a server's settings. The
+/// test chooses only those that have a flag.
+pub const AS_SERVER: &str = "as-server";
+
+/// Returns true if the store has the file [`AS_SERVER`].
+pub fn is_server(recorder: &Recorder) -> bool {
+    recorder.files().iter().any(|name| name == AS_SERVER)
+}
+
 /// Opens or creates the data and the log. Call [`note_whole`] once the store is open, too.
 pub fn open(recorder: &Recorder, with_journal: bool) -> Result<(Engine, Arc<dyn LogStore>)> {
     let checked = is_checked(recorder);
@@ -39,10 +48,13 @@ pub fn open(recorder: &Recorder, with_journal: bool) -> Result<(Engine, Arc<dyn 
     } else if checked && let Some(name) = startup_checks::missing(exists) {
         return Err(Error::Corrupt(format!("{name} is missing")));
     }
-    let options = Options { cache_bytes: 4 << 20, verify: checked, ..Options::default() };
-    let kv = Engine::with_backend(recorder.disk(DATA), &options)?;
+    let engine = if checked { Engine::with_checked_backend } else { Engine::with_backend };
+    // A server has more data than cache, so its readers write pages, too.
+    let cache_bytes = if is_server(recorder) { 32 << 10 } else { 4 << 20 };
+    let options = Options { cache_bytes, verify: checked, ..Options::default() };
+    let kv = engine(recorder.disk(DATA), &options)?;
     let options = Options { cfs: vec![CF_DEFAULT], ..options };
-    let table = Engine::with_backend(recorder.disk(LOG), &options)?;
+    let table = engine(recorder.disk(LOG), &options)?;
     if checked {
         startup_checks::count(&kv, &table)?;
     }

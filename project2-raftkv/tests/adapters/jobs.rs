@@ -53,20 +53,24 @@ pub struct Jobs<J> {
     last_id: u64,
     /// True if the store has the server's guards against stuck disks and slow links.
     is_checked: bool,
+    is_server: bool,
     watchdog: Watchdog,
 }
 
 impl<J> Jobs<J> {
     pub fn new(kv: Engine, log: Arc<dyn LogStore>, recorder: Recorder) -> Self {
         let (is_checked, watchdog) = (super::files::is_checked(&recorder), Watchdog::default());
-        Jobs { kv, log, recorder, waiting: BTreeMap::new(), last_id: 0, is_checked, watchdog }
+        let (is_server, waiting) = (super::files::is_server(&recorder), BTreeMap::new());
+        Jobs { kv, log, recorder, waiting, last_id: 0, is_checked, is_server, watchdog }
     }
 
     /// Handles a tick.
-    pub fn tick(&mut self) {
+    pub fn tick(&mut self) -> Result<()> {
         if self.is_checked {
+            self.kv.check()?;
             self.watchdog.tick();
         }
+        Ok(())
     }
 
     /// Confirms a chunk of a snapshot with an empty one, as a real connection would. Returns true if
@@ -107,7 +111,14 @@ impl<J> Jobs<J> {
                 self.watchdog.log_written(write.id);
                 return self.log.commit(&write.batch).map(|()| Ran::Log(write.id));
             }
-            Action::WriteKv(write) => {
+            Action::WriteKv(mut write) => {
+                if self.is_server {
+                    write.batch.simplify();
+                    // A server adds syncs, depending on the speed of its disk.
+                    if self.last_id.is_multiple_of(16) {
+                        write.durability = Durability::Immediate;
+                    }
+                }
                 self.watchdog.kv_written();
                 return write.run(&self.kv).map(|()| Ran::Kv);
             }

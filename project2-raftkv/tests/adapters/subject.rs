@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use prost::Message as _;
 use proto::raft_serverpb::{RaftMessage, SnapshotChunk};
-use raftkv::peer::GcLimits;
 use raftkv::pipeline::Action;
 use raftkv::store::{Config, Effect as Wanted, RegionJob};
 use raftkv::{Result, Store};
@@ -65,18 +64,22 @@ impl Subject<Cluster> for Life {
     }
 }
 
-fn config(open: &Open) -> Config {
+fn config(open: &Open, is_server: bool) -> Config {
     let wanted = StoreConfig::decode(&open.config).expect("the suite's own bytes");
     let mut config = Config::new(open.node, wanted.members);
     config.new_disk = open.seed;
     config.tick = open.tick;
     config.raft.seed = open.seed;
+    config.raft.lease_read = wanted.lease_read;
+    config.gc.entries = wanted.gc_entries;
+    if is_server {
+        return config;
+    }
     config.raft.election_tick = wanted.election_tick;
     config.raft.skip_bcast_commit = wanted.disciplined;
     config.raft.pre_vote = wanted.disciplined;
     config.raft.check_quorum = wanted.disciplined;
-    config.raft.lease_read = wanted.lease_read;
-    config.gc = GcLimits { entries: wanted.gc_entries, bytes: wanted.gc_bytes };
+    config.gc.bytes = wanted.gc_bytes;
     config.part_bytes = wanted.part_bytes;
     config.install_at_once = wanted.install_at_once;
     config.snapshot_patience = wanted.snapshot_patience;
@@ -87,7 +90,9 @@ fn config(open: &Open) -> Config {
 impl Running {
     fn open(open: &Open, now: Micros, recorder: Recorder) -> Result<Running> {
         let (kv, log) = files::open(&recorder, true)?;
-        let store = Store::open(kv.clone(), log.clone(), config(open), now)?;
+        let is_server = files::is_server(&recorder);
+        let open_store = if is_server { Store::open_as_server } else { Store::open };
+        let store = open_store(kv.clone(), log.clone(), config(open, is_server), now)?;
         files::note_whole(&recorder)?;
         let (calls, jobs) = (Calls::new(open.seed), Jobs::new(kv.clone(), log, recorder.clone()));
         Ok(Running { store, kv, calls, jobs, busy_jobs: open.has_busy_jobs(), recorder })
@@ -100,7 +105,7 @@ impl Running {
             // Inspecting a store must not change it: its pending work belongs to the next event.
             Event::Open(_) | Event::Look => return Ok(()),
             Event::Tick => {
-                self.jobs.tick();
+                self.jobs.tick()?;
                 self.store.tick(now)?;
             }
             Event::Message { from, channel, bytes } => {

@@ -1,7 +1,15 @@
 //! The settings of a store with many regions.
 
+use std::sync::Arc;
+
 use proto::metapb::Region;
+use raftkv::log_store::LogStore;
 use raftkv::peer::{GcLimits, Micros};
+use raftkv::store::limits::FLUSH_EVERY;
+use standalone::engine::Engine;
+
+use super::{Budget, MakeNode, MultiStore};
+use crate::membership::MembershipNode;
 
 /// The settings of a store. Times are in ticks or microseconds, sizes in bytes.
 #[derive(Debug, Clone)]
@@ -71,5 +79,28 @@ impl Config {
             sleep_ticks: 0,
             max_blanks: 4096,
         }
+    }
+}
+
+impl<N: MembershipNode> MultiStore<N> {
+    /// Works like [`MultiStore::open`], and adds the settings that every server has. The ungraded
+    /// storms call this, too, so a setting without a flag belongs here.
+    pub fn open_as_server(
+        kv: &Engine,
+        log: Arc<dyn LogStore>,
+        mut config: Config,
+        budget: Budget,
+        make: MakeNode<N>,
+        now: Micros,
+    ) -> raftkv::Result<Self> {
+        config.heartbeat_ticks = 40; // 2 s
+        config.sleep_ticks = 200; // 10 s
+        // With many busy regions, a heartbeat in every tick would be a fifth of all messages.
+        config.raft.heartbeat_tick = 2;
+        config.flush_every = FLUSH_EVERY;
+        let mut store = Self::open(kv, log, config, make, now)?;
+        store.set_budget(budget);
+        store.commit_lazily();
+        Ok(store)
     }
 }

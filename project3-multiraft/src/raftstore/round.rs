@@ -160,14 +160,12 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     /// Returns true if applied data waits, although no commit is under way.
-    #[cfg(feature = "server")]
-    pub(super) fn postpones_commit(&self) -> bool {
+    pub fn postpones_commit(&self) -> bool {
         self.writes.committing.is_none() && !self.data.is_empty()
     }
 
     /// Lets the next round commit the data, as if a reader waited for it.
-    #[cfg(feature = "server")]
-    pub(super) fn commit_early(&mut self) {
+    pub fn commit_early(&mut self) {
         self.resting.needed = true;
     }
 

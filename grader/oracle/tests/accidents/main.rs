@@ -1,5 +1,5 @@
 //! Runs the stores of projects 2 and 3 with damaged files, clock jumps, sick machines, and the
-//! largest keys and values.
+//! largest keys and values. The storms run them with a server's settings.
 //!
 //! These tests check given code, so they are not graded. `cargo test` runs two seeds of each.
 //! `docs/src/extending.md` has the command that runs more seeds.
@@ -9,6 +9,7 @@
 mod cases;
 mod group;
 mod sickness;
+mod storms;
 
 #[path = "../../../../project2-raftkv/tests/adapters"]
 mod project2 {
@@ -45,14 +46,18 @@ macro_rules! list {
 }
 use list;
 
-/// A store that checks its files as the server does.
+/// A store that checks its files as the server does. With `AS_SERVER`, it also has a server's
+/// settings.
 #[derive(Default)]
-struct Checked<S>(S);
+struct Checked<S, const AS_SERVER: bool = false>(S);
 
-impl<S: Subject<Cluster>> Subject<Cluster> for Checked<S> {
+impl<S: Subject<Cluster>, const AS_SERVER: bool> Subject<Cluster> for Checked<S, AS_SERVER> {
     fn handle(&mut self, mut input: Input) -> Vec<Effect> {
         if let Event::Open(open) = &mut input.event {
             open.files.push((project2::files::CHECKED.into(), ByteBuf::new()));
+            if AS_SERVER {
+                open.files.push((project2::files::AS_SERVER.into(), ByteBuf::new()));
+            }
         }
         self.0.handle(input)
     }
@@ -67,6 +72,11 @@ fn main() -> ExitCode {
         suite(
             [cases::tests::<3>(), sickness::tests::<3>()].into_iter().flatten().collect(),
             Checked::<project3::store::Life<project3::store::calls::Calls>>::default,
+        ),
+        suite(storms::tests::<2>(), Checked::<project2::subject::Life, true>::default),
+        suite(
+            storms::tests::<3>(),
+            Checked::<project3::store::Life<project3::store::calls::Calls>, true>::default,
         ),
     ])
 }

@@ -37,12 +37,6 @@ type AnyError = Box<dyn std::error::Error + Send + Sync>;
 /// Format 2 is for a cluster of raw keys, whose splits an older release would refuse to apply.
 const LAYOUT: Layout = Layout { holds: "store", format: 2, files: &[identity::FILE, STORE] };
 
-/// Ticks between two heartbeats of a leader: 2 s.
-const HEARTBEAT_TICKS: u64 = 40;
-
-/// Ticks without work after which a region sleeps: 10 s.
-const SLEEP_TICKS: u64 = 200;
-
 /// The parts from which a service for clients can be built.
 pub struct Handles {
     /// The replicated storage.
@@ -143,19 +137,14 @@ impl StoreServer {
         config.first_regions = identity.first;
         config.split_bytes = settings.split_bytes;
         config.gc.entries = settings.log_entries;
-        config.heartbeat_ticks = HEARTBEAT_TICKS;
-        config.sleep_ticks = SLEEP_TICKS;
         config.raft.seed = draw(id);
-        // With many busy regions, a heartbeat in every tick would be a fifth of all messages.
-        config.raft.heartbeat_tick = 2;
-        config.raft.pre_vote = true;
-        config.raft.check_quorum = true;
         config.raft.lease_read = settings.leases;
         let extras = Extras::keep_written(&mut config.raft);
         config.tick = TICK;
-        config.flush_every = server::FLUSH_EVERY;
+        let cache_bytes = MemoryBudget::of(settings.cache_bytes).entries;
+        let budget = Budget { cache_bytes, log_bytes: options.log_bytes()? };
         let opened = server::open(data.path(), settings.cache_bytes, |kv, log| {
-            Store::open(kv, log.clone(), config.clone(), Node::new, 0)
+            Store::open_as_server(kv, log.clone(), config.clone(), budget, Node::new, 0)
         });
         let Opened { kv, log, mut store } = opened.map_err(lost)?;
         data.complete_as(if pd.is_raw_only() { LAYOUT.format } else { 1 })?;
@@ -194,9 +183,6 @@ impl StoreServer {
         let metrics = status::Metrics::new(id)?;
         let log = Arc::new(status::Timed { log, took: metrics.append.clone() });
         let transport = Transport::new(neighbours.clone(), inputs.clone());
-        let cache_bytes = MemoryBudget::of(settings.cache_bytes).entries;
-        store.set_budget(Budget { cache_bytes, log_bytes: options.log_bytes()? });
-        store.commit_lazily();
         let driver = Driver {
             store,
             executor: Driver::executor(kv, log, transport, done, &metrics, pd.is_raw_only())?,

@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use multiraft::membership::Node;
-use multiraft::raftstore::{Config, Effect as Wanted, Job, MultiStore, ToScheduler};
+use multiraft::raftstore::{Budget, Config, Effect as Wanted, Job, MultiStore, ToScheduler};
 use multiraft_suite::harness::store::config::StoreConfig;
 use multiraft_suite::harness::store::messages::{FromScheduler, SCHEDULER, ToScheduler as Report};
 use prost::Message as _;
@@ -25,7 +25,6 @@ use proto::metapb::Region;
 use proto::pdpb;
 use proto::raft_serverpb::{RaftMessage, SnapshotChunk};
 use raftkv::Result;
-use raftkv::peer::GcLimits;
 use raftkv::pipeline::Action;
 use sim::cluster::protocol::{Channel, Cluster, Effect, Event, Input, Micros, Open};
 use sim::cluster::recorder::Recorder;
@@ -36,6 +35,9 @@ pub use calls::Service;
 use jobs::{Jobs, Ran, engine_for_job};
 pub use look::Shown;
 use look::inspect;
+
+/// The budget of a store with a server's settings. It is so small that a storm exceeds it.
+const BUDGET: Budget = Budget { cache_bytes: 4 << 10, log_bytes: 16 << 10 };
 
 /// A store from its `Open` to its end. `N` is the consensus node of its peers.
 pub struct Life<S, N: Shown = Node> {
@@ -59,6 +61,7 @@ struct Running<S, N: Shown> {
     calls: S,
     jobs: Jobs<Job>,
     busy_jobs: bool,
+    is_server: bool,
     recorder: Recorder,
 }
 
@@ -92,7 +95,7 @@ impl<S: Service, N: Shown> Subject<Cluster> for Life<S, N> {
     }
 }
 
-fn config(open: &Open) -> Config {
+fn config(open: &Open, is_server: bool) -> Config {
     let wanted = StoreConfig::decode(&open.config).expect("the suite's own bytes");
     let mut config = Config::new(open.node, 1);
     config.first_regions = wanted
@@ -101,18 +104,22 @@ fn config(open: &Open) -> Config {
         .map(|bytes| Region::decode(&bytes[..]).expect("the suite's own bytes"))
         .collect();
     config.raft.seed = open.seed;
+    config.tick = open.tick;
+    config.split_bytes = wanted.split_bytes;
+    config.raft.lease_read = wanted.lease_read;
+    config.gc.entries = wanted.gc_entries;
+    if is_server {
+        return config;
+    }
     config.raft.election_tick = wanted.election_tick;
     config.raft.skip_bcast_commit = wanted.disciplined;
     config.raft.pre_vote = wanted.disciplined;
     config.raft.check_quorum = wanted.disciplined;
-    config.raft.lease_read = wanted.lease_read;
-    config.tick = open.tick;
-    config.gc = GcLimits { entries: wanted.gc_entries, bytes: wanted.gc_bytes };
+    config.gc.bytes = wanted.gc_bytes;
     config.part_bytes = wanted.part_bytes;
     config.install_at_once = wanted.install_at_once;
     config.snapshot_patience = wanted.snapshot_patience;
     config.hold = wanted.hold;
-    config.split_bytes = wanted.split_bytes;
     config.heartbeat_ticks = wanted.heartbeat_ticks;
     config.stale_ticks = wanted.stale_ticks;
     config.sleep_ticks = wanted.sleep_ticks;
@@ -122,13 +129,19 @@ fn config(open: &Open) -> Config {
 impl<S: Service, N: Shown> Running<S, N> {
     fn open(open: &Open, now: Micros, recorder: Recorder) -> Result<Self> {
         let (kv, log) = files::open(&recorder, false)?;
-        let mut store = MultiStore::open(&kv, log.clone(), config(open), N::make, now)?;
+        let is_server = files::is_server(&recorder);
+        let config = config(open, is_server);
+        let mut store = if is_server {
+            MultiStore::open_as_server(&kv, log.clone(), config, BUDGET, N::make, now)?
+        } else {
+            MultiStore::open(&kv, log.clone(), config, N::make, now)?
+        };
         files::note_whole(&recorder)?;
         let (calls, jobs) = (S::new(open.seed), Jobs::new(kv.clone(), log, recorder.clone()));
         if let Some(observer) = calls.observer() {
             store.observe(observer);
         }
-        Ok(Running { store, kv, calls, jobs, busy_jobs: open.has_busy_jobs(), recorder })
+        Ok(Running { store, kv, calls, jobs, busy_jobs: open.has_busy_jobs(), is_server, recorder })
     }
 
     fn handle(&mut self, event: Event, now: Micros, ends_round: bool) -> Result<()> {
@@ -139,7 +152,7 @@ impl<S: Service, N: Shown> Running<S, N> {
             Event::Open(_) | Event::Look => return Ok(()),
             Event::Unreachable { channel: Channel::Scheduler | Channel::Client, .. } => {}
             Event::Tick => {
-                self.jobs.tick();
+                self.jobs.tick()?;
                 self.store.tick(now)?;
             }
             Event::Message { from, channel, bytes } => {
@@ -155,6 +168,10 @@ impl<S: Service, N: Shown> Running<S, N> {
         }
         if !ends_round {
             return self.pass_requests(now);
+        }
+        // A server commits early if it happens to be idle after a step of a transaction.
+        if self.is_server && now.is_multiple_of(7) && self.store.postpones_commit() {
+            self.store.commit_early();
         }
         self.go_on(now)?;
         for effect in self.calls.take_overdue(now) {
