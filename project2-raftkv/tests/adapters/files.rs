@@ -37,8 +37,12 @@ pub fn is_server(recorder: &Recorder) -> bool {
     recorder.files().iter().any(|name| name == AS_SERVER)
 }
 
-/// Opens or creates the data and the log. Call [`note_whole`] once the store is open, too.
-pub fn open(recorder: &Recorder, with_journal: bool) -> Result<(Engine, Arc<dyn LogStore>)> {
+/// Opens or creates the data, the log's table and the log. Call [`note_whole`] once the store is
+/// open, too.
+pub fn open(
+    recorder: &Recorder,
+    with_journal: bool,
+) -> Result<(Engine, Engine, Arc<dyn LogStore>)> {
     let checked = is_checked(recorder);
     let exists = |name: &str| recorder.disk(name).len().is_ok_and(|len| len > 0);
     if !exists(WHOLE) {
@@ -59,13 +63,13 @@ pub fn open(recorder: &Recorder, with_journal: bool) -> Result<(Engine, Arc<dyn 
         startup_checks::count(&kv, &table)?;
     }
     if !with_journal && !checked {
-        return Ok((kv, Arc::new(RedbLog::new(table))));
+        return Ok((kv, table.clone(), Arc::new(RedbLog::new(table))));
     }
     let log = WalLog::open(RedbLog::new(table.clone()), recorder.disk(JOURNAL), JOURNAL_BYTES)?;
     if checked {
         startup_checks::check_regions(&kv, &table)?;
     }
-    Ok((kv, Arc::new(log)))
+    Ok((kv, table, Arc::new(log)))
 }
 
 /// Records that the first start is complete.

@@ -28,6 +28,8 @@ pub struct Life {
 struct Running {
     store: Store,
     kv: Engine,
+    /// The table of the log.
+    table: Engine,
     calls: Calls,
     jobs: Jobs<RegionJob>,
     busy_jobs: bool,
@@ -55,7 +57,13 @@ impl Subject<Cluster> for Life {
         let mut effects = self.recorder.take();
         if let (Some(look), Some(running), None) = (input.look, &self.running, &self.stopped) {
             let inspected = inspect(&running.store, &running.kv, &look);
-            effects.push(Effect::Inspected(Box::new(inspected)));
+            // An inspection is a reader, so it may write pages and meet the failure of a disk.
+            if let Err(error) = running.kv.check().and(running.table.check()) {
+                effects.extend(self.recorder.take());
+                self.stopped = Some(error.to_string());
+            } else {
+                effects.push(Effect::Inspected(Box::new(inspected)));
+            }
         }
         if let Some(why) = &self.stopped {
             effects.push(Effect::Stopped { why: why.clone() });
@@ -89,13 +97,13 @@ fn config(open: &Open, is_server: bool) -> Config {
 
 impl Running {
     fn open(open: &Open, now: Micros, recorder: Recorder) -> Result<Running> {
-        let (kv, log) = files::open(&recorder, true)?;
+        let (kv, table, log) = files::open(&recorder, true)?;
         let is_server = files::is_server(&recorder);
         let open_store = if is_server { Store::open_as_server } else { Store::open };
         let store = open_store(kv.clone(), log.clone(), config(open, is_server), now)?;
         files::note_whole(&recorder)?;
         let (calls, jobs) = (Calls::new(open.seed), Jobs::new(kv.clone(), log, recorder.clone()));
-        Ok(Running { store, kv, calls, jobs, busy_jobs: open.has_busy_jobs(), recorder })
+        Ok(Running { store, kv, table, calls, jobs, busy_jobs: open.has_busy_jobs(), recorder })
     }
 
     fn handle(&mut self, event: Event, now: Micros, ends_round: bool) -> Result<()> {

@@ -58,6 +58,8 @@ impl<S, N: Shown> Default for Life<S, N> {
 struct Running<S, N: Shown> {
     store: MultiStore<N>,
     kv: Engine,
+    /// The table of the log.
+    table: Engine,
     calls: S,
     jobs: Jobs<Job>,
     busy_jobs: bool,
@@ -86,7 +88,13 @@ impl<S: Service, N: Shown> Subject<Cluster> for Life<S, N> {
         let mut effects = self.recorder.take();
         if let (Some(look), Some(running), None) = (input.look, &self.running, &self.stopped) {
             let inspected = inspect(&running.store, &running.kv, &look, &mut self.shown);
-            effects.push(Effect::Inspected(Box::new(inspected)));
+            // An inspection is a reader, so it may write pages and meet the failure of a disk.
+            if let Err(error) = running.kv.check().and(running.table.check()) {
+                effects.extend(self.recorder.take());
+                self.stopped = Some(error.to_string());
+            } else {
+                effects.push(Effect::Inspected(Box::new(inspected)));
+            }
         }
         if let Some(why) = &self.stopped {
             effects.push(Effect::Stopped { why: why.clone() });
@@ -128,7 +136,7 @@ fn config(open: &Open, is_server: bool) -> Config {
 
 impl<S: Service, N: Shown> Running<S, N> {
     fn open(open: &Open, now: Micros, recorder: Recorder) -> Result<Self> {
-        let (kv, log) = files::open(&recorder, false)?;
+        let (kv, table, log) = files::open(&recorder, false)?;
         let is_server = files::is_server(&recorder);
         let config = config(open, is_server);
         let mut store = if is_server {
@@ -141,7 +149,16 @@ impl<S: Service, N: Shown> Running<S, N> {
         if let Some(observer) = calls.observer() {
             store.observe(observer);
         }
-        Ok(Running { store, kv, calls, jobs, busy_jobs: open.has_busy_jobs(), is_server, recorder })
+        Ok(Running {
+            store,
+            kv,
+            table,
+            calls,
+            jobs,
+            busy_jobs: open.has_busy_jobs(),
+            is_server,
+            recorder,
+        })
     }
 
     fn handle(&mut self, event: Event, now: Micros, ends_round: bool) -> Result<()> {
