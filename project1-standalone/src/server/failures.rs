@@ -28,11 +28,14 @@ pub fn exit_on_panic() {
     }));
 }
 
-/// Waits until the engine of a server without replicas has met a damaged page. Returns the message
-/// with which the server must end.
+/// Waits until the engine of a server without replicas has met a damaged page or a failing disk.
+/// Returns the message with which the server must end.
 pub async fn damage_of(engine: &Engine) -> String {
     loop {
         if let Err(error) = engine.check() {
+            if matches!(error, crate::Error::Io { .. }) {
+                return format!("{error}. Check the disk, then start the server again");
+            }
             return format!(
                 "{error}. But first check the disk and start the server again: if the page was \
                  only misread, nothing is lost"
