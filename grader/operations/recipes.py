@@ -268,7 +268,7 @@ def the_manuals_configuration_and_metrics_exist(cluster):
         file = server.data.with_suffix(".toml")
         file.write_text(text)
         server.start("--config", file)
-    expect_in(cluster.health(DEGRADED), "only 1 of 5")
+    expect_in(cluster.health(DEGRADED), "only 1 of 3")
     write(cluster, "counted")
     status = json.loads(page(cluster.scheduler.status, "/status"))
     expect(status["stores"][0]["size_mib"] == 0, f"two keys take a MiB: {status}")

@@ -84,8 +84,12 @@ pub const FOREIGN: &[&str] = &["etcdserverpb", "grpc.health.v1", "mvccpb"];
 
 /// The package and the fields that only our servers exchange. No client sends or reads them.
 const OWN_PACKAGE: &str = "schedulerpb";
-const OWN_FIELDS: &[(&str, &str)] =
-    &[("SplitRequest", "is_raw"), ("StoreStats", "unsplittable_region")];
+const OWN_FIELDS: &[(&str, &str)] = &[
+    ("SplitRequest", "is_raw"),
+    ("StoreStats", "unsplittable_region"),
+    ("GetMembersResponse", "inactive_members"),
+    ("GetMembersResponse", "overridden_settings"),
+];
 
 /// Our file with the calls for garbage collection that the official Rust client does not know yet.
 /// `clients/wire/foreign.rs` compares its messages with bytes from kvproto's own definitions.

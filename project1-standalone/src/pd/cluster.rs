@@ -113,6 +113,7 @@ impl Cluster {
             members: self.members.clone(),
             leader: Some(self.leader.clone()),
             etcd_leader: Some(self.leader.clone()),
+            ..Default::default()
         }
     }
 

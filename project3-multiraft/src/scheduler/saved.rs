@@ -35,7 +35,8 @@ const REGION: &[u8] = b"region/";
 /// The error for saved data that does not decode.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the scheduler's data is damaged: {key} does not hold {expected}. Restore the newest copy of its \
+    "the scheduler's data is damaged: {key} does not hold {expected}. Start one of several members \
+     on an empty directory, with --members. For a single scheduler, restore the newest copy of its \
      directory, or rebuild it with `tinykv recover-scheduler`"
 )]
 pub struct Corrupt {

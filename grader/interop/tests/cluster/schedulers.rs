@@ -1,5 +1,7 @@
 //! A scheduler of three processes: the recipes of `operations.md`, and members that fail.
 
+mod mistakes;
+
 use std::fs;
 use std::process::{Command, Output};
 use std::sync::Arc;

@@ -69,7 +69,8 @@ pub(super) async fn identify(data: &DataDir, pd: &Pd) -> Result<Identity, AnyErr
     if cluster != pd.cluster() {
         return Err(format!(
             "`data` is {0}: it belongs to cluster {cluster}, and the scheduler to cluster {1}. \
-             Correct --scheduler. If the scheduler has lost its directory, stop it and run \
+             Correct --scheduler. If one of several members has lost its directory, start it on an \
+             empty one, with --members. Only if the whole scheduler is lost, stop it and run \
              `tinykv recover-scheduler --data SCHEDULER-DIR --from {0}`",
             path.display(),
             pd.cluster()

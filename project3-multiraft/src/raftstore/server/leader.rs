@@ -3,23 +3,40 @@
 //! All known members are asked at once, so one that hangs delays nothing. Only a member that names
 //! *itself* counts as the leader, because a majority has then just confirmed it. Each answer also
 //! lists the members, so one address is enough to begin with.
+//!
+//! A rebuilt or copied scheduler has the cluster's id, too. But it hands out nothing until a store
+//! reports to it. So a store remembers the members of its scheduler, and takes another one only if
+//! none of them answers. If it finds two that lead, it tells the other one to stop. A caller that
+//! remembers nothing refuses addresses that disagree.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use proto::pdpb::pd_client::PdClient;
 use proto::pdpb::{GetMembersRequest, GetMembersResponse, Member};
+use proto::schedulerpb::Envelopes;
+use proto::schedulerpb::member_client::MemberClient;
 use raftkv::server::endpoint;
+use standalone::engine::replace_file;
 use standalone::server::Security;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::Status;
 use tonic::transport::{Channel, Error};
+
+use super::identity;
 
 /// The pause between two searches, and the time limit for one.
 const PAUSE: Duration = Duration::from_millis(250);
 const PATIENCE: Duration = Duration::from_millis(500);
+
+/// The time limit for a search that finds a new scheduler. A member without a leader needs a second.
+const PATIENCE_FOR_NEW: Duration = Duration::from_secs(2);
+
+/// The file in which a store keeps its scheduler's [`Roster`]. An invalid one counts as missing.
+const FILE: &str = "schedulers.json";
 
 /// The pause if there is a single scheduler, which may get more members.
 const PAUSE_ALONE: Duration = Duration::from_secs(1);
@@ -30,13 +47,25 @@ const MAX_MEMBERS: usize = 16;
 /// The address of a member, and the connection to it.
 pub(super) type Leader = (String, PdClient<Channel>);
 
+/// The ids and addresses of members. Two rosters of one scheduler have a member in common.
+type Roster = BTreeSet<(u64, String)>;
+
+/// An address, and its answer.
+type Answer = (String, GetMembersResponse);
+
 /// The connections to the given members, and to those that they have listed.
+#[derive(Default)]
 pub(super) struct Members {
     clients: BTreeMap<String, PdClient<Channel>>,
     given: BTreeSet<String>,
     security: Security,
-    /// The cluster's id, once a leader has answered. Other clusters are ignored from then on.
+    /// The cluster's id, from the store's directory or from the first leader.
     cluster: Option<u64>,
+    /// The members of the scheduler in use, and the address at which its leader has answered.
+    roster: Roster,
+    leader: String,
+    /// The path of [`FILE`], on a store.
+    file: Option<PathBuf>,
 }
 
 fn bare(url: &str) -> &str {
@@ -47,14 +76,51 @@ fn address_of(member: &Member) -> Option<&str> {
     member.client_urls.first().map(|url| bare(url))
 }
 
+fn cluster_of(answer: &GetMembersResponse) -> u64 {
+    answer.header.as_ref().map_or(0, |header| header.cluster_id)
+}
+
+fn roster_of(answer: &GetMembersResponse) -> Roster {
+    let members = answer.members.iter().take(MAX_MEMBERS);
+    members.filter_map(|member| Some((member.member_id, address_of(member)?.to_owned()))).collect()
+}
+
+fn lists(roster: &Roster, address: &str) -> bool {
+    roster.iter().any(|(_, listed)| listed == address)
+}
+
+/// A single scheduler leads at the address at which we reach it, whatever it advertises.
+fn leads((address, answer): &Answer) -> bool {
+    answer.members.len() <= 1 || answer.leader.as_ref().and_then(address_of) == Some(address)
+}
+
 impl Members {
     /// Prepares connections to these addresses, which have commas between them.
     pub(super) fn new(addresses: &str, security: &Security) -> Result<Members, Error> {
         let given: BTreeSet<String> = addresses.split(',').map(|url| bare(url).into()).collect();
-        let (clients, security) = (BTreeMap::new(), security.clone());
-        let mut members = Members { clients, given: given.clone(), security, cluster: None };
+        let mut members =
+            Members { given: given.clone(), security: security.clone(), ..Members::default() };
         given.iter().try_for_each(|address| members.connect(address))?;
         Ok(members)
+    }
+
+    /// Recalls the cluster and the scheduler of the store in `data`. A later step reports damage.
+    pub(super) fn recall(&mut self, data: &Path) {
+        let known = identity::read(data).ok().flatten().and_then(|known| known.header);
+        self.cluster = known.map(|header| header.cluster_id);
+        let saved = known.and(std::fs::read(self.file.insert(data.join(FILE))).ok());
+        self.roster = serde_json::from_slice(&saved.unwrap_or_default()).unwrap_or_default();
+        self.connect_all(self.roster.clone());
+    }
+
+    fn connect_all(&mut self, roster: Roster) {
+        for (_, address) in roster {
+            if !self.clients.contains_key(&address)
+                && let Err(error) = self.connect(&address)
+            {
+                tracing::debug!(address, %error, "a member of the scheduler has an invalid address");
+            }
+        }
     }
 
     fn connect(&mut self, address: &str) -> Result<(), Error> {
@@ -64,63 +130,133 @@ impl Members {
         Ok(())
     }
 
-    /// Returns the leader and its answer.
+    fn is_ours(&self, answer: &GetMembersResponse) -> bool {
+        self.cluster.is_none_or(|ours| ours == cluster_of(answer))
+    }
+
+    fn is_in_use(&self, answer: &GetMembersResponse) -> bool {
+        self.is_ours(answer) && !self.roster.is_disjoint(&roster_of(answer))
+    }
+
+    /// Returns the leader and its answer. At a store's start, that is another cluster's answer if all
+    /// given addresses have sent one.
     ///
     /// # Errors
-    /// No member has named itself in time. The error is that of the last one that failed.
+    /// Aborted: the addresses disagree. Otherwise no member has named itself in time.
     pub(super) async fn find_leader(
         &mut self,
         patience: Duration,
     ) -> Result<(Leader, GetMembersResponse), Status> {
-        let deadline = Instant::now() + patience;
-        let (mut asking, mut asked) = (JoinSet::new(), BTreeSet::new());
+        let (answers, error, is_electing) = self.ask_all(patience).await;
+        let (mut ours, foreign): (Vec<_>, Vec<_>) =
+            answers.into_iter().partition(|(_, answer)| self.is_ours(answer));
+        let is_foreign = |given| foreign.iter().any(|(address, _)| address == given);
+        if self.leader.is_empty() && self.given.iter().all(is_foreign) {
+            let (address, answer) = foreign[0].clone();
+            return Ok(((address.clone(), self.clients[&address].clone()), answer));
+        }
+        let stays = is_electing || ours.iter().any(|(_, answer)| self.is_in_use(answer));
+        // A single scheduler may answer at several addresses.
+        ours.sort_by_key(|(address, _)| *address != self.leader);
+        let chosen = ours.iter().find(|next| leads(next) && (!stays || self.is_in_use(&next.1)));
+        let (address, answer) = chosen.ok_or(error)?.clone();
+        let roster = roster_of(&answer);
+        for rival in ours.iter().filter(|(_, other)| roster.is_disjoint(&roster_of(other))) {
+            if !stays && rival.0 != address {
+                return Err(Status::aborted(format!(
+                    "{address} (cluster {}) and {} (cluster {}) are different schedulers. Give only \
+                     the addresses of the one that your stores use",
+                    cluster_of(&answer),
+                    rival.0,
+                    cluster_of(&rival.1)
+                )));
+            } else if stays && self.file.is_some() && leads(rival) {
+                // The next search tries again.
+                let _ = timeout(PATIENCE, self.stop_rival(&rival.0, &address)).await;
+            }
+        }
+        if !stays {
+            // The previous scheduler may come back.
+            self.given.extend(self.roster.iter().map(|(_, address)| address.clone()));
+        }
+        self.clients.retain(|known, _| {
+            *known == address || self.given.contains(known) || lists(&roster, known)
+        });
+        if let Some(file) = self.file.clone().filter(|_| roster != self.roster) {
+            let text = serde_json::json!(roster).to_string();
+            if let Ok(Err(error)) =
+                spawn_blocking(move || replace_file(&file, text.as_bytes())).await
+            {
+                tracing::warn!(%error, "cannot save {FILE}: check the disk");
+            }
+        }
+        (self.cluster, self.roster, self.leader) = (Some(cluster_of(&answer)), roster, address);
+        Ok(((self.leader.clone(), self.clients[&self.leader].clone()), answer))
+    }
+
+    /// Asks all addresses, until only a leader's own members are missing. Returns the answers, an
+    /// error, and whether a member of the scheduler in use runs without a leader.
+    async fn ask_all(&mut self, mut patience: Duration) -> (Vec<Answer>, Status, bool) {
+        let (began, mut asking, mut is_done) = (Instant::now(), JoinSet::new(), BTreeMap::new());
+        let (mut answers, mut is_electing) = (Vec::<Answer>::new(), false);
         let mut error = Status::deadline_exceeded("no leader has answered");
         loop {
             for (address, client) in &self.clients {
-                if asked.insert(address.clone()) {
+                is_done.entry(address.clone()).or_insert_with(|| {
                     let (address, mut client) = (address.clone(), client.clone());
                     asking.spawn(async move {
-                        (client.get_members(GetMembersRequest::default()).await, (address, client))
+                        (address, client.get_members(GetMembersRequest::default()).await)
                     });
+                    false
+                });
+            }
+            let Ok(Some(Ok((address, answer)))) =
+                timeout_at(began + patience, asking.join_next()).await
+            else {
+                break;
+            };
+            is_done.insert(address.clone(), true);
+            match answer.map(tonic::Response::into_inner) {
+                Ok(answer) => {
+                    if self.is_ours(&answer) && answer.members.len() > 1 {
+                        self.connect_all(roster_of(&answer));
+                    }
+                    if self.is_ours(&answer) && !self.is_in_use(&answer) {
+                        patience = PATIENCE_FOR_NEW;
+                    }
+                    answers.push((address, answer));
+                }
+                Err(status) => {
+                    is_electing |=
+                        lists(&self.roster, &address) && status.message().starts_with("not leader");
+                    error = status;
                 }
             }
-            match timeout_at(deadline, asking.join_next()).await {
-                Ok(Some(Ok((Ok(answer), member)))) => {
-                    if self.learn(&member.0, answer.get_ref()) {
-                        return Ok((member, answer.into_inner()));
-                    }
-                }
-                Ok(Some(Ok((Err(status), _)))) => error = status,
-                _ => return Err(error),
+            let leaders = answers.iter().filter(|next| leads(next) && self.is_ours(&next.1));
+            let is_enough =
+                |roster| is_done.iter().all(|(asked, done)| *done || lists(&roster, asked));
+            if leaders.map(|(_, answer)| roster_of(answer)).any(is_enough) {
+                break;
             }
         }
+        (answers, error, is_electing)
     }
 
-    /// Notes the members in the answer from `address`. Returns true if the leader has sent it.
-    fn learn(&mut self, address: &str, answer: &GetMembersResponse) -> bool {
-        let cluster = answer.header.as_ref().map_or(0, |header| header.cluster_id);
-        if self.cluster.is_some_and(|ours| ours != cluster) {
-            return false;
-        }
-        // A single scheduler stays at the address at which we reach it, whatever it advertises.
-        let is_alone = answer.members.len() <= 1;
-        let listed = answer.members.iter().take(if is_alone { 0 } else { MAX_MEMBERS });
-        let listed: BTreeSet<&str> = listed.filter_map(address_of).collect();
-        let leads = is_alone || answer.leader.as_ref().and_then(address_of) == Some(address);
-        if leads {
-            self.cluster = Some(cluster);
-            self.clients.retain(|known, _| {
-                known == address || self.given.contains(known) || listed.contains(&known[..])
-            });
-        }
-        for address in listed {
-            if !self.clients.contains_key(address)
-                && let Err(error) = self.connect(address)
-            {
-                tracing::debug!(address, %error, "a member of the scheduler has an invalid address");
-            }
-        }
-        leads
+    /// Tells `rival` to stop if `leader` still answers. Otherwise the rival may be its successor.
+    async fn stop_rival(&self, rival: &str, leader: &str) -> Option<()> {
+        let again = self.clients[leader].clone().get_members(GetMembersRequest::default()).await;
+        again.ok().filter(|again| self.is_in_use(again.get_ref()))?;
+        tracing::error!(
+            rival,
+            leader,
+            "this cluster has a second scheduler: keep the rival stopped"
+        );
+        let mut client = MemberClient::new(endpoint(rival, &self.security).ok()?.connect_lazy());
+        client
+            .deliver(Envelopes { rival: leader.into(), ..Default::default() })
+            .await
+            .ok()
+            .map(drop)
     }
 
     /// Keeps `leader` up to date until its last receiver is dropped.

@@ -7,6 +7,7 @@
 
 use std::error::Error;
 use std::iter::successors;
+use std::path::Path;
 use std::time::Duration;
 
 use proto::pdpb::pd_client::PdClient;
@@ -16,7 +17,7 @@ use standalone::server::{Security, task, with_causes};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tonic::transport::{Channel, Endpoint};
-use tonic::{ConnectError, Response, Status};
+use tonic::{Code, ConnectError, Response, Status};
 
 use super::leader::{Leader, Members};
 use crate::process::AnyError;
@@ -163,12 +164,27 @@ impl Pd {
 
     /// Connects without a time limit, so that servers can be started in any order.
     pub(super) async fn wait_for(address: &str, security: &Security) -> Result<Pd, String> {
+        Self::wait_as(None, address, security).await
+    }
+
+    /// Works like [`Pd::wait_for`]. With a store's directory, it keeps to that store's scheduler.
+    pub(super) async fn wait_as(
+        store: Option<&Path>,
+        address: &str,
+        security: &Security,
+    ) -> Result<Pd, String> {
         let mut members = Members::new(address, security)
             .map_err(|e| format!("`scheduler` is {address}: {e}. Give it as HOST:PORT"))?;
+        if let Some(data) = store {
+            members.recall(data);
+        }
         let mut attempts = 0_u64;
         let (first, answer) = loop {
             match members.find_leader(ATTEMPT).await {
                 Ok(found) => break found,
+                Err(status) if status.code() == Code::Aborted => {
+                    return Err(status.message().into());
+                }
                 Err(status) if attempts.is_multiple_of(ATTEMPTS_PER_LINE) => tracing::warn!(
                     address,
                     error = with_causes(&status),

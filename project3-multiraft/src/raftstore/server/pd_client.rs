@@ -179,7 +179,7 @@ pub(super) async fn live(
         let (why, next) = match sent {
             Ok(()) => continue,
             Err(why @ PdError::Refused(_)) => (why, "tinykv ctl store"),
-            Err(why @ PdError::Foreign { .. }) => (why, "tinykv recover-scheduler --help"),
+            Err(why @ PdError::Foreign { .. }) => (why, "tinykv ctl scheduler"),
             Err(_) if is_repeated => continue,
             Err(why) => {
                 tracing::warn!(%why, "cannot reach the scheduler: check it and its log");

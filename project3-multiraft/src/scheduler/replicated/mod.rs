@@ -23,6 +23,11 @@
 //!
 //! PD uses a lease for the second rule. That saves a round trip, but depends on clocks.
 //!
+//! # Slow disks
+//!
+//! A member keeps working while its disk writes, so heartbeats never wait for a sync. If one write
+//! lasts for [`STUCK_TICKS`], the member falls silent until it ends, and the others take over.
+//!
 //! # After a restart
 //!
 //! A restarted scheduler waits for the stores' reports, because its data may be an older copy. A new
@@ -34,32 +39,47 @@
 //! |---|---|
 //! | `round` | handles Readys, and releases answers |
 //! | `roster` | founds the group, and adds and removes members |
+//! | `retention` | chooses among the members' settings |
 //! | `state` | the map, and its form on disk |
 
+mod retention;
 mod roster;
 mod round;
 mod state;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::mem::take;
 
 use bytes::Bytes;
+use proto::eraftpb::MessageType;
 use proto::pdpb::RegionHeartbeatResponse;
 use proto::schedulerpb::envelope::Content;
-use proto::schedulerpb::{Envelope, Hello};
+use proto::schedulerpb::{Envelope, Hello, Retention};
 use raftcore::MemStorage;
 use raftkv::Result;
 use raftkv::log_store::{LogBatch, LogStore};
 
 use super::{Cluster, Config, saved};
 use crate::membership::MemberNode;
+use round::Unsaved;
 pub(super) use state::{Pairs, has_member};
 use state::{State, encode};
 
 /// The number by which a [`Round`] names a waiting answer.
 pub(super) type Ticket = u64;
+
+/// The duration of one write after which the disk counts as stuck: 5 s, as on a store.
+const STUCK_TICKS: u64 = 100;
+
+/// The writes that an answer relies on.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Needs {
+    AllWrites,
+    TimestampBound,
+    NoWrites,
+}
 
 /// The settings of a member.
 #[derive(Debug, Clone)]
@@ -82,7 +102,8 @@ pub(super) struct Setup {
 
 /// The effects of all inputs since the last round.
 ///
-/// Commit `log` first, and then carry out the rest. Finish a round before you take the next one.
+/// Unless `log` is empty, commit it and then call [`Member::on_saved`]. Until then, later rounds have
+/// an empty one. The other effects do not wait for it.
 #[derive(Debug, Default)]
 pub(super) struct Round {
     pub(super) log: LogBatch,
@@ -110,8 +131,14 @@ struct Leading {
     bound: u64,
     /// The orders that have no ticket yet.
     orders: Vec<RegionHeartbeatResponse>,
-    /// Ordered by ticket. Raft limits the number of waiting reads, and so this queue.
-    waiting: VecDeque<Waiting>,
+    /// Ordered by ticket. Raft's limit on waiting reads and [`STUCK_TICKS`] bound this queue.
+    waiting: Vec<Waiting>,
+    /// The tick of each member's last answer to a heartbeat.
+    answered: BTreeMap<u64, u64>,
+    /// The members' settings that this leader has proposed.
+    proposed: BTreeMap<u64, Retention>,
+    /// The group's setting when `cluster` was opened.
+    max_replicas: u64,
 }
 
 /// An answer and orders that wait for a majority.
@@ -147,6 +174,14 @@ pub(super) struct Member {
     /// The ids of other new members, by address.
     greeted: BTreeMap<String, u64>,
     round: Round,
+    /// This member's own settings.
+    pub(super) retention: Retention,
+    /// The work that waits for the next write.
+    unsaved: Unsaved,
+    /// The work that waits for the write in progress, and the tick at which that began.
+    saving: Option<(Unsaved, u64)>,
+    /// The ticks per step of the election timer: at least 1, and more on a slow disk.
+    election_pace: u64,
 }
 
 impl Member {
@@ -159,6 +194,13 @@ impl Member {
         (setup.raft.id, setup.raft.applied) = (state.id, state.snapshot_index);
         Ok(Member {
             node: MemberNode::new(setup.raft.clone(), storage)?,
+            retention: Retention {
+                max_replicas: setup.schedule.max_replicas as u64,
+                ..Default::default()
+            },
+            unsaved: Unsaved::default(),
+            saving: None,
+            election_pace: 1,
             setup,
             state,
             leading: None,
@@ -205,12 +247,16 @@ impl Member {
 
     /// Returns a ticket for the answers of all calls so far, or `None` if they must not leave. A
     /// later round releases or refuses it.
-    pub(super) fn ticket(&mut self) -> Option<Ticket> {
+    pub(super) fn ticket(&mut self, needs: Needs) -> Option<Ticket> {
         let leading = self.leading.as_mut()?;
-        let orders = take(&mut leading.orders);
+        let (index, orders) = match needs {
+            Needs::AllWrites => (leading.promised, take(&mut leading.orders)),
+            Needs::TimestampBound => (leading.bound, Vec::new()),
+            Needs::NoWrites => (0, Vec::new()),
+        };
         self.issued += 1;
         self.node.mut_raw().read_index(saved::number(self.issued).into()).ok()?;
-        leading.waiting.push_back(Waiting { ticket: self.issued, index: leading.promised, orders });
+        leading.waiting.push(Waiting { ticket: self.issued, index, orders });
         Some(self.issued)
     }
 
@@ -219,9 +265,24 @@ impl Member {
     /// # Errors
     /// The member is broken.
     pub(super) fn tick(&mut self) -> Result<()> {
+        let was_stuck = self.is_stuck();
         self.ticks += 1;
-        self.node.tick()?;
+        if self.is_stuck() {
+            if !was_stuck {
+                tracing::error!(
+                    "a commit does not finish, so this member takes no part: check its disk"
+                );
+            }
+            self.stop_leading();
+            return Ok(());
+        }
+        if self.is_leader()
+            || (self.saving.is_none() && self.ticks.is_multiple_of(self.election_pace))
+        {
+            self.node.tick()?;
+        }
         self.notice_deposal();
+        self.tick_retention();
         self.tick_roster()
     }
 
@@ -230,14 +291,20 @@ impl Member {
     /// # Errors
     /// The member is broken.
     pub(super) fn receive(&mut self, envelope: Envelope) -> Result<()> {
-        let Envelope { from, address, to, is_current, content } = envelope;
+        let Envelope { from, address, to, is_current, content, retention } = envelope;
         let is_for_me = to == self.state.id;
         match content {
+            _ if self.is_stuck() => {}
             Some(Content::Removed(_)) => self.is_removed |= is_for_me,
             _ if self.state.was_removed(from) => self.send(address, from, Content::Removed(true)),
             Some(Content::Hello(hello)) => self.hear_hello(from, address, is_for_me, hello),
             // Any other receiver had this address before.
             Some(Content::Raft(message)) if is_for_me => {
+                if let Some(leading) = &mut self.leading
+                    && message.msg_type() == MessageType::MsgHeartbeatResponse
+                {
+                    leading.answered.insert(from, self.ticks);
+                }
                 match self.node.step(message) {
                     Err(error) if !error.is_definite() => return Err(error.into()),
                     Err(error) => tracing::debug!(address, %error, "a message was refused"),
@@ -246,6 +313,9 @@ impl Member {
                 self.heard.insert(from, (address, self.ticks));
                 self.is_current |= is_current && from == self.node.raft().leader_id();
                 self.notice_deposal();
+                if let Some(retention) = retention {
+                    self.record_retention(from, retention);
+                }
             }
             _ => {}
         }
@@ -265,7 +335,7 @@ impl Member {
     /// Returns the id and the address of the leader, if one is known.
     pub(super) fn leader(&self) -> Option<(u64, &str)> {
         let id = self.node.raft().leader_id();
-        self.voters().find(|&(voter, _)| voter == id)
+        self.voters().find(|&(voter, _)| voter == id && !self.is_stuck())
     }
 
     /// Returns the ids and the addresses of the members that have a vote.
@@ -288,6 +358,10 @@ impl Member {
         self.is_removed || self.state.was_removed(self.state.id)
     }
 
+    fn is_stuck(&self) -> bool {
+        self.saving.as_ref().is_some_and(|(_, since)| self.ticks >= since + STUCK_TICKS)
+    }
+
     fn send(&mut self, receiver: String, to: u64, content: Content) {
         let envelope = Envelope {
             from: self.state.id,
@@ -295,6 +369,7 @@ impl Member {
             to,
             is_current: self.is_current,
             content: Some(content),
+            retention: Some(self.retention),
         };
         self.round.envelopes.push((receiver, envelope));
     }

@@ -6,11 +6,12 @@
 //! - **Founding.** If *all* others send one too, no group exists (rule R9). Then one of them founds
 //!   a group of one: the one with the data of a single scheduler, or else the first address.
 //! - **Joining.** A leader adds the sender as a learner, and makes it a voter when it has caught up.
+//!   A follower forwards the greeting, because the sender may not know the leader's address.
 //! - **Replacing.** If a silent member has the sender's address, the leader removes that one first.
 
 use proto::eraftpb::{ConfChange, ConfChangeType, ConfState, Snapshot, SnapshotMetadata};
-use proto::schedulerpb::Hello;
 use proto::schedulerpb::envelope::Content;
+use proto::schedulerpb::{Envelope, Hello};
 use raftcore::MemStorage;
 use raftkv::Result;
 
@@ -44,6 +45,15 @@ impl Member {
     /// Returns the ticks without a message after which a member counts as down.
     fn patience(&self) -> u64 {
         2 * self.setup.raft.election_tick
+    }
+
+    /// Returns each member's address, and whether it votes and answers. Only a leader lists any.
+    pub(in crate::scheduler) fn activity(&self) -> Vec<(String, bool)> {
+        let Some(leading) = &self.leading else { return Vec::new() };
+        let is_recent = |tick: &u64| self.ticks <= tick + self.patience();
+        let answers = |id| id == self.state.id || leading.answered.get(&id).is_some_and(is_recent);
+        let is_active = |id| answers(id) && self.voters().any(|(voter, _)| voter == id);
+        self.state.members().map(|(id, address)| (address.to_owned(), is_active(id))).collect()
     }
 
     fn others(&self) -> impl Iterator<Item = &String> {
@@ -81,6 +91,11 @@ impl Member {
             if !hello.has_data && from != 0 && !address.is_empty() {
                 self.admit(from, &address);
             }
+        } else if let Some((to, leader)) = self.leader().filter(|_| !hello.members.is_empty()) {
+            // Without its list, it is not forwarded again.
+            let content = Some(Content::Hello(Hello { members: Vec::new(), ..hello }));
+            let envelope = Envelope { from, address, to, content, ..Default::default() };
+            self.round.envelopes.push((leader.to_owned(), envelope));
         } else if hello.members == self.setup.members && hello.members.contains(&address) {
             self.greeted.insert(address.clone(), from);
             // Any other greeting may be older than this disk, and than a group that it has lost.
@@ -116,7 +131,8 @@ impl Member {
         storage.set_hard_state(super::state::FOUNDED);
         self.setup.raft.applied = 1;
         self.node = MemberNode::new(self.setup.raft.clone(), storage)?;
-        // The new term makes this round durable.
+        // The new node numbers its Readys anew. Its new term makes the next write durable.
+        self.unsaved = super::Unsaved::default();
         Ok(self.node.campaign()?)
     }
 

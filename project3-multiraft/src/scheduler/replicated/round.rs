@@ -1,7 +1,7 @@
 //! Handles Raft's Readys, begins and ends a leadership, and releases answers.
 
-use std::collections::VecDeque;
-use std::mem::take;
+use std::collections::BTreeMap;
+use std::mem::{replace, take};
 
 use prost::Message as _;
 use proto::eraftpb::{ConfChange, ConfChangeType, Entry, EntryType, Message, MessageType};
@@ -9,11 +9,21 @@ use proto::raft_serverpb::RaftLocalState;
 use proto::schedulerpb::envelope::Content;
 use raftcore::{Role, Storage as _};
 use raftkv::Result;
-use raftkv::log_store::LogOp;
+use raftkv::log_store::{LogBatch, LogOp};
 
 use super::state::{LOG, damaged};
-use super::{Leading, Member, Round};
+use super::{Leading, Member, Needs, Round, Waiting};
 use crate::scheduler::{Cluster, Millis};
+
+/// The work that waits for one write. It stops growing when the disk counts as stuck.
+#[derive(Debug, Default)]
+pub(super) struct Unsaved {
+    /// The number of the last Ready in the write, or 0.
+    ready: u64,
+    messages: Vec<Message>,
+    is_synced: bool,
+    changes_members: bool,
+}
 
 impl Member {
     /// Returns the effects of all inputs since the last call. `now` is uptime.
@@ -23,18 +33,48 @@ impl Member {
     pub(in crate::scheduler) fn take_round(&mut self, now: Millis) -> Result<Round> {
         if self.leading.as_ref().is_some_and(|leading| !leading.orders.is_empty()) {
             // Orders name new ids, so they wait like an answer.
-            self.ticket();
+            self.ticket(Needs::AllWrites);
         }
         while self.node.raw().has_ready() {
             self.handle_ready()?;
             self.begin_leading(now)?;
         }
         self.release();
-        Ok(take(&mut self.round))
+        let mut log = LogBatch::default();
+        if self.saving.is_none() {
+            log = take(&mut self.round.log);
+            self.unsaved.is_synced = log.sync;
+            self.saving = Some((take(&mut self.unsaved), self.ticks));
+            if log.is_empty() {
+                self.on_saved()?;
+            }
+        }
+        let mut round = take(&mut self.round);
+        self.round.log = replace(&mut round.log, log);
+        Ok(round)
     }
 
-    /// Handles one Ready as if the disk had it already. That is safe, because nothing leaves before
-    /// the round's `log` is committed.
+    /// Reports that a round's `log` is committed. Take another round afterwards.
+    ///
+    /// # Errors
+    /// The member is broken.
+    pub(in crate::scheduler) fn on_saved(&mut self) -> Result<()> {
+        let Some((saved, since)) = self.saving.take() else { return Ok(()) };
+        if saved.is_synced {
+            // Votes wait for syncs. So election timeouts, and their spread, must last for several.
+            // One slow sync alone changes little.
+            self.election_pace = (1 + (self.ticks - since) / 3).min(4 * self.election_pace);
+        }
+        saved.messages.into_iter().for_each(|message| self.send_raft(message));
+        Ok(self.node.mut_raw().on_persist_ready(saved.ready)?)
+    }
+
+    /// Returns true while a change of members is not durable. Only heartbeats leave then (rule R3).
+    fn is_changing_members(&self) -> bool {
+        self.unsaved.changes_members
+            || self.saving.as_ref().is_some_and(|(work, _)| work.changes_members)
+    }
+
     fn handle_ready(&mut self) -> Result<()> {
         let mut ready = self.node.mut_raw().ready()?;
         let last_index = self.node.raft().log.last_index();
@@ -60,11 +100,21 @@ impl Member {
             let ticket = read.request_ctx[..].try_into().map_or(0, u64::from_be_bytes);
             self.confirmed = self.confirmed.max(ticket);
         }
-        let messages = [take(&mut ready.messages), take(&mut ready.persisted_messages)];
-        let committed = take(&mut ready.committed_entries);
-        self.node.mut_raw().advance(ready)?;
+        let (messages, committed) = (take(&mut ready.messages), take(&mut ready.committed_entries));
+        self.unsaved.ready = ready.number;
+        self.unsaved.messages.append(&mut ready.persisted_messages);
+        self.node.mut_raw().advance_append_async(ready);
+        let applied = self.node.raft().log.applied().max(self.state.snapshot_index);
+        self.node.mut_raw().advance_apply_to(committed.last().map_or(applied, |last| last.index));
         committed.iter().try_for_each(|entry| self.apply(entry))?;
-        messages.into_iter().flatten().for_each(|message| self.send_raft(message));
+        for message in messages {
+            let beats = [MessageType::MsgHeartbeat, MessageType::MsgHeartbeatResponse];
+            if self.is_changing_members() && !beats.contains(&message.msg_type()) {
+                self.unsaved.messages.push(message);
+            } else {
+                self.send_raft(message);
+            }
+        }
         Ok(())
     }
 
@@ -95,7 +145,7 @@ impl Member {
             .set_member(change.node_id, (kind != ConfChangeType::RemoveNode).then_some(&address));
         // A new member ignores a snapshot that does not list it. And by rule R3, a change of
         // members is durable before it has effects.
-        self.round.log.sync = true;
+        (self.round.log.sync, self.unsaved.changes_members) = (true, true);
         self.take_snapshot(entry.index)
     }
 
@@ -116,11 +166,13 @@ impl Member {
     fn begin_leading(&mut self, now: Millis) -> Result<()> {
         let raft = self.node.raft();
         let applied = raft.log.applied();
-        if self.serves() || raft.role() != Role::Leader || applied < raft.log.last_index() {
+        let may_lead = raft.role() == Role::Leader && !self.is_stuck();
+        if self.serves() || !may_lead || applied < raft.log.last_index() {
             return Ok(());
         }
-        let (config, term) = (self.setup.schedule.clone(), raft.term());
-        let fresh_id = config.seed;
+        let (mut config, term) = (self.setup.schedule.clone(), raft.term());
+        let (fresh_id, max_replicas) = (config.seed, self.group_retention().max_replicas);
+        config.max_replicas = usize::try_from(max_replicas).map_err(damaged)?;
         let mut cluster =
             Cluster::open(config, self.state.pairs(), fresh_id, now).map_err(damaged)?;
         if self.is_current {
@@ -134,8 +186,12 @@ impl Member {
             promised: applied,
             bound: 0,
             orders: Vec::new(),
-            waiting: VecDeque::new(),
+            waiting: Vec::new(),
+            answered: BTreeMap::new(),
+            proposed: BTreeMap::new(),
+            max_replicas,
         });
+        self.record_retention(self.state.id, self.retention);
         // A new cluster has saved its id.
         self.call(|_| ());
         Ok(())
@@ -160,16 +216,14 @@ impl Member {
 
     /// Releases the answers that meet both rules of the module.
     fn release(&mut self) {
-        let Some(leading) = &mut self.leading else { return };
+        let may_leave = !self.is_changing_members();
+        let Some(leading) = self.leading.as_mut().filter(|_| may_leave) else { return };
         let applied = self.node.raft().log.applied();
         self.is_current |= (1..=applied).contains(&leading.bound);
-        while let Some(first) = leading.waiting.front()
-            && first.index <= applied
-            && first.ticket <= self.confirmed
-            && let Some(first) = leading.waiting.pop_front()
-        {
-            self.round.released.push(first.ticket);
-            self.round.orders.extend(first.orders);
+        let is_due = |next: &mut Waiting| next.index <= applied && next.ticket <= self.confirmed;
+        for due in leading.waiting.extract_if(.., is_due) {
+            self.round.released.push(due.ticket);
+            self.round.orders.extend(due.orders);
         }
     }
 }

@@ -69,6 +69,11 @@ fn member_key(id: u64) -> Vec<u8> {
     [MEMBER, &id.to_be_bytes()].concat()
 }
 
+/// Returns the key of a member's settings. It sorts after all members, so older releases ignore it.
+pub(super) fn retention_key(id: u64) -> Vec<u8> {
+    [&member_key(u64::MAX)[..], &id.to_be_bytes()].concat()
+}
+
 impl State {
     /// Reads the snapshot and the entries after it. An empty log gets the id `fresh_id`.
     pub(super) fn load(log: &dyn LogStore, fresh_id: u64) -> Result<(State, MemStorage)> {

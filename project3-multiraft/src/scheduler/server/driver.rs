@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use proto::pdpb::RegionHeartbeatResponse;
@@ -13,6 +13,7 @@ use tonic::Status;
 
 use super::Disk;
 use super::member::{Confirmation, Replicated};
+use crate::scheduler::replicated::Needs;
 use crate::scheduler::{Cluster, Millis};
 
 /// The maximum time for which an incomplete answer is held. Clients wait for two seconds.
@@ -47,8 +48,6 @@ pub(super) enum Keeper {
 pub(super) struct State {
     pub(super) keeper: Keeper,
     streams: BTreeMap<u64, mpsc::Sender<Order>>,
-    /// True if saving has failed. The cluster is then ahead of its disk, so no answer may leave.
-    broken: bool,
 }
 
 impl State {
@@ -71,6 +70,8 @@ pub struct Driver {
     /// Wakes the loop of a member.
     pub(super) work: Notify,
     stop: Stop,
+    /// The reason why the scheduler has stopped by itself. No answer leaves afterwards.
+    pub(super) failure: OnceLock<String>,
     started: Instant,
     /// The number of timestamps that this process has handed out.
     timestamps: AtomicU64,
@@ -84,14 +85,21 @@ impl Driver {
 
     pub(super) fn with(keeper: Keeper, stop: Stop) -> Self {
         Driver {
-            state: Mutex::new(State { keeper, streams: BTreeMap::new(), broken: false }),
+            state: Mutex::new(State { keeper, streams: BTreeMap::new() }),
             changed: watch::Sender::new(0),
             work: Notify::new(),
+            failure: OnceLock::new(),
             stop,
             // Only this outer layer reads the clock. The cluster gets the time since this moment.
             started: Instant::now(),
             timestamps: AtomicU64::new(0),
         }
+    }
+
+    /// Ends the scheduler. `why` includes the next step.
+    pub(super) fn fail(&self, why: &str) {
+        self.failure.get_or_init(|| why.to_owned());
+        self.stop.now();
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, State> {
@@ -112,8 +120,8 @@ impl Driver {
         state: &mut State,
         call: impl FnOnce(&mut Cluster, Times) -> T,
     ) -> Result<T, Status> {
-        if state.broken {
-            return Err(Status::unavailable("the scheduler's disk has failed: see its log"));
+        if let Some(why) = self.failure.get() {
+            return Err(Status::unavailable(why));
         }
         let (cluster, disk) = match &mut state.keeper {
             Keeper::Alone(cluster, disk) => (cluster, disk),
@@ -131,8 +139,8 @@ impl Driver {
             let saved = if outbox.must_sync { tokio::task::block_in_place(save) } else { save() };
             if let Err(error) = saved {
                 tracing::error!(%error, "cannot save, so the scheduler ends: check its disk");
-                state.broken = true;
-                self.stop.now();
+                // The cluster is now ahead of its disk.
+                self.fail("the disk has failed: free some space or repair it, then start the scheduler again");
                 return Err(Status::unavailable(error.to_string()));
             }
         }
@@ -150,12 +158,21 @@ impl Driver {
         &self,
         call: impl FnOnce(&mut Cluster, Times) -> T,
     ) -> Result<T, Status> {
+        self.answer_after(Needs::AllWrites, call).await
+    }
+
+    /// Works like [`Driver::answer`], for an answer that relies on fewer writes.
+    pub(super) async fn answer_after<T>(
+        &self,
+        needs: Needs,
+        call: impl FnOnce(&mut Cluster, Times) -> T,
+    ) -> Result<T, Status> {
         self.wait_for_leadership().await?;
         let (answer, confirmation) = {
             let mut state = self.lock();
-            (self.call_locked(&mut state, call)?, Confirmation::of(&mut state.keeper))
+            (self.call_locked(&mut state, call)?, Confirmation::of(&mut state.keeper, needs))
         };
-        confirmation.wait().await.map(|()| answer)
+        confirmation.wait(self.stop()).await.map(|()| answer)
     }
 
     /// Works like [`Driver::answer`], for calls that may change a held answer.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use prost::Message as _;
+use proto::schedulerpb::envelope::Content;
 use proto::schedulerpb::member_client::MemberClient;
 use proto::schedulerpb::member_server::{Member, MemberServer};
 use proto::schedulerpb::{Delivered, Envelope, Envelopes};
@@ -70,7 +71,8 @@ async fn deliver(address: String, security: Security, mut waiting: mpsc::Receive
             envelopes.push(next);
         }
         let patience = TIMEOUT * u32::try_from(1 + bytes / CALL_BYTES).unwrap_or(1);
-        let answer = timeout(patience, client.deliver(Envelopes { envelopes })).await;
+        let call = Envelopes { envelopes, ..Default::default() };
+        let answer = timeout(patience, client.deliver(call)).await;
         let answer = answer.unwrap_or_else(|_| {
             // After a partition, TCP may wait for minutes before it sends again.
             client = MemberClient::new(endpoint.connect_lazy());
@@ -101,7 +103,26 @@ impl Inbox {
 #[tonic::async_trait]
 impl Member for Inbox {
     async fn deliver(&self, request: Request<Envelopes>) -> Result<Response<Delivered>, Status> {
-        let mut envelopes = request.into_inner().envelopes.into_iter();
+        let Envelopes { envelopes, rival } = request.into_inner();
+        if !rival.is_empty() {
+            self.0.fail(&format!(
+                "this cluster's stores use another scheduler, at {rival:?}, and two would hand out \
+                 conflicting timestamps. Leave this one stopped. To make it a member of the other, \
+                 start it on an empty directory, with --members"
+            ));
+        }
+        // A greeting only means that this scheduler is about to get more members.
+        let of_group = envelopes.iter().find(|next| matches!(next.content, Some(Content::Raft(_))));
+        if let Some(Envelope { address, .. }) = of_group
+            && self.0.member(|_| ()).is_none()
+        {
+            self.0.fail(&format!(
+                "the scheduler at {address:?} has a member at this address, so a single scheduler \
+                 cannot run here. Start this one on an empty directory, with --members. Only if most \
+                 members are lost, stop all the others and start this one again"
+            ));
+        }
+        let mut envelopes = envelopes.into_iter();
         let done = self.0.member(|member| envelopes.try_for_each(|next| member.receive(next)));
         self.0.work.notify_one();
         let alone = || Status::failed_precondition("this scheduler was started without --members");

@@ -5,19 +5,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proto::pdpb::{self, GetMembersResponse, ResponseHeader};
+use proto::schedulerpb::Retention;
 use raftkv::log_store::LogStore as _;
 use raftkv::server::{Extras, draw};
-use standalone::server::Security;
+use serde_json::{Value, json};
+use standalone::server::{Security, Stop};
 use tokio::sync::oneshot;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 use super::Disk;
 use super::driver::{Driver, HOLD, Keeper};
 use super::links::Links;
-use super::start::advise;
+use super::start::{MIXED, advise};
 use crate::process::AnyError;
-use crate::scheduler::replicated::{Member, Pairs, Round, Setup, Ticket};
+use crate::scheduler::replicated::{Member, Needs, Pairs, Round, Setup, Ticket};
 use crate::scheduler::{Cluster, Config, saved};
 
 /// The length of a tick. An election begins after 10 to 20 ticks without a leader.
@@ -26,6 +29,13 @@ const TICK: Duration = Duration::from_millis(50);
 /// The time before a follower refuses a call. The official Rust client repeats a call ten times
 /// without a pause, and looks for the leader only once per second.
 const REFUSAL_DELAY: Duration = Duration::from_millis(120);
+
+/// The longest wait for a majority. It covers two writes on a disk that is almost stuck.
+const CONFIRMATION: Duration = Duration::from_secs(10);
+
+/// The last advice of an error, after the safe ones.
+const REBUILD: &str =
+    "stop all members, move their directories aside, and run `tinykv recover-scheduler`";
 
 /// The number of entries between two snapshots.
 const SNAPSHOT_ENTRIES: u64 = 1024;
@@ -73,10 +83,17 @@ impl Replicated {
         let member = Member::open(setup, &disk.log()).map_err(replace)?;
         if let Some(known) = member.known_address().filter(|known| *known != address) {
             return Err(format!(
-                "this directory belongs to the member at {known}, not at {address}. Start it there, \
-                 or start a new member on an empty directory"
+                "this directory belongs to the member at {known}, not at {address}. Start it there. \
+                 To move one member, run `tinykv ctl remove-scheduler {known}`, and start it on an \
+                 empty directory. Only if most addresses have changed, {REBUILD}"
             )
             .into());
+        }
+        if options.raw_only
+            && member.known_address().is_some()
+            && member.saved(saved::RAW_ONLY).is_none()
+        {
+            return Err(MIXED.into());
         }
         Ok(Replicated { member, waiting: BTreeMap::new() })
     }
@@ -99,9 +116,10 @@ fn replace(error: raftkv::Error) -> AnyError {
 fn not_leader(member: &Member) -> Status {
     Status::unavailable(match member.leader() {
         Some((_, leader)) => format!("not leader: the scheduler's leader is {leader}"),
-        None => "not leader: the scheduler has none. Start a majority of its members, or all of \
-                 them for the first start"
-            .into(),
+        None => format!(
+            "not leader: this member knows of none. Start a majority of the members, or all of them \
+             for the first start. Only if most have lost their data, {REBUILD}"
+        ),
     })
 }
 
@@ -110,20 +128,22 @@ pub(super) struct Confirmation(Option<oneshot::Receiver<()>>);
 
 impl Confirmation {
     /// Asks a majority. A single scheduler needs none.
-    pub(super) fn of(keeper: &mut Keeper) -> Confirmation {
+    pub(super) fn of(keeper: &mut Keeper, needs: Needs) -> Confirmation {
         let Keeper::Replicated(replicated) = keeper else { return Confirmation(None) };
         let (release, released) = oneshot::channel();
-        if let Some(ticket) = replicated.member.ticket() {
+        if let Some(ticket) = replicated.member.ticket(needs) {
             replicated.waiting.insert(ticket, release);
         }
         Confirmation(Some(released))
     }
 
-    pub(super) async fn wait(self) -> Result<(), Status> {
+    pub(super) async fn wait(self, stop: Stop) -> Result<(), Status> {
         let Some(released) = self.0 else { return Ok(()) };
-        match timeout(HOLD, released).await {
-            Ok(Ok(())) => Ok(()),
-            _ => Err(Status::unavailable("not leader: no majority of the members has answered")),
+        tokio::select! {
+            done = timeout(CONFIRMATION, released) => done.ok().and_then(Result::ok).ok_or_else(|| {
+                Status::unavailable("not leader: no majority of the members has answered")
+            }),
+            () = stop.stopped() => Err(Status::unavailable("the scheduler is shutting down")),
         }
     }
 }
@@ -135,6 +155,26 @@ impl Driver {
             Keeper::Alone(..) => None,
             Keeper::Replicated(replicated) => Some(look(&mut replicated.member)),
         }
+    }
+
+    /// Tells the other members this one's settings for garbage collection. Call this while the pages
+    /// are built, which is before the member runs.
+    pub fn announce_gc(&self, gc_life_time_ms: u64, is_gc_off: bool) {
+        self.member(|m| m.retention = Retention { gc_life_time_ms, is_gc_off, ..m.retention });
+    }
+
+    /// Returns the members' settings that keep the most data, or `None` for a single scheduler.
+    pub fn retention(&self) -> Option<Retention> {
+        self.member(|member| member.group_retention())
+    }
+
+    /// Describes the members for a page. The list is empty except on the leader of several.
+    pub fn describe_members(&self) -> Vec<Value> {
+        let seen = self.member(|m| (m.activity(), m.known_address().map(str::to_owned)));
+        let (mut members, own) = seen.unwrap_or_default();
+        members.sort();
+        let describe = |(address, active): &(String, bool)| json!({ "address": address, "active": active, "leads": own.as_ref() == Some(address) });
+        members.iter().map(describe).collect()
     }
 
     /// Returns when this process serves calls. During an election, it waits for up to [`HOLD`].
@@ -168,7 +208,9 @@ impl Driver {
             match self.member(list) {
                 None => return Ok(None),
                 Some(Some((answer, false))) => return Ok(Some(answer)),
-                Some(Some((answer, true))) => return self.answer(|_, _| Some(answer)).await,
+                Some(Some((answer, true))) => {
+                    return self.answer_after(Needs::NoWrites, |_, _| Some(answer)).await;
+                }
                 Some(None) if began.elapsed() < HOLD => sleep(TICK / 4).await,
                 Some(None) => return self.member(|member| Err(not_leader(member))).transpose(),
             }
@@ -186,10 +228,10 @@ impl Driver {
             let Keeper::Replicated(replicated) = keeper else {
                 return Ok(Err("this scheduler has only one member".into()));
             };
-            (replicated.member.remove(address), Confirmation::of(keeper))
+            (replicated.member.remove(address), Confirmation::of(keeper, Needs::AllWrites))
         };
         self.work.notify_one();
-        confirmation.wait().await.map(|()| proposed)
+        confirmation.wait(self.stop()).await.map(|()| proposed)
     }
 
     /// Runs the member until the process stops.
@@ -198,14 +240,20 @@ impl Driver {
     /// The disk has failed, or the member was removed.
     pub(super) async fn replicate(
         self: Arc<Self>,
-        mut disk: Disk,
+        disk: Disk,
         mut links: Links,
     ) -> Result<(), AnyError> {
-        let mut beats = self.stop().beats(TICK);
+        let (mut beats, mut idle, mut saving) =
+            (self.stop().beats(TICK), Some(disk), JoinSet::<Result<Disk, AnyError>>::new());
         loop {
             let is_tick = tokio::select! {
-                goes_on = beats.wait() => if goes_on { true } else { return Ok(()) },
+                goes_on = beats.wait() => if goes_on { true } else { break },
                 () = self.work.notified() => false,
+                Some(saved) = saving.join_next() => {
+                    idle = Some(saved??);
+                    self.member(Member::on_saved).transpose().map_err(replace)?;
+                    false
+                }
             };
             let round = self.member(|member| -> Result<Round, AnyError> {
                 if member.is_removed() {
@@ -220,11 +268,12 @@ impl Driver {
             });
             let Some(round) = round.transpose()? else { return Ok(()) };
             if !round.log.is_empty() {
-                // The lock is free, so calls continue meanwhile. They share the next round.
-                tokio::task::block_in_place(|| {
+                let mut disk = idle.take().expect("a member has one write at a time");
+                saving.spawn_blocking(move || {
                     disk.raise_format().map_err(advise)?;
-                    disk.log().commit(&round.log).map_err(replace)
-                })?;
+                    disk.log().commit(&round.log).map_err(replace)?;
+                    Ok(disk)
+                });
             }
             links.send(round.envelopes);
             let mut state = self.lock();
@@ -239,6 +288,9 @@ impl Driver {
                 }
             }
         }
+        // The directory stays locked until the last write has ended.
+        saving.shutdown().await;
+        Ok(())
     }
 }
 
@@ -254,10 +306,13 @@ fn list(member: &Member, security: &Security) -> Option<GetMembersResponse> {
         client_urls: vec![security.url(address)],
     };
     let leader = describe(member.leader()?);
+    let inactive = member.activity().into_iter().filter(|(_, is_active)| !is_active);
     Some(GetMembersResponse {
         header: Some(ResponseHeader { cluster_id, error: None }),
         members: member.voters().map(describe).collect(),
         leader: Some(leader.clone()),
         etcd_leader: Some(leader),
+        inactive_members: inactive.map(|(address, _)| address).collect(),
+        overridden_settings: member.overridden_settings(),
     })
 }

@@ -12,7 +12,7 @@
 //! - Of several members, only the leader answers, except to `GetMembers`.
 
 use std::future::ready;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use futures_util::{StreamExt as _, stream};
 use proto::pdpb::pd_server::Pd;
@@ -43,6 +43,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::driver::{Driver, ORDERS, Order};
 use crate::raftstore::raw_splits::RAW_ONLY;
 use crate::raftstore::server::record::STAMP;
+use crate::scheduler::replicated::Needs;
 use crate::scheduler::saved;
 
 /// The number of times that a client's splits are ordered, a second apart, unless the client asks
@@ -93,6 +94,7 @@ impl Pd for Service {
                 members: vec![self.member.clone()],
                 leader: Some(self.member.clone()),
                 etcd_leader: Some(self.member.clone()),
+                ..Default::default()
             },
         };
         let of_member = self.driver.member(|member| member.saved(saved::RAW_ONLY).is_some());
@@ -114,9 +116,16 @@ impl Pd for Service {
         let answers = stream::try_unfold(start, async |(mut requests, driver)| {
             let Some(request) = requests.message().await? else { return Ok(None) };
             driver.wait_for_timestamps().await?;
-            let answer = driver.answer(|cluster, times| cluster.tso(&request, times.wall)).await?;
+            let answer = driver.answer_after(Needs::TimestampBound, |cluster, times| {
+                // Some clients hide the text of the refusal.
+                static WARNING: Once = Once::new();
+                if cluster.is_raw_only() {
+                    WARNING.call_once(|| tracing::warn!("a client wants transactions, but the cluster is --raw-only: use a raw client"));
+                }
+                cluster.tso(&request, times.wall)
+            });
             // Clients ignore the header of this answer, but they notice the end of the stream.
-            let answer = answer.map_err(|error| match error.r#type() {
+            let answer = answer.await?.map_err(|error| match error.r#type() {
                 ErrorType::InvalidValue => Status::invalid_argument(error.message),
                 _ => Status::failed_precondition(error.message),
             })?;

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::panic::{RefUnwindSafe, UnwindSafe};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
@@ -22,6 +22,10 @@ use crate::scheduler::{Cluster, Config, Write, saved};
 /// The time between two ticks of the cluster.
 const TICK: Duration = Duration::from_millis(500);
 
+/// The refusal of `--raw-only` for an existing cluster.
+pub(super) const MIXED: &str = "--raw-only is chosen when a cluster is created, and this directory \
+    holds a mixed one. Leave it out, or create a new cluster on empty directories";
+
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A running scheduler.
@@ -31,8 +35,6 @@ pub struct Scheduler {
     stop: Stop,
     serving: JoinSet<()>,
     pages: (Arc<Driver>, Router),
-    /// The reason why a member has stopped by itself.
-    failure: Arc<OnceLock<String>>,
 }
 
 // Programs may rely on both. `pages` lacks them, but only shares what the server's tasks use anyway.
@@ -98,23 +100,22 @@ impl Scheduler {
             second: service.with_security(settings.security.clone()).into_server(),
         };
 
-        let (mut serving, failure) = (JoinSet::new(), Arc::new(OnceLock::new()));
+        let router = status::router(driver.clone()).merge(pages_of(driver.clone()));
+        let mut serving = JoinSet::new();
         if let Some(disk) = log {
             let running = driver.clone().replicate(disk, Links::new(settings.security.clone()));
-            let (failure, stop) = (failure.clone(), stop.clone());
+            let driver = driver.clone();
             serving.spawn(task(async move {
                 if let Err(why) = running.await {
-                    failure.get_or_init(|| why.to_string());
-                    stop.now();
+                    driver.fail(&why.to_string());
                 }
             }));
         }
         serving.spawn(task(listener.serve(service, stop.clone())));
         serving.spawn(task(tick(driver.clone(), stop.clone())));
-        let router = status::router(driver.clone()).merge(pages_of(driver.clone()));
         serving.spawn(task(pages.serve(router.clone(), stop.clone())));
         tracing::info!(%addr, %status_addr, cluster, data = %settings.data.display(), "serving");
-        Ok(Scheduler { addr, status_addr, stop, serving, pages: (driver, router), failure })
+        Ok(Scheduler { addr, status_addr, stop, serving, pages: (driver, router) })
     }
 
     /// Returns the driver, and the status pages.
@@ -125,9 +126,7 @@ impl Scheduler {
     /// Works like [`Scheduler::ended`], and returns the reason with the next step.
     pub(crate) async fn failure(&self) -> String {
         self.ended().await;
-        let usual =
-            "the disk has failed: free some space or repair it, then start the scheduler again";
-        self.failure.get().map_or(usual, String::as_str).to_owned()
+        self.pages.0.failure.get().map_or("it was told to stop", String::as_str).to_owned()
     }
 
     /// Returns the address for stores and clients.
@@ -140,7 +139,8 @@ impl Scheduler {
         self.status_addr
     }
 
-    /// Completes when the scheduler has to stop: its disk has failed, or it was removed.
+    /// Completes when the scheduler has to stop: its disk has failed, it was removed, or its
+    /// cluster has another scheduler.
     pub async fn ended(&self) {
         self.stop.clone().stopped().await;
     }
@@ -167,15 +167,15 @@ fn open(
     let is_member = has_member(&disk.log())?;
     let mut data = if is_member { Vec::new() } else { disk.load().map_err(advise)? };
     if options.raw_only && !data.is_empty() && !data.contains(&saved::raw_only()) {
-        return Err(format!(
-            "--raw-only is chosen when a cluster is created, and {} holds a mixed one. Leave it \
-             out, or create a new cluster on empty directories",
-            settings.data.display()
-        )
-        .into());
+        return Err(MIXED.into());
     }
     if is_member || options.members.len() > 1 {
-        let member = Replicated::open(&disk, address, options, data, config)?;
+        let mut options = options.clone();
+        // A start without --members leaves a cluster without stores, which must not prevent a join.
+        if !data.iter().any(|(key, _)| key == saved::BOOTSTRAPPED) {
+            options.raw_only |= std::mem::take(&mut data).contains(&saved::raw_only());
+        }
+        let member = Replicated::open(&disk, address, &options, data, config)?;
         return Ok((Keeper::Replicated(Box::new(member)), Some(disk)));
     }
     if options.raw_only && data.is_empty() {
@@ -191,9 +191,9 @@ fn open(
 pub(super) fn advise(error: Error) -> AnyError {
     match error {
         Error::Corrupt { file, what } => format!(
-            "the database {file} is corrupt ({what}). Restore the newest copy of the directory, or \
-             move it away and run `tinykv recover-scheduler --data DIR --from STORE-DIR`. If \
-             other members are running, start this one on an empty directory instead"
+            "the database {file} is corrupt ({what}). If this is one of several members, start it on \
+             an empty directory, with --members. Otherwise restore the newest copy of the directory, \
+             or move it away and run `tinykv recover-scheduler --data DIR --from STORE-DIR`"
         )
         .into(),
         Error::Io { .. } => {

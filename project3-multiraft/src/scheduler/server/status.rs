@@ -10,7 +10,7 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use prometheus::{IntGaugeVec, Opts, Registry};
+use prometheus::{IntGauge, IntGaugeVec, Opts, Registry};
 use serde_json::{Value, json};
 
 use super::driver::{Driver, Times};
@@ -53,8 +53,9 @@ fn failed(error: &impl ToString) -> (StatusCode, String) {
 }
 
 async fn status(State(driver): State<Arc<Driver>>) -> Page {
-    let told =
+    let mut told =
         driver.call(|cluster, times| as_json(cluster, times)).map_err(|e| failed(&e.message()))?;
+    told["members"] = driver.describe_members().into();
     Ok(Json(told).into_response())
 }
 
@@ -65,6 +66,7 @@ async fn metrics(State(driver): State<Arc<Driver>>) -> Page {
         Err(_) if driver.member(|_| ()).is_some() => Ok(Registry::new()),
         Err(status) => return Err(failed(&status.message())),
     };
+    let registry = registry.and_then(|all| with_members(all, &driver));
     let text = registry.and_then(|all| pages::metrics(&all)).map_err(|e| failed(&e))?;
     Ok(([("content-type", "text/plain; version=0.0.4")], text).into_response())
 }
@@ -203,5 +205,20 @@ fn gauges(cluster: &Cluster, times: Times) -> Result<Registry, prometheus::Error
     for ((why, status), count) in &cluster.operators().ended {
         ended.with_label_values(&[*why, *status]).set(i64::try_from(*count).unwrap_or(i64::MAX));
     }
+    Ok(registry)
+}
+
+fn with_members(registry: Registry, driver: &Driver) -> Result<Registry, prometheus::Error> {
+    let (leads, members) =
+        driver.member(|m| (m.serves(), m.activity())).unwrap_or((true, Vec::new()));
+    let leader = IntGauge::new("etcd_server_is_leader", "1 if this member leads.")?;
+    leader.set(leads.into());
+    let about = Opts::new("scheduler_member_active", "1 if a member votes and answers the leader.");
+    let active = IntGaugeVec::new(about, &["address"])?;
+    for (address, is_active) in members {
+        active.with_label_values(&[&address]).set(is_active.into());
+    }
+    registry.register(Box::new(leader))?;
+    registry.register(Box::new(active))?;
     Ok(registry)
 }

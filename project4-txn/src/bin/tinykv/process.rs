@@ -19,7 +19,10 @@ pub async fn scheduler(
     options: &scheduler::Options,
     collector: Arc<Collector>,
 ) -> Result<(), AnyError> {
-    let pages = |driver| dashboard::of_scheduler(driver, collector.clone());
+    let pages = |driver| {
+        collector.attach(&driver);
+        dashboard::of_scheduler(driver, collector.clone())
+    };
     let collect = |scheduler: &Scheduler| {
         // The collector is a client, so it uses the address that the certificate names.
         let public = options.advertise_addr.clone().unwrap_or_else(|| scheduler.addr().to_string());
@@ -32,7 +35,8 @@ pub async fn scheduler(
 pub fn recover_scheduler(data: &Path, from: &[PathBuf]) -> Result<(), AnyError> {
     let stores = scheduler::recover(data, from)?;
     Ok(say(format_args!(
-        "rebuilt {0} for the stores {stores:?}. Start all of them, and run \
+        "rebuilt {0} for the stores {stores:?}. If a majority of the scheduler's members still has \
+         its data, delete {0} and start this member with --members. Otherwise start all stores, and run \
          `tinykv scheduler --data {0}` with its usual options",
         data.display()
     ))?)

@@ -2,6 +2,7 @@
 //!
 //! `SCHEDULER_SEEDS=1000 cargo test -p multiraft --lib replicated` runs more seeds.
 
+mod sickness;
 mod world;
 
 use prost::Message as _;
@@ -69,13 +70,14 @@ fn storm(seed: u64) {
         for _ in 0..10 {
             let any = world.rng.below(size);
             let victim = world.leader().filter(|_| world.rng.chance(60)).unwrap_or(any);
-            match world.rng.below(8) {
+            match world.rng.below(10) {
                 0 => world.crash(victim),
                 1 => world.machines[victim].is_paused = true,
                 2 => world.machines[victim].side = 1 + world.rng.below(2),
                 3 => world.machines[victim].skew = world.rng.below(20_000) as u64,
                 4 => world.loss = 20 - world.loss,
                 5 if world.rng.chance(30) => (0..size).for_each(|n| world.crash(n)),
+                6 | 7 => world.machines[victim].sync_steps = world.rng.below(16) as u64,
                 _ => {
                     world.start_all();
                     for machine in &mut world.machines {

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use proto::pdpb::{AllocIdRequest, RequestHeader, TsoRequest};
 use proto::schedulerpb::Envelope;
 use proto::schedulerpb::envelope::Content;
-use raftkv::log_store::{LogStore as _, RedbLog};
+use raftkv::log_store::{LogBatch, LogStore as _, RedbLog};
 use sim::disk::{DiskImage, RecordingDisk};
 use sim::rng::Rng;
 use standalone::engine::{CF_DEFAULT, Engine, Options};
 
-use super::super::{Member, Pairs, Setup, Ticket};
+use super::super::{Member, Needs, Pairs, Setup, Ticket};
 use crate::scheduler::{Cluster, Config};
 
 /// The length of a step, which is one tick, in milliseconds.
@@ -28,6 +28,8 @@ pub(super) struct Process {
     log: RedbLog,
     disk: RecordingDisk,
     waiting: BTreeMap<Ticket, Number>,
+    /// The write in progress, and the step at which it began. A crash loses it.
+    saving: Option<(LogBatch, u64)>,
 }
 
 #[derive(Default)]
@@ -41,6 +43,11 @@ pub(super) struct Machine {
     /// The data of a single scheduler.
     pub(super) data: Pairs,
     pub(super) image: DiskImage,
+    /// The duration of a sync, in steps.
+    pub(super) sync_steps: u64,
+    /// Its `--members` and `--max-replicas`, unless they are the usual ones.
+    pub(super) members: Option<Vec<String>>,
+    pub(super) max_replicas: Option<usize>,
 }
 
 pub(super) struct World {
@@ -98,10 +105,14 @@ impl World {
         raftkv::server::Extras::keep_written(&mut raft);
         let is_member = super::super::has_member(&log).expect("it can be read");
         let data = if is_member { Vec::new() } else { machine.data.clone() };
-        let schedule = Config { seed: id, ..Config::default() };
+        let schedule = Config {
+            seed: id,
+            max_replicas: machine.max_replicas.unwrap_or(3),
+            ..Config::default()
+        };
         let setup = Setup {
             address: address(n),
-            members,
+            members: machine.members.clone().unwrap_or(members),
             data,
             raw_only: false,
             raft,
@@ -109,7 +120,8 @@ impl World {
             snapshot_entries: 8,
         };
         let member = Member::open(setup, &log).expect("a crash damages nothing");
-        machine.process = Some(Process { member, log, disk, waiting: BTreeMap::new() });
+        machine.process =
+            Some(Process { member, log, disk, waiting: BTreeMap::new(), saving: None });
     }
 
     pub(super) fn start_all(&mut self) {
@@ -200,18 +212,34 @@ impl World {
             let ts = answer.ok()?.timestamp?;
             Some(Number::Timestamp(((ts.physical << 18) + ts.logical).cast_unsigned(), latest))
         };
+        let needs = if wants_id { Needs::AllWrites } else { Needs::TimestampBound };
         if let Some(Some(number)) = process.member.call(ask)
-            && let Some(ticket) = process.member.ticket()
+            && let Some(ticket) = process.member.ticket(needs)
         {
             process.waiting.insert(ticket, number);
         }
     }
 
     fn finish_round(&mut self, n: usize) {
+        loop {
+            self.take_round(n);
+            let Machine { process, sync_steps, .. } = &mut self.machines[n];
+            let process = process.as_mut().expect("it runs");
+            let is_done =
+                |(log, since): &mut (LogBatch, u64)| !log.sync || self.step - *since >= *sync_steps;
+            let Some((log, _)) = process.saving.take_if(is_done) else { return };
+            process.log.commit(&log).expect("the disk works");
+            process.member.on_saved().expect("the member works");
+        }
+    }
+
+    fn take_round(&mut self, n: usize) {
         let seed = self.seed;
         let process = self.machines[n].process.as_mut().expect("it runs");
         let round = process.member.take_round(self.step * STEP).expect("the member works");
-        process.log.commit(&round.log).expect("the disk works");
+        if !round.log.is_empty() {
+            assert!(process.saving.replace((round.log, self.step)).is_none(), "two writes at once");
+        }
         for ticket in round.released {
             let id =
                 process.member.saved(crate::scheduler::saved::CLUSTER_ID).expect("it is saved");

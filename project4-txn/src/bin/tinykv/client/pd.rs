@@ -50,8 +50,14 @@ impl Scheduler {
             Err(_) => {
                 let asked = address.split(',').map(|member| who_is_there(member, security));
                 let mut reasons = join_all(asked).await;
-                reasons.dedup();
-                Err(wrong(crate::launcher::reword(&reasons.join(". The next address: "))))
+                if reasons.len() > 1 {
+                    for (reason, member) in reasons.iter_mut().zip(address.split(',')) {
+                        let advised = reason.replace(START, "Start this member, or correct --pd");
+                        *reason = format!("\nscheduler {member}  {advised}");
+                    }
+                    reasons.insert(0, "no leader answers".into());
+                }
+                Err(wrong(crate::launcher::reword(&reasons.concat())))
             }
         }
     }

@@ -1,8 +1,10 @@
 //! The commands for the members of the scheduler: `scheduler` and `remove-scheduler`.
 
+use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use futures_util::future::{join_all, select_ok};
+use proto::pdpb::{GetMembersResponse, Member};
 
 use super::Session;
 use crate::show::say;
@@ -26,15 +28,20 @@ impl FromStr for Address {
 struct Observed {
     address: String,
     leads: bool,
+    /// True if it has a vote, and answers the leader.
+    is_active: bool,
     answer: Result<(), String>,
 }
 
 impl Session {
     pub(super) async fn schedulers(&self) -> Result<(), AnyError> {
-        for Observed { address, leads, answer } in self.observe_schedulers().await? {
+        let listed = self.client.pd().members().await?;
+        for Observed { address, leads, is_active, answer } in self.observe_schedulers(&listed).await
+        {
             let state = match answer {
                 _ if leads => "Up  leads",
-                Ok(()) => "Up",
+                Ok(()) if is_active => "Up",
+                Ok(()) => "Inactive  (runs, but does not vote)",
                 Err(_) => "Down  (does not answer)",
             };
             say(format_args!("scheduler {address}  {state}"))?;
@@ -53,34 +60,44 @@ impl Session {
 
     /// Returns a line for each problem of the scheduler's members.
     pub(super) async fn scheduler_warnings(&self) -> Result<Vec<String>, AnyError> {
-        let members = self.observe_schedulers().await?;
-        let silent = members.iter().filter_map(|Observed { address, answer, .. }| {
-            let why = answer.as_ref().err()?;
-            Some(format!(
-                "scheduler {address} does not answer ({why}): start it. If its data is lost, start \
-                 it on an empty directory"
-            ))
-        });
+        let listed = self.client.pd().members().await?;
+        let members = self.observe_schedulers(&listed).await;
+        let silent =
+            members.iter().filter_map(|Observed { address, is_active, answer, .. }| {
+                let problem = match answer {
+                    Ok(()) if *is_active => return None,
+                    Ok(()) => {
+                        "runs, but does not vote: stop no other member, and read its log".into()
+                    }
+                    Err(why) => format!("does not answer ({why}): start it"),
+                };
+                Some(format!(
+                    "scheduler {address} {problem}. If its data is lost, start it on an empty \
+                 directory, with --members"
+                ))
+            });
+        let settings = listed.overridden_settings.iter();
+        let settings = settings.map(|line| format!("{line}: restart it with the group's options"));
         let count = members.len();
         let even = (count % 2 == 0).then(|| {
             format!("the scheduler has {count} members: add one with `tinykv scheduler --members`")
         });
-        Ok(silent.chain(even).collect())
+        Ok(silent.chain(settings).chain(even).collect())
     }
 
-    async fn observe_schedulers(&self) -> Result<Vec<Observed>, AnyError> {
-        let listed = self.client.pd().members().await?;
-        let calls = listed.members.iter().map(async |member| {
-            let url = member.client_urls.first().map_or("", String::as_str);
-            let address = url.rsplit('/').next().unwrap_or(url).to_owned();
+    async fn observe_schedulers(&self, listed: &GetMembersResponse) -> Vec<Observed> {
+        let address_of =
+            |member: &Member| Some(member.client_urls.first()?.rsplit('/').next()?.to_owned());
+        let voters = listed.members.iter().filter_map(address_of);
+        let all: BTreeSet<String> = voters.chain(listed.inactive_members.clone()).collect();
+        let calls = all.into_iter().map(async |address| {
             // The leader has just answered, perhaps at another address than it advertises.
-            let leads = listed.leader.as_ref() == Some(member);
+            let leads = listed.leader.as_ref().and_then(address_of).as_ref() == Some(&address);
             let answer = if leads { Ok(()) } else { self.ping(&address).await };
-            Observed { address, leads, answer }
+            let is_active = !listed.inactive_members.contains(&address);
+            Observed { address, leads, is_active, answer }
         });
-        let mut members = join_all(calls).await;
-        members.sort_by(|a, b| a.address.cmp(&b.address));
-        Ok(members)
+        join_all(calls).await
     }
 
     /// Returns the address in `--status` at which the leader answers, or else the first one.

@@ -18,10 +18,10 @@ pub mod round;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use multiraft::scheduler::server::FileConfig;
+use multiraft::scheduler::server::{Driver, FileConfig};
 use serde_json::{Value, json};
 use standalone::server::Security;
 use tokio::sync::watch;
@@ -76,6 +76,8 @@ pub struct Collector {
     life_time: Duration,
     /// The reason why the last round failed or was held back.
     obstacle: watch::Sender<Option<String>>,
+    /// The scheduler of this process, if other processes may have collectors, too.
+    scheduler: OnceLock<Arc<Driver>>,
 }
 
 impl Collector {
@@ -100,8 +102,22 @@ impl Collector {
         Ok(Arc::new(Collector {
             interval: if is_written { interval.unwrap_or(INTERVAL) } else { Duration::ZERO },
             life_time: life_time.unwrap_or(LIFE_TIME),
+            scheduler: OnceLock::new(),
             obstacle: watch::Sender::new((!is_written).then(|| "it needs stages 4A to 4C".into())),
         }))
+    }
+
+    /// Makes the collector run only while this scheduler leads, and with its group's settings.
+    pub fn attach(&self, driver: &Arc<Driver>) {
+        driver.announce_gc(millis(self.life_time), self.interval.is_zero());
+        self.scheduler.get_or_init(|| driver.clone());
+    }
+
+    /// Returns the interval and the life time that are in force.
+    fn settings(&self) -> (Duration, Duration) {
+        let group = self.scheduler.get().and_then(|driver| driver.retention()).unwrap_or_default();
+        let interval = if group.is_gc_off { Duration::ZERO } else { self.interval };
+        (interval, self.life_time.max(Duration::from_millis(group.gc_life_time_ms)))
     }
 
     /// Collects in the cluster of this PD until the result is dropped.
@@ -119,12 +135,18 @@ impl Collector {
         loop {
             // Wait first. After a restart, clients need time to renew their holds.
             sleep(self.interval).await;
+            let follows =
+                self.scheduler.get().is_some_and(|driver| driver.call(|_, _| ()).is_err());
+            let (interval, life_time) = self.settings();
+            if follows || interval.is_zero() {
+                continue;
+            }
             let done: Result<_, AnyError> = async {
                 let client = Client::connect(pd, security).await?;
                 if client.is_raw_only() {
                     return Ok(None);
                 }
-                round::run(&client, self.life_time, &mut resolved_to).await.map(Some)
+                round::run(&client, life_time, &mut resolved_to).await.map(Some)
             }
             .await;
             // Raw keys have no old versions.
@@ -145,9 +167,10 @@ impl Collector {
 
     /// Returns the settings and any problem in the last round, for the status page.
     pub fn status(&self) -> Value {
+        let (interval, life_time) = self.settings();
         json!({
-            "interval_ms": millis(self.interval),
-            "life_time_ms": millis(self.life_time),
+            "interval_ms": millis(interval),
+            "life_time_ms": millis(life_time),
             "obstacle": *self.obstacle.borrow(),
         })
     }

@@ -1,0 +1,87 @@
+//! Members with slow disks, or with other options than the rest.
+
+use super::world::{World, address};
+use super::{expect_timestamps, formed, is_written};
+
+/// Returns groups that serve, with their leaders: one with extra credit, and one without.
+fn serving(size: usize) -> impl Iterator<Item = (World, usize)> {
+    (0..2).filter(|_| is_written()).map(move |seed| {
+        let mut world = formed(seed, size, Vec::new());
+        let leader = settle(&mut world);
+        (world, leader)
+    })
+}
+
+fn settle(world: &mut World) -> usize {
+    world.run(30);
+    expect_timestamps(world);
+    world.leader().expect("it has just answered")
+}
+
+#[test]
+fn members_with_slow_disks_keep_their_leader_and_elect_the_next() {
+    for (mut world, leader) in serving(3) {
+        world.machines.iter_mut().for_each(|machine| machine.sync_steps = 25);
+        for _ in 0..300 {
+            world.run(1);
+            assert_eq!(world.leader(), Some(leader));
+        }
+        expect_timestamps(&mut world);
+        world.crash(leader);
+        expect_timestamps(&mut world);
+    }
+}
+
+#[test]
+fn no_timestamp_leaves_before_a_majority_has_synced_its_bound() {
+    for (mut world, leader) in serving(3) {
+        world.machines.iter_mut().for_each(|machine| machine.sync_steps = 25);
+        (world.machines[leader].skew, world.machines[leader].sync_steps) = (600_000, 0);
+        world.run(20);
+        (0..3).for_each(|n| world.crash(n));
+        (0..3).filter(|n| *n != leader).for_each(|n| world.start(n));
+        expect_timestamps(&mut world);
+    }
+}
+
+#[test]
+fn a_leader_with_a_stuck_disk_is_replaced_and_reported_until_it_recovers() {
+    for (mut world, stuck) in serving(3) {
+        for (sync_steps, expected) in [(u64::MAX, vec![(address(stuck), false)]), (0, vec![])] {
+            world.machines[stuck].sync_steps = sync_steps;
+            world.run(200);
+            let leader = settle(&mut world);
+            let mut inactive = world.member(leader).activity();
+            inactive.retain(|(_, is_active)| !is_active);
+            assert_eq!(inactive, expected);
+        }
+    }
+}
+
+#[test]
+fn a_replaced_member_joins_through_followers() {
+    for (mut world, leader) in serving(5) {
+        let known = [1, 2, 3].map(|n| (leader + n) % 5);
+        world.lose_disk(known[0]);
+        world.machines[known[0]].members = Some(known.map(address).into());
+        world.start(known[0]);
+        world.run_until("a whole group", World::is_whole);
+    }
+}
+
+#[test]
+fn copies_are_dropped_only_when_all_members_agree() {
+    let copies = |world: &mut World| {
+        let leader = settle(world);
+        let member = world.member(leader);
+        (member.call(|cluster| cluster.config().max_replicas), member.overridden_settings().len())
+    };
+    for (mut world, _) in serving(3) {
+        (0..3).for_each(|n| world.crash(n));
+        world.machines.iter_mut().for_each(|machine| machine.max_replicas = Some(1));
+        (1..3).for_each(|n| world.start(n));
+        assert_eq!(copies(&mut world), (Some(3), 2), "a member that is down still counts");
+        world.start(0);
+        assert_eq!(copies(&mut world), (Some(1), 0));
+    }
+}
