@@ -182,6 +182,8 @@ pub(super) struct Member {
     saving: Option<(Unsaved, u64)>,
     /// The ticks per step of the election timer: at least 1, and more on a slow disk.
     election_pace: u64,
+    /// The last term with a known leader, or the term at the first tick.
+    led_term: Option<u64>,
 }
 
 impl Member {
@@ -201,6 +203,7 @@ impl Member {
             unsaved: Unsaved::default(),
             saving: None,
             election_pace: 1,
+            led_term: None,
             setup,
             state,
             leading: None,
@@ -276,9 +279,13 @@ impl Member {
             self.stop_leading();
             return Ok(());
         }
-        if self.is_leader()
-            || (self.saving.is_none() && self.ticks.is_multiple_of(self.election_pace))
-        {
+        // Elections may fail because the voters' disks are slower than this one. So each waits longer.
+        let (term, is_led) = (self.node.raft().term(), self.node.raft().leader_id() != 0);
+        self.led_term.take_if(|_| is_led);
+        let elections = term - *self.led_term.get_or_insert(term);
+        let pace =
+            self.election_pace.max(elections.min(STUCK_TICKS / self.setup.raft.election_tick));
+        if self.is_leader() || (self.saving.is_none() && self.ticks.is_multiple_of(pace)) {
             self.node.tick()?;
         }
         self.notice_deposal();

@@ -33,6 +33,16 @@ fn members_with_slow_disks_keep_their_leader_and_elect_the_next() {
 }
 
 #[test]
+fn a_member_with_a_fast_disk_waits_for_a_slow_voter() {
+    for (mut world, leader) in serving(3) {
+        world.machines[(leader + 1) % 3].sync_steps = 25;
+        world.run(150);
+        world.crash(leader);
+        expect_timestamps(&mut world);
+    }
+}
+
+#[test]
 fn no_timestamp_leaves_before_a_majority_has_synced_its_bound() {
     for (mut world, leader) in serving(3) {
         world.machines.iter_mut().for_each(|machine| machine.sync_steps = 25);
