@@ -117,7 +117,7 @@ impl StoreServer {
         drop(trial);
         let pages = crate::pages::bind(&settings.status_addr).await?;
         let mut retries = Retries::default();
-        let pd = Pd::wait_for(&settings.scheduler, &settings.security).await?;
+        let pd = Pd::wait_as(Some(data.path()), &settings.scheduler, &settings.security).await?;
         let identity = loop {
             match identify(&data, &pd).await {
                 Ok(identity) => break identity,

@@ -30,6 +30,9 @@ function draw(view, pace) {
   if (pace.size || !last.paced) stores(by('stores'), view, pace, control);
   if (control) actions(by('actions'), view, control);
   operators(by('running'), by('ended'), view);
+  const members = (view.members ?? []).map((one) => `${one.address} ${one.leads ? 'leads' : one.active ? 'follows' : 'does not take part'}`);
+  by('members').hidden = !members.length;
+  text(by('members').lastElementChild, members.join('; '));
   by('gc').hidden = !view.gc;
   if (view.gc) text(by('gc').lastElementChild, collection(view.gc));
 }
