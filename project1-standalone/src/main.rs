@@ -7,9 +7,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use standalone::server::{Config, Standalone, exit_on_panic, interrupted};
+use standalone::server::{Config, Standalone, exit_on_panic, interrupted, log_filter, start_log};
 use tracing_subscriber::filter::Targets;
-use tracing_subscriber::prelude::*;
 
 /// A key-value store that speaks TiKV's raw API. It includes a solo PD, so that official clients
 /// can connect
@@ -39,14 +38,13 @@ struct Args {
 
     /// What to log to standard error: error, warn, info, debug, trace, or a filter such as
     /// `standalone=debug`
-    #[arg(long, value_name = "FILTER", default_value = "info")]
+    #[arg(long, value_name = "FILTER", default_value = "info", value_parser = log_filter)]
     log: Targets,
 }
 
 fn main() -> ExitCode {
     let args = Args::parse();
-    let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_filter(args.log);
-    tracing_subscriber::registry().with(log).init();
+    start_log(args.log);
     let config = Config {
         addr: args.addr,
         pd_addr: args.pd_addr,

@@ -7,9 +7,8 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use raftkv::server::{Allocator, Config, Member, block_on};
-use standalone::server::{exit_on_panic, interrupted};
+use standalone::server::{exit_on_panic, interrupted, log_filter, start_log};
 use tracing_subscriber::filter::Targets;
-use tracing_subscriber::prelude::*;
 
 /// One member of a group that replicates a key-value store and speaks TiKV's raw API.
 ///
@@ -69,7 +68,7 @@ struct Args {
 
     /// Log level for standard error: error, warn, info, debug, trace, or a filter such as
     /// `raftkv=debug`. `replica=debug` shows the leader and the indexes of the log
-    #[arg(long, value_name = "FILTER", default_value = "info")]
+    #[arg(long, value_name = "FILTER", default_value = "info", value_parser = log_filter)]
     log: Targets,
 }
 
@@ -85,8 +84,7 @@ static ALLOCATOR: Allocator = Allocator;
 fn main() -> ExitCode {
     let args = Args::parse();
     exit_on_panic();
-    let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_filter(args.log);
-    tracing_subscriber::registry().with(log).init();
+    start_log(args.log);
     let config = Config {
         id: args.id,
         peers: args.peers.into_iter().collect::<BTreeMap<_, _>>(),

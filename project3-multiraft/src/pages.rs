@@ -16,10 +16,11 @@ use axum::http::header::HOST;
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse as _, Response};
 use axum::serve::Listener;
-use prometheus::{Registry, TextEncoder};
+use prometheus::core::Collector as _;
+use prometheus::{IntGauge, Registry, TextEncoder};
 use standalone::Error;
-use standalone::server::Stop;
 use standalone::server::net::Socket;
+use standalone::server::{Stop, expiry};
 use tokio::net::TcpListener;
 
 /// The listening socket of the status pages.
@@ -95,7 +96,14 @@ fn without_port(host: &str) -> &str {
 /// Some of TiKV's gauges have a suffix that Prometheus reserves for other types. Dashboards need
 /// these names, so such gauges are declared as untyped, which allows any name.
 pub(crate) fn metrics(registry: &Registry) -> prometheus::Result<String> {
-    let text = TextEncoder::new().encode_to_string(&registry.gather())?;
+    let mut families = registry.gather();
+    if let Some(end) = expiry::end() {
+        let name = "multiraft_certificate_expiry_timestamp_seconds";
+        let gauge = IntGauge::new(name, "The end of this server's certificate.")?;
+        gauge.set(end.cast_signed());
+        families.extend(gauge.collect());
+    }
+    let text = TextEncoder::new().encode_to_string(&families)?;
     let text = text.replace("_count gauge\n", "_count untyped\n");
     Ok(text.replace("_total gauge\n", "_total untyped\n"))
 }

@@ -6,19 +6,20 @@
 //! - The log goes to standard error.
 //! - Standard output gets one line that begins with `ready`, as soon as clients may connect.
 //!   Programs that start a server read its addresses from that line.
-//! - Ctrl-c and SIGTERM cause a clean shutdown.
+//! - Ctrl-c, SIGTERM and closing the terminal cause a clean shutdown.
 //! - A panic in any thread ends the process.
 
 use std::fmt;
 use std::io::{self, Write as _};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use axum::Router;
-use standalone::server::{exit_on_panic, interrupted};
-use tracing_subscriber::filter::Targets;
-use tracing_subscriber::prelude::*;
+use serde::de::{Deserialize as _, Deserializer, Error as _};
+use standalone::server::{SecurityFlags, exit_on_panic, interrupted, log_filter, start_log};
+use toml::Value;
 
 use crate::raftstore::server::StoreServer;
 use crate::scheduler::server::{Driver, Options, Scheduler, Settings};
@@ -31,11 +32,8 @@ pub type AnyError = Box<dyn std::error::Error + Send + Sync>;
 /// # Errors
 /// `filter` is not a level, such as `info`, or a list such as `warn,multiraft=debug`.
 pub fn log_to_stderr(filter: &str) -> Result<(), AnyError> {
-    let targets = filter
-        .parse::<Targets>()
-        .map_err(|e| format!("`log` is \"{filter}\": {e}. Try `--log info`"))?;
-    let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_filter(targets);
-    tracing_subscriber::registry().with(log).init();
+    let wrong = |why| format!("`log` is \"{filter}\": {why}. Try `--log info`");
+    start_log(log_filter(filter).map_err(wrong)?);
     Ok(())
 }
 
@@ -102,7 +100,7 @@ pub fn exit_code(result: Result<(), AnyError>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("error: {error}");
+            let _ = writeln!(io::stderr(), "error: {error}");
             ExitCode::FAILURE
         }
     }
@@ -121,4 +119,21 @@ pub(crate) fn read_config<T: serde::de::DeserializeOwned>(
         format!("--config {} cannot be read: {e}. Correct the path", path.display())
     })?;
     toml::from_str(&text).map_err(|e| format!("--config {}: {e}", path.display()))
+}
+
+/// Reads a field as the text of its flag. The file may also have a number, or a list of texts.
+pub(crate) fn flag_text<'a, D: Deserializer<'a>>(field: D) -> Result<Option<String>, D::Error> {
+    let text = match Value::deserialize(field)? {
+        Value::String(text) => Ok(text),
+        Value::Integer(number) => Ok(number.to_string()),
+        other => other.try_into().map(|list: Vec<String>| list.join(",")),
+    };
+    text.map(Some).map_err(|_| D::Error::custom("expected a text in quotes"))
+}
+
+/// Returns true if `addr` has a host name and a fixed port, and the certificate allows that name.
+/// Otherwise a server advertises the address of its socket.
+pub(crate) fn is_usable_name(addr: &str, security: &SecurityFlags) -> bool {
+    let is_name = addr.parse::<SocketAddr>().is_err() && addr.contains(char::is_alphabetic);
+    is_name && !addr.ends_with(":0") && security.read().is_ok_and(|s| s.verify(Some(addr)).is_ok())
 }

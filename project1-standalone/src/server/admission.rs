@@ -26,9 +26,10 @@ use tonic::body::Body;
 use tonic::codegen::{BoxFuture, Service, http};
 
 use super::budget::Budget;
+use super::health::about_health;
 use super::weight::{self, Shape, weigh};
 use super::wire::{self, Incoming, PREFIX_LEN};
-use super::{GrpcService, MAX_REQUEST_LEN, batch};
+use super::{GrpcService, MAX_REQUEST_LEN, batch, expiry};
 
 /// The calls that must not run twice. Their answers repeat each key of the request twice.
 const SPLITS: [&str; 2] = ["/tikvpb.Tikv/SplitRegion", "/pdpb.PD/SplitRegions"];
@@ -98,6 +99,7 @@ async fn unary<S: GrpcService>(
     // With a length that no answer reaches, the first answer always fits.
     let covered = if SPLITS.contains(&head.uri.path()) { usize::MAX / 2 } else { len };
     let admitted = budget.admit(received, covered, weight).await;
+    let warning = about_health(head.uri.path()).then(expiry::warning).flatten();
     let answer = admitted.run(move |call| {
         let chunks = vec![wire::prefix(len).into(), message.clone()];
         let body = wire::body(stream::iter([Ok(chunks)]));
@@ -106,7 +108,12 @@ async fn unary<S: GrpcService>(
         encoded_answer(service.clone(), request)
     });
     let parts = answer.await?;
-    Ok(wire::response(stream::iter([Ok(wire::chunks(parts, admitted))])))
+    let mut response = wire::response(stream::iter([Ok(wire::chunks(parts, admitted))]));
+    // The service cannot add this, because only its message is kept.
+    if let Some(warning) = warning.and_then(|text| text.parse().ok()) {
+        response.headers_mut().insert(expiry::METADATA, warning);
+    }
+    Ok(response)
 }
 
 /// Calls the service, and returns the message of its answer.

@@ -1,6 +1,8 @@
 //! Checks a program's own certificate as the other side of a connection will. There, a refusal
 //! would show only as a broken connection.
 
+use std::time::Duration;
+
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use webpki::{ALL_VERIFICATION_ALGS, EndEntityCert, Error, KeyUsage, anchor_from_trusted_cert};
@@ -42,4 +44,23 @@ pub(super) fn verify(ca: &[u8], cert: &[u8], host: Option<&str>) -> Result<(), S
         "is not valid for {host}: add that to its subject alternative names, or give \
          --advertise-addr one of them"
     ))
+}
+
+/// Returns the earliest end of the certificates in `cert` and of their authority in `ca`.
+pub(super) fn end(ca: &[u8], cert: &[u8]) -> Option<u64> {
+    let files =
+        [ca, cert].map(|pem| CertificateDer::pem_slice_iter(pem).flatten().collect::<Vec<_>>());
+    let [authorities, chain] =
+        files.each_ref().map(|all| all.iter().flat_map(EndEntityCert::try_from));
+    // The library reveals a certificate's end only in its refusal of a later time.
+    let (never, usage) = (UnixTime::since_unix_epoch(Duration::MAX), KeyUsage::client_auth());
+    let end = |of: EndEntityCert| match of.verify_for_usage(&[], &[], &[], never, usage, None, None)
+    {
+        Err(Error::CertExpired { not_after, .. }) => Some(not_after.as_secs()),
+        _ => None,
+    };
+    let chain: Vec<_> = chain.collect();
+    let issuer = chain.last()?.issuer();
+    let authority = authorities.filter(|ca| ca.subject() == issuer).filter_map(end).max();
+    chain.into_iter().filter_map(end).chain(authority).min()
 }

@@ -75,6 +75,10 @@ impl DataDir {
         if path.exists() && !path.is_dir() {
             return Err(Error::NotADirectory(path.to_owned()));
         }
+        if path.starts_with("~") && !path.exists() {
+            let why = io::Error::other("only a shell expands `~`, so write the full path");
+            return Err(unusable(path, &why));
+        }
         fs::create_dir_all(path).map_err(|e| unusable(path, &e))?;
         let lock = lock(path)?;
         let format = match fs::read(path.join(FORMAT)) {

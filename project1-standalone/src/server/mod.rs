@@ -24,6 +24,8 @@
 //!   and their format is known.
 //! - [`GroupCommit`]: one fsync for many waiting writes.
 //! - [`Holes`]: the unwritten holes, which a server must not call.
+//! - [`start_log`]: a log that never holds up the server.
+//! - [`expiry`]: warns before a certificate expires.
 //! - [`Stop`]: the switch that starts an orderly shutdown.
 //! - [`exit_on_panic`] and [`damage_of`]: a server that cannot work ends.
 //! - [`Standalone`]: the complete server of project 1.
@@ -48,10 +50,12 @@ mod budget;
 mod certificate;
 mod clock;
 mod data_dir;
+pub mod expiry;
 mod failures;
 mod group_commit;
 mod health;
 mod holes;
+mod log;
 pub mod net;
 mod pairs;
 mod router;
@@ -75,6 +79,7 @@ pub use data_dir::{DataDir, Layout, lost_file};
 pub use failures::{damage_of, exit_on_panic, with_causes};
 pub use group_commit::{GROUP_BYTES, GROUP_WRITES, GroupCommit, QUEUE};
 pub use holes::Holes;
+pub use log::{log_filter, start_log};
 pub use pairs::Pairs;
 pub use router::{GrpcService, ServiceRouter};
 pub use security::{Security, SecurityFlags};

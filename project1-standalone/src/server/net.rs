@@ -138,6 +138,7 @@ impl Listener {
         let incoming = TcpIncoming::from(self.socket).with_nodelay(Some(true)).then(pause_on_error);
         let incoming = incoming.map_ok(Socket::new);
         self.security.warn_if_open(addr);
+        super::expiry::watch(self.security.end());
         let server = match protect(Server::builder(), &self.security) {
             Ok(server) => server,
             Err(error) => return tracing::error!(%addr, %error, "the certificates cannot be used"),
@@ -160,6 +161,12 @@ impl Listener {
             () = too_late => tracing::warn!(%addr, "gave up on calls that did not end in time"),
         }
     }
+}
+
+/// Returns the address on loopback of a server that listens on all interfaces, or else `None`.
+pub fn through_loopback(addr: &str) -> Option<String> {
+    let addr = addr.parse::<SocketAddr>().ok().filter(|addr| addr.ip().is_unspecified())?;
+    Some(format!("{}:{}", if addr.is_ipv4() { "127.0.0.1" } else { "[::1]" }, addr.port()))
 }
 
 /// Returns true if the address has a specific host and a specific port.

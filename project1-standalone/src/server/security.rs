@@ -134,6 +134,15 @@ impl Security {
         }
     }
 
+    /// Returns the end of the certificate, in seconds since 1970.
+    pub(super) fn end(&self) -> Option<u64> {
+        match self.files() {
+            #[cfg(feature = "tls")]
+            Some([ca, cert, _]) => super::certificate::end(ca, cert),
+            _ => None,
+        }
+    }
+
     /// Logs a warning if a server without encryption can be reached from other machines. A process
     /// logs it once, however many servers it has.
     pub(super) fn warn_if_open(&self, addr: std::net::SocketAddr) {

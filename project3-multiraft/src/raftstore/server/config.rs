@@ -9,12 +9,14 @@ use serde::Deserialize;
 use standalone::server::{Security, SecurityFlags};
 
 use super::Links;
+use crate::process::{flag_text, is_usable_name};
 use crate::security::SecurityTable;
 
 /// The settings in the file. All fields are optional.
 #[derive(Debug, Default, Clone, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 struct FileConfig {
+    #[serde(deserialize_with = "flag_text")]
     scheduler: Option<String>,
     addr: Option<String>,
     advertise_addr: Option<String>,
@@ -109,7 +111,9 @@ impl Options {
     /// As [`Settings::read`].
     pub fn read(mut self, flags: &Flags) -> Result<Options, String> {
         let file = flags.config.as_deref().map(FileConfig::read).transpose()?.unwrap_or_default();
-        self.advertise_addr = self.advertise_addr.or(file.advertise_addr);
+        let security = flags.security.clone().or(file.security.into());
+        let name = flags.addr.clone().or(file.addr).filter(|addr| is_usable_name(addr, &security));
+        self.advertise_addr = self.advertise_addr.or(file.advertise_addr).or(name);
         self.log_mib = self.log_mib.or(file.log_mib);
         self.log_bytes()?;
         Ok(self)

@@ -8,6 +8,7 @@ use clap::Args;
 use serde::Deserialize;
 use standalone::server::{Security, SecurityFlags};
 
+use crate::process::{flag_text, is_usable_name};
 use crate::scheduler::{Config, Millis, Policy};
 use crate::security::SecurityTable;
 
@@ -26,13 +27,16 @@ pub struct FileConfig {
     /// The settings of the scheduler itself.
     pub schedule: Schedule,
     /// The same as `--gc-interval` of `tinykv scheduler`. Project 3 has no versions to collect.
+    #[serde(deserialize_with = "flag_text")]
     pub gc_interval: Option<String>,
     /// The same as `--gc-life-time` of `tinykv scheduler`.
+    #[serde(deserialize_with = "flag_text")]
     pub gc_life_time: Option<String>,
     // Private, because its type is.
     security: SecurityTable,
     advertise_addr: Option<String>,
-    members: Vec<String>,
+    #[serde(deserialize_with = "flag_text")]
+    members: Option<String>,
     raw_only: bool,
     // Each flag is also a field at the top of the file. These override the table `[schedule]`.
     max_replicas: Option<usize>,
@@ -125,11 +129,17 @@ impl Options {
     /// As [`Settings::read`].
     pub fn read(mut self, flags: &Flags) -> Result<Options, String> {
         let file = flags.config.as_deref().map(FileConfig::read).transpose()?.unwrap_or_default();
-        self.advertise_addr = self.advertise_addr.or(file.advertise_addr);
         self.raw_only |= file.raw_only;
         if self.members.is_empty() {
-            self.members = file.members;
+            self.members =
+                file.members.unwrap_or_default().split_terminator(',').map(Into::into).collect();
         }
+        let security = flags.security.clone().or(file.security.into());
+        let name = flags.addr.clone().or(file.addr).filter(|addr| {
+            self.members.contains(addr)
+                || (self.members.is_empty() && is_usable_name(addr, &security))
+        });
+        self.advertise_addr = self.advertise_addr.or(file.advertise_addr).or(name);
         Ok(self)
     }
 
@@ -280,7 +290,7 @@ impl Schedule {
     }
 }
 
-/// Parses a time such as `500ms`, `20s`, `30m` or `2h`.
+/// Parses a time such as `500ms`, `20s`, `30m`, `2h` or `7d`.
 fn time(field: &str, text: Option<String>, default: Millis) -> Result<Millis, String> {
     let Some(text) = text else { return Ok(default) };
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
@@ -289,6 +299,7 @@ fn time(field: &str, text: Option<String>, default: Millis) -> Result<Millis, St
         "s" => Some(1000),
         "m" => Some(60_000),
         "h" => Some(3_600_000),
+        "d" => Some(86_400_000),
         _ => None,
     };
     let number = text[..digits].parse::<Millis>().ok().filter(|number| *number > 0);

@@ -11,7 +11,7 @@ mod playground;
 mod process;
 mod show;
 
-use std::io;
+use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -70,12 +70,14 @@ static ALLOCATOR: Allocator = Allocator;
 
 fn main() -> ExitCode {
     let command = Cli::parse().command;
+    #[cfg(unix)]
+    allow_more_files();
     let playground = || Command::Playground(playground::Args::usual());
     match run(command.unwrap_or_else(playground)) {
         // The reader has closed the pipe, as in `tinykv ctl scan | head -1`.
         Err(error) if is_hung_up(&error) => ExitCode::SUCCESS,
         Err(error) if error.is::<ctl::Degraded>() => {
-            eprintln!("{error}");
+            let _ = writeln!(io::stderr(), "{error}");
             ExitCode::from(ctl::Degraded::EXIT_CODE)
         }
         result => exit_code(result),
@@ -109,6 +111,17 @@ fn run(command: Command) -> Result<(), AnyError> {
         // Like a store, the bench passes many small messages between tasks.
         Command::Bench(args) => block_on(bench::command(args))?,
     }
+}
+
+/// Raises the soft limit of open files, which is only 256 on macOS.
+#[cfg(unix)]
+fn allow_more_files() {
+    use rustix::process::{Resource, getrlimit, setrlimit};
+    let mut limit = getrlimit(Resource::Nofile);
+    // macOS reports no hard limit, but may refuse more than this.
+    limit.current = limit.current.map(|current| current.max(limit.maximum.unwrap_or(10_240)));
+    // A server that runs out of descriptors says so.
+    let _ = setrlimit(Resource::Nofile, limit);
 }
 
 fn is_hung_up(error: &AnyError) -> bool {
