@@ -35,6 +35,7 @@ pub(super) async fn of(watch: &Watch) -> Value {
         "lag": lags.iter().map(|(_, lag)| lag).sum::<u64>(),
         // By peer, so that the page can show each follower of a region.
         "lags": lags,
+        "certificate": standalone::server::expiry::warning(),
         "old_locks": watch.old_locks().await,
         "asleep": peers.iter().filter(|peer| peer.asleep).count(),
         "reads": histogram(family(CALLS), reads),

@@ -39,6 +39,7 @@ pub(super) async fn of_cluster(driver: Arc<Driver>, collector: Arc<Collector>) -
     let mut view = driver
         .call(|cluster, times| cluster_view(cluster, times, &told, timestamps))
         .unwrap_or_else(|status| json!({ "error": status.message() }));
+    view["certificate"] = standalone::server::expiry::warning().into();
     view["gc"] = of_gc(&driver, &collector);
     view["members"] = driver.describe_members().into();
     view

@@ -9,6 +9,7 @@ import { condition, stores } from './stores.js';
 import { details, strip } from './strip.js';
 
 const EVENTS = 200; // the maximum number of events on the page
+const SILENCE = 5000; // the milliseconds without a view after which the data is out of date
 const by = (id) => document.getElementById(id);
 const token = document.querySelector('meta[name="token"]').content;
 const control = token ? controls(token, by('bar'), by('command'), by('result')) : null;
@@ -21,13 +22,14 @@ if (control) by('play').hidden = false;
 
 function choose(id) {
   selected = selected === id ? null : id;
-  draw(last, new Map());
+  strip(by('strip'), last, selected, choose);
+  details(by('region'), last.regions.find((region) => region.id === selected), last, control);
 }
 
 function draw(view, pace) {
   strip(by('strip'), view, selected, choose);
   details(by('region'), view.regions.find((region) => region.id === selected), view, control);
-  if (pace.size || !last.paced) stores(by('stores'), view, pace, control);
+  stores(by('stores'), view, pace, control);
   if (control) actions(by('actions'), view, control);
   operators(by('running'), by('ended'), view);
   const members = (view.members ?? []).map((one) => `${one.address} ${one.leads ? 'leads' : one.active ? 'follows' : 'does not take part'}`);
@@ -44,6 +46,10 @@ function collection(gc) {
 }
 
 function take(view) {
+  const certificates = [['this scheduler', view], ...(view.stores ?? []).map((store) => [`store ${store.id}`, store.numbers])];
+  const warnings = certificates.filter(([, of]) => of?.certificate).map(([name, of]) => `${name}: ${of.certificate}`);
+  keyed(by('warnings'), warnings, (words) => words, (words) => el('li', { class: 'bad' }, words));
+  if (view.error) return stale(view.error);
   meet(view.stores);
   // Set this first, so that a view that cannot be drawn does not affect the next one.
   const earlier = before;
@@ -51,7 +57,6 @@ function take(view) {
   const pace = rates(earlier, view);
   if (earlier) note(view, compare(earlier, view));
   last = view;
-  last.paced = pace.size > 0;
   const [reads, writes] = [together(pace, 'reads'), together(pace, 'writes')];
   const sum = (field) => view.stores.reduce((all, store) => all + (store.numbers ? store.numbers[field] : 0), 0);
   const seconds = earlier ? (view.at_ms - earlier.at_ms) / 1000 : 0;
@@ -80,8 +85,22 @@ function totals(values) {
 function where(words, lost) {
   text(by('where'), words);
   by('where').classList.toggle('lost', lost);
+  document.body.classList.toggle('stale', lost);
 }
 
+// The last view stays in grey, but no longer says that any store is alive.
+function stale(why) {
+  where(`no current data: ${why}`, true);
+  totals({});
+  for (const claim of document.querySelectorAll('.store .state, .store .v-heard')) text(claim, 'unknown');
+}
+
+const watch = () => setTimeout(stale, SILENCE, 'the server does not answer');
+let silence = watch();
 const source = new EventSource('/dashboard/events');
-source.onmessage = (message) => take(JSON.parse(message.data));
-source.onerror = () => where('no connection to the server: this data is out of date', true);
+source.onmessage = (message) => {
+  clearTimeout(silence);
+  silence = watch();
+  take(JSON.parse(message.data));
+};
+source.onerror = () => stale('the server does not answer');
