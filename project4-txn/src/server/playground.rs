@@ -7,20 +7,25 @@ use std::time::Duration;
 
 use axum::Router;
 use futures_util::future::{join_all, select_all};
-use multiraft::raftstore::server::{Links, Settings, StoreServer};
+use multiraft::raftstore::server::{self as store, Links, Pd, PdError, Settings, StoreServer};
 use multiraft::scheduler::Config as Schedule;
 use multiraft::scheduler::server::{
     Driver, LocalGroup, Options, Scheduler, Settings as SchedulerSettings,
 };
+use proto::pdpb::ErrorType;
 use standalone::server::Security;
-use tokio::time::{Instant, sleep};
+use standalone::server::net::through_loopback;
+use tokio::time::{Instant, sleep, timeout};
 
-use super::{Watch, start_store};
+use super::{Watch, start_store_with_options};
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// The maximum time for which the files of a stopped store stay in use.
 const CLOSING: Duration = Duration::from_secs(3);
+
+/// The maximum time that an order waits for the scheduler to have a leader.
+const ELECTION: Duration = Duration::from_secs(5);
 
 /// The maximum number of stores in a playground.
 const MOST: usize = 9;
@@ -41,6 +46,21 @@ pub struct PlaygroundConfig {
     pub cache_bytes: usize,
     /// The network links, which the dashboard can cut.
     pub links: Links,
+}
+
+impl PlaygroundConfig {
+    fn folder(&self, n: usize) -> PathBuf {
+        self.data.join(format!("store-{}", n + 1))
+    }
+
+    /// Returns the address of a store. Added stores use the host of the first one, and a free port.
+    /// On all interfaces they use the next ports, which a container can publish in advance.
+    fn addr(&self, n: usize) -> String {
+        let first = self.addrs.first().map_or("", String::as_str);
+        let (host, port) = first.rsplit_once(':').unwrap_or(("127.0.0.1", "0"));
+        let port = through_loopback(first).and(port.parse().ok()).map_or(0, |port: usize| port + n);
+        self.addrs.get(n).cloned().unwrap_or_else(|| format!("{host}:{port}"))
+    }
 }
 
 /// Additional pages, served beside the status pages.
@@ -84,6 +104,8 @@ pub struct Playground {
     store_pages: fn(Watch) -> Router,
     status_addrs: Vec<String>,
     places: Vec<Place>,
+    /// The number of folders in use, with those of removed stores.
+    folders: usize,
 }
 
 impl Playground {
@@ -121,8 +143,13 @@ impl Playground {
         status_addrs: Vec<String>,
     ) -> Result<Playground, AnyError> {
         super::Part::Cluster.require()?;
+        // The stores of an earlier run start, too, and keep their copies.
+        let mut count = config.addrs.len();
+        while config.folder(count).exists() {
+            count += 1;
+        }
         // The number of replicas is odd.
-        let max_replicas = config.addrs.len().min(3).saturating_sub(1) / 2 * 2 + 1;
+        let max_replicas = count.min(3).saturating_sub(1) / 2 * 2 + 1;
         let settings = SchedulerSettings {
             addr: config.pd_addr.clone(),
             status_addr: config.status_addr.clone(),
@@ -133,41 +160,44 @@ impl Playground {
         };
         let schedulers = LocalGroup::start(settings, options, Box::new(scheduler_pages)).await;
         let schedulers = schedulers.map_err(|error| rename_flag(error, "--addr", "--pd-addr"))?;
-        let addrs = config.addrs.clone();
+        let places = Vec::new();
         let mut playground =
-            Playground { config, schedulers, store_pages, status_addrs, places: Vec::new() };
-        for addr in addrs {
-            if let Err(error) = playground.open(&addr).await {
-                let n = playground.places.len() + 1;
-                playground.shutdown().await;
-                return Err(format!("store {n}: {error}").into());
-            }
-        }
-        // The stores that were added in an earlier run.
-        while playground.places.len() < MOST && playground.data(playground.places.len()).exists() {
-            if let Err(error) = playground.open("127.0.0.1:0").await {
-                let n = playground.places.len() + 1;
-                playground.shutdown().await;
-                return Err(format!("store {n}: {error}").into());
-            }
+            Playground { config, schedulers, store_pages, status_addrs, places, folders: 0 };
+        if let Err(error) = playground.open_all(count).await {
+            playground.shutdown().await;
+            return Err(error);
         }
         Ok(playground)
     }
 
-    fn data(&self, n: usize) -> PathBuf {
-        self.config.data.join(format!("store-{}", n + 1))
+    async fn open_all(&mut self, count: usize) -> Result<(), AnyError> {
+        if !(0..count).any(|n| self.config.folder(n).exists()) {
+            let pd = Pd::connect(&self.schedulers.addrs()).await?;
+            for n in 0..count {
+                store::reserve_id(&self.config.folder(n), &pd).await?;
+            }
+        }
+        let is_removed = |error: &PdError| error.is(ErrorType::StoreTombstone);
+        for n in 1..=count {
+            match self.open().await {
+                Ok(_) => {}
+                Err(error) if error.downcast_ref().is_some_and(is_removed) => self.folders += 1,
+                Err(error) => return Err(format!("the folder store-{n}: {error}").into()),
+            }
+        }
+        Ok(())
     }
 
     /// Starts the next store and returns its id.
-    async fn open(&mut self, addr: &str) -> Result<u64, AnyError> {
-        let status_addr = self.status_addrs.get(self.places.len());
+    async fn open(&mut self) -> Result<u64, AnyError> {
+        let status_addr = self.status_addrs.get(self.folders);
         let settings = Settings {
             status_addr: status_addr.map_or("127.0.0.1:0", String::as_str).into(),
             scheduler: self.schedulers.addrs(),
-            addr: addr.into(),
+            addr: self.config.addr(self.folders),
             cache_bytes: self.config.cache_bytes,
             links: self.config.links.clone(),
-            ..Settings::new(self.data(self.places.len()))
+            ..Settings::new(self.config.folder(self.folders))
         };
         let server = start_store(&settings, self.store_pages).await;
         let server = server.map_err(|e| rename_flag(e, "--status-addr", "--store-status-addr"))?;
@@ -176,6 +206,7 @@ impl Playground {
         let settings = Settings { addr, status_addr, ..settings };
         let slot = Slot { id: server.id(), state: State::Runs };
         self.places.push(Place { slot, settings, server: Some(server) });
+        self.folders += 1;
         Ok(slot.id)
     }
 
@@ -200,8 +231,25 @@ impl Playground {
     }
 
     fn place(&mut self, id: u64) -> Result<&mut Place, String> {
-        let place = self.places.iter_mut().find(|place| place.slot.id == id);
-        place.ok_or_else(|| format!("there is no store {id}: `tinykv ctl store` shows all"))
+        let unknown = unknown_store(id, self.places.iter().map(|place| place.slot.id));
+        self.places.iter_mut().find(|place| place.slot.id == id).ok_or(unknown)
+    }
+
+    /// A starting store waits for a leader, and would hold up the order that brings one back.
+    async fn require_leader(&self) -> Result<(), String> {
+        let none = "the scheduler has no leader: first run `tinykv ctl start-scheduler ADDRESS`";
+        timeout(ELECTION, Pd::connect(&self.schedulers.addrs())).await.map_err(|_| none)?.map(drop)
+    }
+
+    /// Ends removed stores, and replaces removed members that were started. Call this regularly.
+    ///
+    /// # Errors
+    /// As [`LocalGroup::replace_removed`].
+    pub async fn finish_removals(&mut self) -> Result<(), AnyError> {
+        let removed =
+            self.places.extract_if(.., |place| self.schedulers.is_tombstone(place.slot.id));
+        join_all(removed.filter_map(|place| place.server).map(StoreServer::kill)).await;
+        self.schedulers.replace_removed().await
     }
 
     /// Shuts down a store cleanly.
@@ -233,6 +281,7 @@ impl Playground {
     /// # Errors
     /// The store does not exist, already runs, or cannot be started.
     pub async fn start_store(&mut self, id: u64) -> Result<(), String> {
+        self.require_leader().await?;
         let pages = self.store_pages;
         let place = self.place(id)?;
         if place.server.is_some() {
@@ -260,7 +309,8 @@ impl Playground {
         if self.places.len() >= MOST {
             return Err(format!("cannot add a store: a playground has at most {MOST}"));
         }
-        self.open("127.0.0.1:0").await.map_err(|error| error.to_string())
+        self.require_leader().await?;
+        self.open().await.map_err(|error| error.to_string())
     }
 
     /// Waits until the scheduler or a store stops by itself, for example because its disk has
@@ -296,6 +346,17 @@ impl Playground {
         join_all(stores.map(StoreServer::shutdown_with_all)).await;
         self.schedulers.shutdown().await;
     }
+}
+
+async fn start_store(of: &Settings, pages: fn(Watch) -> Router) -> Result<StoreServer, AnyError> {
+    let mut options = store::Options::default();
+    options.advertise_addr = through_loopback(&of.addr);
+    start_store_with_options(of, &options, pages).await
+}
+
+/// Returns the answer to a command with an id that is not among the `known` ones.
+pub fn unknown_store(id: u64, known: impl Iterator<Item = u64>) -> String {
+    format!("no store has the id {id}: `tinykv ctl store` shows {:?}", known.collect::<Vec<_>>())
 }
 
 /// Makes an error about a server's address name the playground's flag for that address.

@@ -30,7 +30,7 @@ use standalone::engine::replace_file;
 use standalone::server::DataDir;
 use tonic::Request;
 
-use super::pd::{Pd, PdError};
+use super::pd::{Pd, PdError, Retries};
 use super::record::STAMP;
 use super::replace::advise;
 use crate::raftstore::raw_splits::RAW_ONLY;
@@ -123,6 +123,21 @@ pub(super) fn labels(pd: &Pd) -> Vec<StoreLabel> {
 async fn new_id(pd: &Pd) -> Result<u64, PdError> {
     let request = AllocIdRequest { header: Some(pd.header()) };
     Ok(pd.call(async |client| client.alloc_id(request).await).await?.id)
+}
+
+/// Gives a new store its id before its first start. Until a store runs, regions and peers take no
+/// ids. So the stores of a new cluster get 1, 4, 7 and so on.
+///
+/// # Errors
+/// The disk or the scheduler fails.
+pub async fn reserve_id(data: &Path, pd: &Pd) -> Result<(), AnyError> {
+    let (_locked, mut retries) = (DataDir::open(data, &super::start::LAYOUT)?, Retries::default());
+    while !data.join(STORE).exists() && read(data)?.is_none() {
+        if let Err(error) = draw(data, pd).await {
+            retries.wait(error).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Step 1: gets the ids from the scheduler and stores them.

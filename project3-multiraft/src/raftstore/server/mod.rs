@@ -57,6 +57,7 @@ mod status;
 
 pub use config::{Flags, Options, Settings};
 pub use driver::{Inputs, Order};
+pub use identity::reserve_id;
 pub use links::Links;
 pub use pd::{Pd, PdAnswer, PdError};
 pub use start::{Clients, Handles, Served, StoreServer};

@@ -3,9 +3,11 @@
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use multiraft::raftstore::server::{Links, StoreServer};
 use multiraft::scheduler::server::{FileConfig, Options};
+use standalone::server::net::through_loopback;
 use standalone::server::{Security, exit_on_panic, interrupted};
 use tempfile::TempDir;
 use txn::server::{Config, Part, Playground, PlaygroundConfig, Solo};
@@ -101,7 +103,7 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
     let data = scratch.as_ref().map_or(args.data.as_path(), TempDir::path);
     let links = Links::default();
     let config = PlaygroundConfig {
-        pd_addr: args.pd_addr.clone(),
+        pd_addr: behind("pd-addr", &args.pd_addr, 0)?,
         status_addr: args.status_addr.clone(),
         addrs: (0..args.stores).map(|n| behind("addr", &args.addr, n)).collect::<Result<_, _>>()?,
         data: data.to_owned(),
@@ -130,10 +132,15 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
     tell(&crate::launcher::reword(&welcome(&mut playground, &what, args.raw_only)));
     let collecting = collector.start(pd.clone(), Security::default());
     tokio::pin!(interrupted);
+    let mut beats = tokio::time::interval(Duration::from_millis(500));
     let done = loop {
         tokio::select! {
             ended = playground.ended() => break ended,
             () = &mut interrupted => break Ok(()),
+            _ = beats.tick() => match playground.finish_removals().await {
+                Ok(()) => control.told(&pd, playground.slots()),
+                failed => break failed,
+            },
             Some((order, answer)) = orders.recv() => {
                 let done = obey(&mut playground, order).await;
                 control.told(&pd, playground.slots());
@@ -201,6 +208,9 @@ fn behind(flag: &str, addr: &str, n: u16) -> Result<String, String> {
         || format!("`{flag}` is {addr}: it must be HOST:PORT, with {n} more ports after it");
     let (host, port) = addr.rsplit_once(':').ok_or_else(wrong)?;
     let port: u16 = port.parse().map_err(|_| wrong())?;
+    if port == 0 && through_loopback(addr).is_some() {
+        return Err(format!("`{flag}` is {addr}: on all interfaces, give --{flag} a fixed port"));
+    }
     let port = if port == 0 { 0 } else { port.checked_add(n).ok_or_else(wrong)? };
     Ok(format!("{host}:{port}"))
 }

@@ -1,4 +1,4 @@
-//! The commands that show and change regions, and those for playgrounds.
+//! The commands that show and change regions.
 
 use std::num::IntErrorKind;
 
@@ -39,10 +39,16 @@ impl Session {
             _ => self.client.pd().region_at(&keys::encode(&bytes(wanted)?)).await?,
         };
         if found.region.is_none() {
-            return Err(format!("there is no region {wanted}: `region` alone shows all").into());
+            return Err(self.unknown_region(wanted).await);
         }
         say(describe(&found))?;
         Ok(())
+    }
+
+    async fn unknown_region(&self, wanted: &str) -> AnyError {
+        let known = self.client.pd().known_regions().await.unwrap_or_default();
+        let ids: Vec<u64> = known.into_iter().filter_map(|r| Some(r.region?.id)).take(10).collect();
+        format!("there is no region {wanted}: `region` alone shows all, such as {ids:?}").into()
     }
 
     /// Returns all regions, in order.
@@ -91,33 +97,14 @@ impl Session {
     }
 
     pub(super) async fn plan(&self, what: &str, region: u64, store: u64) -> Result<(), AnyError> {
+        self.require_store(store).await?;
+        if self.client.pd().region_by_id(region).await?.region.is_none() {
+            return Err(self.unknown_region(&region.to_string()).await);
+        }
         let path = format!("/regions/{region}/{what}/{store}");
         let asked = http::ask("POST", self.status().await, &path, None).await;
         let said =
             asked.map_err(|why| format!("{what} {region} {store} was not accepted: {why}"))?;
-        say(said)?;
-        Ok(())
-    }
-
-    /// Sends a command that only a playground supports. It needs the token from the playground's
-    /// page.
-    pub(super) async fn play(&self, path: &str) -> Result<(), AnyError> {
-        let page = http::ask("GET", self.status().await, "/", None).await?;
-        let token = page
-            .split_once("name=\"token\" content=\"")
-            .and_then(|(_, rest)| rest.split_once('"'))
-            .map(|(token, _)| token)
-            .filter(|token| !token.is_empty())
-            .ok_or_else(|| {
-                format!(
-                    "{} is not a playground: stop the server in the terminal in which it was started",
-                    self.status
-                )
-            })?;
-        let token = format!("x-tinykv-token: {token}");
-        let said =
-            http::ask("POST", self.status().await, &format!("/control/{path}"), Some(&token))
-                .await?;
         say(said)?;
         Ok(())
     }

@@ -12,6 +12,7 @@ mod cluster;
 mod data;
 mod gc;
 mod mvcc;
+mod play;
 mod repl;
 mod schedulers;
 mod stores;
@@ -114,22 +115,8 @@ enum Command {
         #[arg(long, value_name = "TIME", value_parser = crate::gc::time)]
         life_time: Option<Duration>,
     },
-    /// In a playground: shut down a store
-    StopStore { store: u64 },
-    /// In a playground: kill a store
-    KillStore { store: u64 },
-    /// In a playground: start a stopped store
-    StartStore { store: u64 },
-    /// In a playground: add an empty store
-    AddStore,
-    /// In a playground: kill a member of the scheduler
-    KillScheduler { address: Address },
-    /// In a playground: start a killed member of the scheduler
-    StartScheduler { address: Address },
-    /// In a playground: cut the link between two stores
-    CutLink { store: u64, other: u64 },
-    /// In a playground: restore the link between two stores
-    MendLink { store: u64, other: u64 },
+    #[command(flatten)]
+    Play(play::Order),
 }
 
 /// A range of keys, and the maximum number of pairs.
@@ -175,6 +162,9 @@ struct Session {
 
 /// Runs the command, the prompt or the script, and prints the results.
 pub async fn run(args: Args) -> Result<(), AnyError> {
+    if let Some(Command::Play(order)) = &args.command {
+        return order.send(&args.status).await;
+    }
     let client = Arc::new(Client::connect(&args.pd, &args.security.read()?).await?);
     let lasts = args.command.is_none();
     let mut session = Session { client, status: args.status, txn: None, lasts };
@@ -204,12 +194,6 @@ impl Session {
             Command::KeepStore { store } => self.keep_store(store).await,
             Command::Scheduler => self.schedulers().await,
             Command::RemoveScheduler { address } => self.remove_scheduler(&address).await,
-            Command::KillScheduler { address } => {
-                self.play(&format!("schedulers/{}/kill", address.0)).await
-            }
-            Command::StartScheduler { address } => {
-                self.play(&format!("schedulers/{}/start", address.0)).await
-            }
             Command::Split { key } => self.split(key.0).await,
             Command::TransferLeader { region, store } => {
                 self.plan("transfer-leader", region, store).await
@@ -218,16 +202,7 @@ impl Session {
             Command::RemovePeer { region, store } => self.plan("remove-peer", region, store).await,
             Command::Tso => self.tso().await,
             Command::Gc { life_time } => self.gc(life_time).await,
-            Command::StopStore { store } => self.play(&format!("stores/{store}/stop")).await,
-            Command::KillStore { store } => self.play(&format!("stores/{store}/kill")).await,
-            Command::StartStore { store } => self.play(&format!("stores/{store}/start")).await,
-            Command::AddStore => self.play("stores/add").await,
-            Command::CutLink { store, other } => {
-                self.play(&format!("links/{store}/{other}/cut")).await
-            }
-            Command::MendLink { store, other } => {
-                self.play(&format!("links/{store}/{other}/mend")).await
-            }
+            Command::Play(order) => order.send(&self.status).await,
         }
     }
 }

@@ -8,12 +8,13 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use proto::health::HealthCheckRequest;
 use proto::health::health_client::HealthClient;
-use proto::kvrpcpb::RawGetRequest;
+use proto::kvrpcpb::{RawGetRequest, RawScanRequest};
 use proto::metapb::{Peer, PeerRole, Region, Store, StoreState};
 use proto::pdpb;
 use standalone::keys::TAIL_START;
-use standalone::server::with_causes;
+use standalone::server::{expiry, with_causes};
 use tokio::time::timeout;
+use txn::server::unknown_store;
 
 use super::Session;
 use super::cluster::RAW_LIMIT;
@@ -107,9 +108,11 @@ impl Session {
             .extend(list(&format!("regions with fewer than {replicas} working copies"), &short));
         warnings.extend(shortage(&stores, replicas));
         warnings.extend(self.scheduler_warnings().await?);
-        let outages = self.outages(&regions).await;
-        for line in self.notes(&stores).await?.iter().chain(&warnings).chain(&outages) {
-            say(line)?;
+        let (outages, expiring) = tokio::join!(self.outages(&regions), self.expiring(&stores));
+        let notes = self.notes(&stores).await?;
+        for line in notes.iter().chain(&expiring).chain(&warnings).chain(&outages) {
+            // A closed pipe must not replace the verdict.
+            let _ = say(line);
         }
         if !outages.is_empty() {
             let is_down = |seen: &Observed| seen.store.state() == StoreState::Up && !seen.is_up();
@@ -133,12 +136,49 @@ impl Session {
         for seen in stores.iter().filter(|seen| seen.works()) {
             let region = self.client.pd().stats(seen.store.id).await?.unsplittable_region;
             if region != 0 {
-                let limit = if self.client.is_raw_only() { "" } else { RAW_LIMIT };
+                let limit = self.remedy(region).await?;
                 let why = "is too large, but all its data has one key or one prefix";
                 lines.push(format!("note: region {region} {why}. {limit}").trim_end().to_owned());
             }
         }
         Ok(lines)
+    }
+
+    /// Returns the advice for a region that cannot split, which depends on its kind of keys.
+    async fn remedy(&self, region: u64) -> Result<String, AnyError> {
+        const GC: &str = "`tinykv ctl gc --life-time 10m` deletes the old versions of a key";
+        if self.client.is_raw_only() {
+            return Ok(String::new());
+        }
+        let Region { start_key, end_key, .. } =
+            self.client.pd().region_by_id(region).await?.region.unwrap_or_default();
+        let at = start_key.clone();
+        let scan = RawScanRequest { start_key, end_key, limit: 1, ..Default::default() };
+        Ok(match timeout(TIMEOUT, self.client.ask(&at, scan)).await {
+            Ok(Ok(raw)) if raw.kvs.is_empty() => GC.into(),
+            _ => format!("{RAW_LIMIT}. {GC}"),
+        })
+    }
+
+    /// Returns a line for each server whose certificate is near its end.
+    async fn expiring(&self, stores: &[Observed]) -> Vec<String> {
+        let members = self.client.pd().members().await.unwrap_or_default().members;
+        let members =
+            members.iter().filter_map(|m| m.client_urls.first()?.strip_prefix("https://"));
+        let stores = stores.iter().filter(|seen| seen.is_up()).map(|seen| &seen.store.address[..]);
+        let servers = members.map(|at| ("scheduler", at)).chain(stores.map(|at| ("store", at)));
+        let lines = servers.map(async |(kind, at)| {
+            Some(format!("warning: {kind} at {at}: {}", self.check(at).await.ok()??))
+        });
+        join_all(lines).await.into_iter().flatten().collect()
+    }
+
+    /// Refuses an unknown id with the list of stores.
+    pub(super) async fn require_store(&self, id: u64) -> Result<(), String> {
+        let stores = self.client.pd().stores().await?;
+        let live = stores.iter().filter(|store| store.state() != StoreState::Tombstone);
+        let is_known = stores.iter().any(|store| store.id == id);
+        if is_known { Ok(()) } else { Err(unknown_store(id, live.map(|store| store.id))) }
     }
 
     pub(super) async fn remove_store(&self, store: u64) -> Result<(), AnyError> {
@@ -159,6 +199,7 @@ impl Session {
 
     async fn change_store(&self, store: u64, route: &str) -> Result<(), AnyError> {
         let pages = self.own_status().await?;
+        self.require_store(store).await?;
         let asked = http::ask("POST", pages, &format!("/stores/{store}/{route}"), None).await;
         asked.map(drop).map_err(|why| format!("{why}. `tinykv ctl store` shows all stores").into())
     }
@@ -186,11 +227,20 @@ impl Session {
 
     /// Calls a server. Returns the reason if it does not answer.
     pub(super) async fn ping(&self, address: &str) -> Result<(), String> {
+        self.check(address).await.map(drop)
+    }
+
+    /// Works like [`Session::ping`], and returns the server's warning about its certificate.
+    async fn check(&self, address: &str) -> Result<Option<String>, String> {
         let endpoint = self.client.pd().line().endpoint(address);
         let mut client = HealthClient::new(endpoint.map_err(|e| with_causes(&e))?.connect_lazy());
         let answer = timeout(TIMEOUT, client.check(HealthCheckRequest::default())).await;
         let answer = answer.map_err(|_| format!("waited for {} s", TIMEOUT.as_secs()))?;
-        answer.map(drop).map_err(|status| with_causes(&status))
+        let answer = answer.map_err(|status| with_causes(&status))?;
+        Ok(answer
+            .metadata()
+            .get(expiry::METADATA)
+            .and_then(|text| Some(text.to_str().ok()?.into())))
     }
 
     /// Returns a line for each reason why requests of clients would fail now.

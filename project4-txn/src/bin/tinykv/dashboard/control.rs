@@ -18,7 +18,7 @@ use multiraft::scheduler::server::Driver;
 use serde_json::{Value, json};
 use standalone::server::Security;
 use tokio::sync::{OnceCell, mpsc, oneshot};
-use txn::server::{Slot, State as StoreState};
+use txn::server::{Slot, State as StoreState, unknown_store};
 
 use super::bank::Bank;
 use super::guard;
@@ -203,7 +203,11 @@ async fn link(
     Path((one, other, what)): Path<(u64, u64, String)>,
 ) -> HttpResult {
     let slots = control.slots.lock().unwrap_or_else(PoisonError::into_inner).clone();
-    if one == other || [one, other].iter().any(|id| !slots.iter().any(|slot| slot.id == *id)) {
+    let known = || slots.iter().map(|slot| slot.id);
+    if let Some(id) = [one, other].into_iter().find(|id| known().all(|known| known != *id)) {
+        return http_result(Err(unknown_store(id, known())));
+    }
+    if one == other {
         return http_result(Err(format!("there is no link from store {one} to store {other}")));
     }
     match what.as_str() {
