@@ -18,13 +18,13 @@ use tokio::time::{sleep, timeout};
 use txn::server::start_store;
 
 /// An authority that signs certificates, and the folder for its files.
-struct Authority {
+pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     dir: TempDir,
 }
 
 impl Authority {
-    fn new() -> Authority {
+    pub(crate) fn new() -> Authority {
         let key = KeyPair::generate().expect("there is randomness");
         let mut params = CertificateParams::new(Vec::new()).expect("it has no names");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -34,7 +34,7 @@ impl Authority {
         Authority { issuer: Issuer::new(params, key), dir }
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
@@ -44,7 +44,11 @@ impl Authority {
     }
 
     /// Works like `sign`, with changes to the certificate.
-    fn sign_with(&self, name: &str, change: fn(&mut CertificateParams)) -> SecurityFlags {
+    pub(crate) fn sign_with(
+        &self,
+        name: &str,
+        change: fn(&mut CertificateParams),
+    ) -> SecurityFlags {
         let key = KeyPair::generate().expect("there is randomness");
         let mut params =
             CertificateParams::new(vec!["127.0.0.1".into()]).expect("it is an address");

@@ -4,5 +4,6 @@
 mod bench;
 mod ctl;
 mod dashboard;
+mod experiments;
 mod garbage;
 pub mod running;

@@ -1,9 +1,10 @@
 //! Runs a playground as a process, and runs commands against it.
 
 use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use interop::binary;
@@ -18,7 +19,7 @@ pub const PAUSE: Duration = Duration::from_millis(200);
 /// A playground with three stores.
 pub struct Playground {
     program: PathBuf,
-    process: Process,
+    pub process: Process,
     pub pd: String,
     pub status: String,
     store_pages: String,
@@ -42,9 +43,14 @@ impl Playground {
 
     /// Starts the playground of this build of `tinykv`. The commands use that build, too.
     pub fn start_program(program: PathBuf, flags: &[&str]) -> Playground {
-        let any = "127.0.0.1:0";
-        let args = ["playground", "--pd-addr", any, "--addr", any, "--status-addr", any];
-        let mut process = Process::started(Command::new(&program).args(args).args(flags));
+        let mut command = Command::new(&program);
+        command.arg("playground").args(flags);
+        for flag in ["--pd-addr", "--addr", "--status-addr"] {
+            if !flags.contains(&flag) {
+                command.args([flag, "127.0.0.1:0"]);
+            }
+        }
+        let mut process = Process::started(&mut command);
         let mut lines = std::iter::from_fn(|| process.read_line());
         // Example: "store 1 at 127.0.0.1:20160:  http://127.0.0.1:20180/".
         let store = lines.find(|line| line.starts_with("store ")).expect("it names its stores");
@@ -147,6 +153,14 @@ pub fn http(addr: &str, head: &str) -> (String, String) {
     stream.read_to_string(&mut answer).expect("the answer is text");
     let (head, body) = answer.split_once("\r\n\r\n").unwrap_or((&answer, ""));
     (head.lines().next().unwrap_or_default().to_owned(), body.to_owned())
+}
+
+/// Returns the first of 25 free ports. They are below those that the system picks for port 0.
+pub fn free_ports() -> u32 {
+    static TAKEN: AtomicU32 = AtomicU32::new(0);
+    let next = |_| 21_000 + (std::process::id() + TAKEN.fetch_add(1, Ordering::Relaxed)) % 400 * 25;
+    let is_free = |port| TcpListener::bind(format!("127.0.0.1:{port}")).is_ok();
+    (0..400).map(next).find(|&first| (first..first + 25).all(is_free)).expect("ports are free")
 }
 
 /// Returns the command `tinykv`.
