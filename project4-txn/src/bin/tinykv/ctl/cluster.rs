@@ -97,16 +97,18 @@ impl Session {
     }
 
     pub(super) async fn plan(&self, what: &str, region: u64, store: u64) -> Result<(), AnyError> {
-        self.require_store(store).await?;
-        if self.client.pd().region_by_id(region).await?.region.is_none() {
-            return Err(self.unknown_region(&region.to_string()).await);
-        }
+        let refused = |why: String| format!("{what} {region} {store} was not accepted: {why}");
+        // The scheduler would accept a peer on a store that does not exist.
+        self.require_store(store).await.map_err(refused)?;
         let path = format!("/regions/{region}/{what}/{store}");
-        let asked = http::ask("POST", self.status().await, &path, None).await;
-        let said =
-            asked.map_err(|why| format!("{what} {region} {store} was not accepted: {why}"))?;
-        say(said)?;
-        Ok(())
+        let mut why = match http::ask("POST", self.status().await, &path, None).await {
+            Ok(said) => return Ok(say(said)?),
+            Err(why) => why.to_string(),
+        };
+        if self.client.pd().region_by_id(region).await?.region.is_none() {
+            why = format!("{why}; {}", self.unknown_region(&region.to_string()).await);
+        }
+        Err(refused(why).into())
     }
 
     pub(super) async fn tso(&self) -> Result<(), AnyError> {
