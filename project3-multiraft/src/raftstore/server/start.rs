@@ -35,7 +35,8 @@ use crate::raftstore::{Budget, Config, Store};
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Format 2 is for a cluster of raw keys, whose splits an older release would refuse to apply.
-const LAYOUT: Layout = Layout { holds: "store", format: 2, files: &[identity::FILE, STORE] };
+pub(super) const LAYOUT: Layout =
+    Layout { holds: "store", format: 2, files: &[identity::FILE, STORE] };
 
 /// The parts from which a service for clients can be built.
 pub struct Handles {

@@ -4,11 +4,13 @@
 //! it is when a member is killed.
 
 use std::net::{SocketAddr, TcpListener};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::Router;
 use axum::extract::Request;
 use futures_util::future::{join_all, select_all};
+use standalone::server::net::through_loopback;
 use standalone::server::{Stop, task};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -16,6 +18,7 @@ use tonic::codegen::Service as _;
 
 use super::{Driver, Options, Scheduler, Settings};
 use crate::process::AnyError;
+use crate::scheduler::Cluster;
 
 type PagesOf = Box<dyn FnMut(Arc<Driver>) -> Router + Send>;
 
@@ -27,6 +30,8 @@ pub struct LocalGroup {
     pages_of: Mutex<PagesOf>,
     /// One for each address in `options.members`.
     members: Vec<Option<Scheduler>>,
+    /// The addresses on which the members listen.
+    sockets: Vec<String>,
     /// The pages of the running members.
     pages: watch::Sender<Vec<(Arc<Driver>, Router)>>,
     /// The shared status address and its server, if there are several members.
@@ -55,12 +60,15 @@ impl LocalGroup {
             members.resize_with(options.members.len(), || None);
         } else {
             options.members.clear();
+            options.advertise_addr = options.advertise_addr.or(through_loopback(&settings.addr));
             let single = Scheduler::start_with_options(&settings, &options, &mut pages_of).await?;
             options.members.push(single.addr().to_string());
             members.push(Some(single));
         }
-        let pages_of = Mutex::new(pages_of);
-        let mut group = LocalGroup { settings, options, pages_of, members, pages, front };
+        let (pages_of, sockets) = (Mutex::new(pages_of), options.members.clone());
+        options.members =
+            sockets.iter().map(|at| through_loopback(at).unwrap_or(at.clone())).collect();
+        let mut group = LocalGroup { settings, options, pages_of, members, sockets, pages, front };
         for (n, address) in group.options.members.clone().iter().enumerate() {
             if group.members[n].is_none()
                 && let Err(error) = group.revive(address).await
@@ -120,10 +128,9 @@ impl LocalGroup {
         if self.members[n].is_some() {
             return Err(format!("{address} is already running").into());
         }
-        let mut settings = Settings { addr: address.to_owned(), ..self.settings.clone() };
-        if n > 0 {
-            settings.data.as_mut_os_string().push(format!("-{}", n + 1));
-        }
+        let (addr, data) = (self.sockets[n].clone(), self.data(n));
+        let settings = Settings { addr, data, ..self.settings.clone() };
+        self.options.advertise_addr = Some(address.to_owned());
         let pages_of = self.pages_of.get_mut().unwrap_or_else(PoisonError::into_inner);
         self.members[n] =
             Some(Scheduler::start_with_options(&settings, &self.options, pages_of).await?);
@@ -131,19 +138,59 @@ impl LocalGroup {
         Ok(())
     }
 
+    fn data(&self, n: usize) -> PathBuf {
+        let mut data = self.settings.data.clone();
+        if n > 0 {
+            data.as_mut_os_string().push(format!("-{}", n + 1));
+        }
+        data
+    }
+
+    /// Replaces each started member that has learned of its removal with a new, empty one.
+    ///
+    /// # Errors
+    /// The new member cannot be started. The group must then be shut down.
+    pub async fn replace_removed(&mut self) -> Result<(), AnyError> {
+        for (n, address) in self.options.members.clone().iter().enumerate() {
+            if let Some(removed) = self.members[n].take_if(|member| is_removed(member)) {
+                removed.shutdown().await;
+                std::fs::remove_dir_all(self.data(n))?;
+                self.revive(address).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns true if the leader shows this store as a tombstone.
+    pub fn is_tombstone(&self, store: u64) -> bool {
+        let shows =
+            |all: &mut Cluster, _| all.stores().any(|s| s.id() == store && s.is_tombstone());
+        self.members.iter().flatten().any(|member| member.pages().0.call(shows).unwrap_or(false))
+    }
+
     fn publish(&self) {
         self.pages.send_replace(self.members.iter().flatten().map(Scheduler::pages).collect());
     }
 
-    /// Completes when a member has stopped by itself, and returns the reason.
+    /// Completes when a member has failed, and returns the reason. A removal is not a failure.
     pub async fn ended(&self) -> String {
-        select_all(self.members.iter().flatten().map(|member| Box::pin(member.failure()))).await.0
+        let failures = self.members.iter().flatten().map(|member| {
+            Box::pin(async move {
+                let why = member.failure().await;
+                if is_removed(member) { std::future::pending().await } else { why }
+            })
+        });
+        select_all(failures).await.0
     }
 
     /// Shuts down all members.
     pub async fn shutdown(self) {
         join_all(self.members.into_iter().flatten().map(Scheduler::shutdown)).await;
     }
+}
+
+fn is_removed(member: &Scheduler) -> bool {
+    member.pages().0.member(|member| member.is_removed()) == Some(true)
 }
 
 /// Resolves names, and replaces each port 0. The members must know all addresses before they start.

@@ -58,7 +58,7 @@ pub struct GcFlags {
 
 /// Parses `0`, or a time with a unit.
 pub fn time(text: &str) -> Result<Duration, String> {
-    let units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)];
+    let units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
     let millis = units.into_iter().find_map(|(unit, millis)| {
         text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(millis)
     });
