@@ -13,10 +13,12 @@
 //! refuses the write in another term.
 
 use std::future::Future;
+use std::sync::{PoisonError, RwLock};
 
 use proto::kvrpcpb::Context;
 use proto::raft_cmdpb::RaftRequestHeader;
 use standalone::fields::check_context;
+use standalone::keys::RAW_PREFIX;
 use standalone::{Error, Modify, Storage};
 
 use crate::callback::callback;
@@ -37,18 +39,30 @@ pub struct RaftStorage<I> {
     inbox: I,
     /// The cluster's id, or 0 if requests for any cluster are served.
     cluster: u64,
+    /// The reason why the store takes no new values, while it is short of space.
+    shortage: RwLock<Option<String>>,
 }
 
 impl<I: Inbox> RaftStorage<I> {
     /// Creates the storage of the store behind this inbox.
     pub fn new(inbox: I) -> Self {
-        RaftStorage { inbox, cluster: 0 }
+        RaftStorage { inbox, cluster: 0, shortage: RwLock::default() }
     }
 
     /// Refuses requests that name another cluster.
     #[must_use]
     pub fn in_cluster(self, cluster: u64) -> Self {
         RaftStorage { cluster, ..self }
+    }
+
+    /// Refuses raw puts with this text from now on, or accepts them again.
+    pub fn set_shortage(&self, why: Option<String>) {
+        *self.shortage.write().unwrap_or_else(PoisonError::into_inner) = why;
+    }
+
+    /// Returns the refusal for new values, if the store is short of space.
+    pub fn shortage(&self) -> Option<Error> {
+        self.shortage.read().unwrap_or_else(PoisonError::into_inner).clone().map(Error::Refused)
     }
 }
 
@@ -74,6 +88,11 @@ impl<I: Inbox> Storage for RaftStorage<I> {
 
     async fn write(&self, context: &Context, batch: Vec<Modify>) -> Result<(), Error> {
         check_context(context, self.cluster)?;
+        let is_raw_put = |change: &Modify| matches!(change, Modify::Put { key, .. } if key.first() == Some(&RAW_PREFIX));
+        if let Some(refusal) = self.shortage().filter(|_| batch.iter().any(is_raw_put)) {
+            // Only the leader may refuse. Any other peer sends the client on.
+            return self.reader(context).await.and(Err(refusal));
+        }
         let (callback, applied) = callback();
         let request = cmd::write_request(header(context), batch);
         self.inbox.send(Request::Write(request, callback)).await;

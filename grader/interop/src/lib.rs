@@ -89,6 +89,7 @@ const OWN_FIELDS: &[(&str, &str)] = &[
     ("StoreStats", "unsplittable_region"),
     ("GetMembersResponse", "inactive_members"),
     ("GetMembersResponse", "overridden_settings"),
+    ("StoreStats", "is_short_of_space"),
 ];
 
 /// Our file with the calls for garbage collection that the official Rust client does not know yet.

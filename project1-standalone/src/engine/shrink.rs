@@ -87,12 +87,7 @@ impl WasteCheck {
         if len <= SPARE_BYTES || (self.skip > 0 && keys >= self.most_keys / 4 * 3) {
             return Ok(false);
         }
-        let mut used = 0;
-        for table in tables {
-            let stats = table.stats().map_err(failed)?;
-            used += stats.stored_bytes() + stats.metadata_bytes() + stats.fragmented_bytes();
-        }
-        let wasteful = len > SPARE_BYTES + 3 * used;
+        let wasteful = len > SPARE_BYTES + 3 * engine.used_bytes()?;
         let twice = wasteful && self.wasteful;
         let skip = if wasteful { 0 } else { CHECKS };
         *self = WasteCheck { most_keys: keys, skip, wasteful: wasteful && !twice };
@@ -109,6 +104,19 @@ impl Engine {
     /// Returns the path of the database, if it is in a file.
     pub fn path(&self) -> Option<&Path> {
         self.shared.file.as_ref().map(|(path, _)| path.as_path())
+    }
+
+    /// Returns the size of the pages that hold data. It reads all of them.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub fn used_bytes(&self) -> Result<u64> {
+        let view = self.snapshot()?;
+        let size = |cf: &CfName| {
+            let stats = view.table(cf)?.stats().map_err(failed)?;
+            Ok(stats.stored_bytes() + stats.metadata_bytes() + stats.fragmented_bytes())
+        };
+        self.cfs.iter().map(size).sum()
     }
 
     /// Returns true while [`Engine::shrink`] is copying, or expired values are being removed. A

@@ -20,8 +20,9 @@ use crate::{Error, Result};
 const CHECK: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// The disk space that a copy must leave free, in bytes. A full disk would stop the store.
-const RESERVE_BYTES: u64 = 64 << 20;
+/// The disk space that a copy must leave free, in bytes. A full disk would stop the store. It is
+/// far below the reserve for puts, so that a store that refuses them can still shrink its files.
+const RESERVE_BYTES: u64 = 32 << 20;
 
 /// The running thread. Dropping this waits for its end, so that the files can be opened again.
 pub struct Shrinker(Option<(Sender<()>, JoinHandle<()>)>);
@@ -120,9 +121,10 @@ fn remove_expired(
 /// Shrinks a file if it is mostly unused.
 fn shrink(engine: &Engine, check: &mut WasteCheck, stop: &Receiver<()>) {
     let Some(file) = engine.path() else { return };
+    let reserve = fs4::total_space(file).map_or(RESERVE_BYTES, |all| RESERVE_BYTES.min(all / 32));
     let mut full = false;
     let pause = || {
-        full = engine.is_shrinking() && free_bytes(file).is_some_and(|free| free < RESERVE_BYTES);
+        full = engine.is_shrinking() && free_bytes(file).is_some_and(|free| free < reserve);
         !full && sleep(stop, PAUSE)
     };
     let wasteful = check.should_shrink(engine);

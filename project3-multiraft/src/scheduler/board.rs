@@ -59,12 +59,14 @@ impl Board<'_> {
     }
 
     /// Returns the stores that may get a peer, the emptiest first. [`StoreInfo::is_target`] must
-    /// accept the store, and it must have fewer than `max_pending_peers` pending peers.
+    /// accept the store, which must have disk space and fewer than `max_pending_peers` pending peers.
     pub fn targets(&self) -> Vec<u64> {
         self.sorted(|info| {
             let pending =
                 self.regions.on_store(info.id()).map_or(0, |regions| regions.pending.len());
-            info.is_target(self.now, self.config) && pending < self.config.max_pending_peers
+            info.is_target(self.now, self.config)
+                && !info.is_short_of_space()
+                && pending < self.config.max_pending_peers
         })
     }
 

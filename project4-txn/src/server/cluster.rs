@@ -58,11 +58,11 @@ fn serve(
     leaderships: Leaderships,
     pages: impl FnOnce(Watch) -> Router,
 ) -> Served<impl Clients> {
-    let Handles { storage, inputs, pd, stop, store, registry } = handles;
+    let Handles { storage: replicated, inputs, pd, stop, store, registry } = handles;
     // With a scheduler, only its safe point counts, even before the store knows it.
     concurrency.learn_safe_point(TimeStamp::ZERO).expect("zero has passed");
     let tracker = Tracker::default();
-    let storage = tracker.track(storage);
+    let storage = tracker.track(replicated.clone());
     let latches = Latches::new();
     let raw = RawApi::new(storage.clone(), latches.clone(), Arc::new(SystemClock));
     let txn = TxnApi::new(storage, latches, concurrency.clone(), Arc::new(TokioTimer))
@@ -89,7 +89,7 @@ fn serve(
         txn: txn.clone(),
         counted: Arc::default(),
     });
-    let regions = Regions { inputs, pd, leaderships };
+    let regions = Regions { storage: replicated, inputs, pd, leaderships };
     let times = measured::register(&registry).expect("a store's registry is its own");
     let service = TxnService::new(TikvService::new(raw), txn, stop)
         .with_regions(regions)

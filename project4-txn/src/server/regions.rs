@@ -26,6 +26,7 @@ use crate::mvcc::key;
 
 /// The store's access to its regions.
 pub(super) struct Regions {
+    pub(super) storage: std::sync::Arc<raftkv::RaftStorage<Inputs>>,
     pub(super) inputs: Inputs,
     pub(super) pd: Pd,
     pub(super) leaderships: Leaderships,

@@ -24,7 +24,7 @@ use proto::kvrpcpb::{
     CleanupResponse, CommitRequest, CommitResponse, DeleteRangeRequest, DeleteRangeResponse,
     FlushRequest, FlushResponse, GcRequest, GcResponse, GetLockWaitInfoRequest,
     GetLockWaitInfoResponse, GetRequest, GetResponse, MvccGetByKeyRequest, MvccGetByKeyResponse,
-    PessimisticLockRequest, PessimisticLockResponse, PessimisticRollbackRequest,
+    Op, PessimisticLockRequest, PessimisticLockResponse, PessimisticRollbackRequest,
     PessimisticRollbackResponse, PrewriteRequest, PrewriteResponse, RawBatchDeleteRequest,
     RawBatchDeleteResponse, RawBatchGetRequest, RawBatchGetResponse, RawBatchPutRequest,
     RawBatchPutResponse, RawBatchScanRequest, RawBatchScanResponse, RawCasRequest, RawCasResponse,
@@ -106,7 +106,17 @@ impl<S: Storage> TxnService<S> {
     /// locks with them: such a commit must see the rollback that it overlaps.
     fn skipping_rollbacks(&self, own: Option<u64>) -> TxnApi<SkipRollbacks<S>> {
         let tracker = self.tracker.clone();
-        self.txn.over(|storage| Arc::new(SkipRollbacks { storage, tracker, own }))
+        self.txn.over(|storage| Arc::new(SkipRollbacks { storage, tracker, own, refusal: None }))
+    }
+
+    /// Returns the handlers for a prewrite. A store that is short of space refuses its write, and
+    /// not the call: a repeated prewrite must learn that its first attempt has succeeded.
+    fn prewriting(&self, request: &PrewriteRequest) -> TxnApi<SkipRollbacks<S>> {
+        let (tracker, own) = (self.tracker.clone(), Some(request.start_version));
+        let refusal = self.regions.as_ref().and_then(|regions| regions.storage.shortage());
+        let has_put = || request.mutations.iter().any(|m| matches!(m.op(), Op::Put | Op::Insert));
+        let refusal = refusal.filter(|_| has_put());
+        self.txn.over(|storage| Arc::new(SkipRollbacks { storage, tracker, own, refusal }))
     }
 
     /// Converts this to a tonic service with our limit for the size of requests.
@@ -263,7 +273,7 @@ impl<S: Storage> Tikv for TxnService<S> {
     }
 
     async fn kv_prewrite(&self, request: Request<PrewriteRequest>) -> Answer<PrewriteResponse> {
-        let txn = self.skipping_rollbacks(Some(request.get_ref().start_version));
+        let txn = self.prewriting(request.get_ref());
         let (call, request) = (Call::of(&request), request.into_inner());
         self.answer(
             Part::Transactions,

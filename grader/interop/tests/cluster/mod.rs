@@ -4,6 +4,7 @@ pub(crate) mod budgets;
 pub(crate) mod costs;
 pub(crate) mod data_dirs;
 pub(crate) mod failpoints;
+pub(crate) mod full_disks;
 pub(crate) mod identity;
 pub(crate) mod max_ts;
 pub(crate) mod metrics;

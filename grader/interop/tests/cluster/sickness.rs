@@ -36,9 +36,10 @@ fn leaders(cluster: &Cluster, store: usize) -> u64 {
 }
 
 /// Runs `tinykv ctl`, and returns its output.
-fn ctl(cluster: &Cluster, command: &str) -> String {
+pub(super) fn ctl(cluster: &Cluster, command: &str) -> String {
     let mut ctl = Command::new(binary::build_of("txn", "tinykv"));
-    let output = ctl.args(["ctl", "--pd", &cluster.pd()[0], command]).output().unwrap();
+    let output =
+        ctl.args(["ctl", "--pd", &cluster.pd()[0]]).args(command.split(' ')).output().unwrap();
     String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
 

@@ -26,6 +26,7 @@ struct FileConfig {
     split_mib: Option<u64>,
     log_entries: Option<u64>,
     log_mib: Option<u64>,
+    reserve_mib: Option<u64>,
     no_leases: Option<bool>,
     log: Option<String>,
     security: SecurityTable,
@@ -98,6 +99,11 @@ pub struct Options {
     #[arg(long, value_name = "N")]
     pub log_mib: Option<u64>,
 
+    /// The free disk space below which the store takes no new values, in MiB [default: 256, or a
+    /// quarter of a small disk]
+    #[arg(long, value_name = "N")]
+    pub reserve_mib: Option<u64>,
+
     /// Start even if the directory is an older copy. This can lose acknowledged writes in the whole
     /// cluster: use it only if most stores are lost
     #[arg(long)]
@@ -115,6 +121,7 @@ impl Options {
         let name = flags.addr.clone().or(file.addr).filter(|addr| is_usable_name(addr, &security));
         self.advertise_addr = self.advertise_addr.or(file.advertise_addr).or(name);
         self.log_mib = self.log_mib.or(file.log_mib);
+        self.reserve_mib = self.reserve_mib.or(file.reserve_mib);
         self.log_bytes()?;
         Ok(self)
     }

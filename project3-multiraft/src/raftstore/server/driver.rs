@@ -20,6 +20,7 @@ use super::commits::Commits;
 use super::links::Links;
 use super::neighbours::Stores;
 use super::pd_client::Reports;
+use super::space::Space;
 use super::status::Metrics;
 use crate::failpoints;
 use crate::raftstore::split_check::measure_raw;
@@ -57,6 +58,7 @@ pub(super) struct Counts {
     /// The snapshots that are being sent.
     pub(super) sending: usize,
     pub(super) is_stuck: bool,
+    pub(super) is_short_of_space: bool,
     /// A region that is too large but has no key to split at.
     pub(super) unsplittable: Option<u64>,
     /// Once the store is stopping: the regions that still need it.
@@ -70,6 +72,7 @@ pub(super) struct Driver {
     pub(super) reports: Reports,
     pub(super) metrics: Metrics,
     pub(super) commits: Commits,
+    pub(super) space: Space,
     pub(super) counts: watch::Sender<Counts>,
     pub(super) links: Links,
     pub(super) ticks: u64,
@@ -137,6 +140,7 @@ impl Driver {
             self.store.snapshot_progress(to);
         }
         self.store.tick(now)?;
+        self.space.check();
         self.ticks += 1;
         let duties = self.stopping.is_stopped().then(|| self.store.hand_over_all());
         if duties.is_some() || self.ticks.is_multiple_of(TOLD_TICKS) {
@@ -151,6 +155,9 @@ impl Driver {
         let snapshots = self.metrics.snapshots.with_label_values(&["sending"]);
         snapshots.set(i64::try_from(sending).unwrap_or(i64::MAX));
         let mut counts = Counts { waiting, sending, is_stuck, duties, ..Counts::default() };
+        counts.is_short_of_space = self.space.is_short;
+        self.metrics.short.set(self.space.is_short.into());
+        self.metrics.size.with_label_values(&["available"]).set(self.space.available.cast_signed());
         counts.unsplittable = self.store.unsplittable();
         for (region, peer) in self.store.peers() {
             counts.regions += 1;

@@ -51,6 +51,7 @@ mod pd;
 mod pd_client;
 pub(crate) mod record;
 mod replace;
+mod space;
 mod stamps;
 mod start;
 mod status;

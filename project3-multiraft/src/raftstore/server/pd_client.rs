@@ -158,12 +158,14 @@ pub(super) async fn live(
         if silent_beats == BLOCKED_BEATS {
             tracing::error!("the store's loop is stuck, so other stores take over: check the disk");
         }
-        let Counts { regions, sending, is_stuck, unsplittable, .. } = *counts.borrow_and_update();
+        let Counts { regions, sending, is_stuck, is_short_of_space, unsplittable, .. } =
+            *counts.borrow_and_update();
         let (capacity, available) = space(&data);
         let stats = StoreStats {
             store_id: store.id,
             capacity,
             available,
+            is_short_of_space,
             used_size: used(&data),
             region_count: u32::try_from(regions).unwrap_or(u32::MAX),
             sending_snap_count: u32::try_from(sending).unwrap_or(u32::MAX),

@@ -28,6 +28,7 @@ use super::pd::{Pd, Retries};
 use super::pd_client::{Reports, live};
 use super::record::Record;
 use super::replace::{advise, advise_end, advise_start};
+use super::space::Space;
 use super::{leave, stamps, status};
 use crate::membership::Node;
 use crate::raftstore::{Budget, Config, Store};
@@ -173,8 +174,12 @@ impl StoreServer {
 
         let (stop, stopping) = (Stop::new(), Stop::new());
         let (inputs, incoming) = Inputs::new();
+        let storage = Arc::new(RaftStorage::new(inputs.clone()).in_cluster(pd.cluster()));
+        let reserve = options.reserve_mib.map(|mib| mib.saturating_mul(1 << 20));
+        let space = Space::new(id, kv.clone(), storage.clone(), reserve);
         let (done, dones) = mpsc::unbounded_channel();
-        let (counts, counted) = watch::channel(Counts::default());
+        let (counts, counted) =
+            watch::channel(Counts { is_short_of_space: space.is_short, ..Counts::default() });
         let maintain = stamps::maintain(
             neighbours.clone(),
             settings.data.clone(),
@@ -186,6 +191,7 @@ impl StoreServer {
         let transport = Transport::new(neighbours.clone(), inputs.clone());
         let driver = Driver {
             store,
+            space,
             executor: Driver::executor(kv, log, transport, done, &metrics, pd.is_raw_only())?,
             reports: Reports::new(pd.clone(), inputs.clone()),
             metrics: metrics.clone(),
@@ -198,7 +204,6 @@ impl StoreServer {
         };
         let ended = server::spawn(driver, incoming, dones)?;
 
-        let storage = Arc::new(RaftStorage::new(inputs.clone()).in_cluster(pd.cluster()));
         let handles = Handles {
             storage,
             inputs: inputs.clone(),

@@ -31,6 +31,9 @@ pub(super) struct Metrics {
     sleepers: IntGaugeVec,
     /// 1 while a commit is stuck, and 0 otherwise.
     pub(super) stuck: IntGauge,
+    /// 1 while the store is short of space.
+    pub(super) short: IntGauge,
+    pub(super) size: IntGaugeVec,
     /// The time that a request has waited for the loop.
     pub(super) propose: Histogram,
     /// The number of requests, by kind.
@@ -89,9 +92,13 @@ impl Metrics {
         let all = Registrar(Registry::new());
         let stuck = IntGauge::new("multiraft_disk_stuck", "1 while a commit is stuck.")?;
         all.0.register(Box::new(stuck.clone()))?;
+        let short = IntGauge::new("multiraft_disk_short", "1 while new values are refused.")?;
+        all.0.register(Box::new(short.clone()))?;
         Ok(Metrics {
             store,
             stuck,
+            short,
+            size: all.gauge("tikv_store_size_bytes", "Space on the disk.", "type")?,
             regions: all.gauge("tikv_raftstore_region_count", "Peers on this store.", "type")?,
             sleepers: all.gauge(
                 "tikv_raftstore_hibernated_peer_state",

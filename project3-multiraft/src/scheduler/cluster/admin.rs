@@ -54,6 +54,14 @@ impl Cluster {
         changes: Vec<Change>,
         now: Millis,
     ) -> Result<(), &'static str> {
+        for change in &changes {
+            if let Change::Add { to } | Change::Move { to, .. } = change
+                && let Some(info) = self.stores.get(to)
+                && info.is_short_of_space()
+            {
+                return Err("that store's disk is almost full");
+            }
+        }
         self.propose(Proposal { region, kind: Kind::Admin, why: "admin", changes }, now)
     }
 

@@ -22,13 +22,18 @@ pub(in crate::server) struct SkipRollbacks<S> {
     pub(in crate::server) tracker: Option<Tracker>,
     /// The `start_ts` of the transaction whose rollbacks stay visible.
     pub(in crate::server) own: Option<u64>,
+    /// The answer to any write that changes something.
+    pub(in crate::server) refusal: Option<standalone::Error>,
 }
 
 impl<S: Storage> Storage for SkipRollbacks<S> {
     type Reader = SkipReader<S::Reader>;
 
     async fn write(&self, context: &Context, batch: Vec<Modify>) -> Result<()> {
-        self.storage.write(context, batch).await
+        match &self.refusal {
+            Some(refusal) if !batch.is_empty() => Err(refusal.clone()),
+            _ => self.storage.write(context, batch).await,
+        }
     }
 
     async fn reader(&self, context: &Context) -> Result<Self::Reader> {

@@ -122,7 +122,10 @@ impl TestStore {
 
     async fn reader(&self) -> impl StorageReader + use<> {
         let (storage, tracker) = (self.tracked.clone(), Some(self.tracked.tracker.clone()));
-        SkipRollbacks { storage, tracker, own: None }.reader(&Context::default()).await.unwrap()
+        SkipRollbacks { storage, tracker, own: None, refusal: None }
+            .reader(&Context::default())
+            .await
+            .unwrap()
     }
 
     async fn can_prewrite(&self, start_version: u64) -> bool {

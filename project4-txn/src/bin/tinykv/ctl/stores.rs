@@ -102,6 +102,13 @@ impl Session {
         let regions = self.client.pd().known_regions().await?;
         let replicas = self.client.pd().replicas().await?;
         let mut warnings: Vec<String> = stores.iter().filter_map(warning).collect();
+        for Observed { store, .. } in stores.iter().filter(|seen| seen.works()) {
+            let stats = self.client.pd().stats(store.id).await?;
+            let (id, mib) = (store.id, stats.available >> 20);
+            warnings.extend(stats.is_short_of_space.then(|| format!(
+                "store {id} has only {mib} MiB left on its disk, and takes no new values: delete data, or add space or a store"
+            )));
+        }
         let short = regions.iter().filter(|region| copies(region, &stores) < replicas);
         let short: Vec<u64> = short.filter_map(|found| Some(found.region.as_ref()?.id)).collect();
         warnings

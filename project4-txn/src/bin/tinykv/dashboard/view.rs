@@ -118,6 +118,7 @@ fn store_view(cluster: &Cluster, info: &StoreInfo, times: Times, told: Option<&V
         "leaders": regions.leaders.len(),
         "size_mib": regions.size >> 20,
         "used_mib": info.stats.as_ref().map(|stats| stats.used_size >> 20),
+        "short_of_space": info.stats.as_ref().is_some_and(|stats| stats.is_short_of_space),
         "free_mib": info.stats.as_ref().map(|stats| stats.available >> 20),
         "numbers": told,
     })

@@ -13,7 +13,7 @@ export function stores(box, view, rates, control) {
     paint(card, store.id);
     card.classList.toggle('away', state !== 'alive');
     text(card.querySelector('.name'), `store ${store.id}`);
-    text(card.querySelector('.state'), state);
+    text(card.querySelector('.state'), state === 'alive' && store.short_of_space ? 'disk almost full' : state);
     const rate = rates.get(store.id);
     const values = {
       regions: number(store.regions), leads: number(store.leaders), data: size(store.size_mib),

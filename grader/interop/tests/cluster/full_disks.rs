@@ -1,0 +1,86 @@
+//! Tests stores that are short of space. Their reserve is larger than any disk.
+
+use std::fs;
+
+use interop::cluster::Cluster;
+use proto::kvrpcpb::{
+    BatchRollbackRequest, CommitRequest, Mutation, Op, PrewriteRequest, ResolveLockRequest,
+};
+use proto::tikvpb::tikv_client::TikvClient;
+use tikv_client::{TimestampExt as _, TransactionClient};
+
+use super::sickness::ctl;
+use super::txn_cluster::until;
+
+const HUGE: &str = "999999999999";
+
+async fn says(cluster: &Cluster, command: &str, part: &str) {
+    until(part, async || ctl(cluster, command).contains(part).then_some(())).await;
+}
+
+#[tokio::test]
+async fn a_short_store_refuses_only_new_values() {
+    let config = tempfile::NamedTempFile::new().unwrap();
+    let flags = ["--config", config.path().to_str().unwrap()];
+    let mut cluster = Cluster::tinykv(1, &["--max-replicas", "1"], &flags);
+    says(&cluster, "health", "healthy").await;
+    ctl(&cluster, "put raw old");
+    let oracle = TransactionClient::new(cluster.pd().to_vec()).await.unwrap();
+    let now = async || oracle.current_timestamp().await.unwrap().version();
+    let prewrite = |op: Op, key: &'static str, start_version| PrewriteRequest {
+        mutations: vec![Mutation { op: op.into(), key: key.into(), ..Default::default() }],
+        primary_lock: key.into(),
+        start_version,
+        lock_ttl: 600_000,
+        ..Default::default()
+    };
+    let address = format!("http://{}", cluster.address(0));
+    let mut store = TikvClient::connect(address.clone()).await.unwrap();
+    let [a, b, c] = [now().await, now().await, now().await];
+    for (key, start) in [("a", a), ("b", b), ("c", c)] {
+        let answer = store.kv_prewrite(prewrite(Op::Put, key, start)).await.unwrap().into_inner();
+        assert_eq!(answer, proto::kvrpcpb::PrewriteResponse::default());
+    }
+
+    cluster.kill(0);
+    fs::write(&config, format!("reserve-mib = {HUGE}")).unwrap();
+    cluster.revive(0);
+    says(&cluster, "put raw new", "is almost full").await;
+    says(&cluster, "health", "left on its disk").await;
+    says(&cluster, "get raw", "old").await;
+    ctl(&cluster, "delete raw");
+    says(&cluster, "get raw", "(nothing)").await;
+
+    let mut store = TikvClient::connect(address).await.unwrap();
+    let new = now().await;
+    for (op, key, start, is_refused) in
+        [(Op::Put, "d", new, true), (Op::Put, "a", a, false), (Op::Del, "d", new, false)]
+    {
+        let answer = store.kv_prewrite(prewrite(op, key, start)).await.unwrap().into_inner();
+        let why = answer.errors.first().map(|error| error.abort.contains("almost full"));
+        assert_eq!((&answer.region_error, why), (&None, is_refused.then_some(true)), "{answer:?}");
+    }
+    let (keys, commit_version) = (vec!["a".into()], now().await);
+    let commit = CommitRequest { keys, start_version: a, commit_version, ..Default::default() };
+    assert_eq!(store.kv_commit(commit).await.unwrap().into_inner().error, None);
+    let rollback =
+        BatchRollbackRequest { keys: vec!["b".into()], start_version: b, ..Default::default() };
+    assert_eq!(store.kv_batch_rollback(rollback).await.unwrap().into_inner().error, None);
+    let resolve = ResolveLockRequest { start_version: c, commit_version, ..Default::default() };
+    assert_eq!(store.kv_resolve_lock(resolve).await.unwrap().into_inner().error, None);
+}
+
+#[tokio::test]
+async fn a_short_store_gets_no_peers() {
+    let mut cluster = Cluster::start(2, "", &[]);
+    cluster.add_with(|store| store.args(["--reserve-mib", HUGE]));
+    says(&cluster, "health", "left on its disk").await;
+    assert!(cluster.measured(2).unwrap()["multiraft_disk_short"] > 0.0);
+    cluster.add();
+    let stores = until("three copies", async || {
+        let status = cluster.status()?;
+        let peers: u64 = status.stores.iter().map(|store| store.regions).sum();
+        (status.regions > 0 && peers >= 3 * status.regions).then_some(status.stores)
+    });
+    assert_eq!(stores.await[2].regions, 0);
+}
