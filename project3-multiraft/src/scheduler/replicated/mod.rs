@@ -182,8 +182,8 @@ pub(super) struct Member {
     saving: Option<(Unsaved, u64)>,
     /// The ticks per step of the election timer: at least 1, and more on a slow disk.
     election_pace: u64,
-    /// The last term with a known leader, or the term at the first tick.
-    led_term: Option<u64>,
+    /// The terms in which this member has campaigned since it last knew a leader.
+    campaigns: Vec<u64>,
 }
 
 impl Member {
@@ -203,7 +203,7 @@ impl Member {
             unsaved: Unsaved::default(),
             saving: None,
             election_pace: 1,
-            led_term: None,
+            campaigns: Vec::new(),
             setup,
             state,
             leading: None,
@@ -279,12 +279,18 @@ impl Member {
             self.stop_leading();
             return Ok(());
         }
-        // Elections may fail because the voters' disks are slower than this one. So each waits longer.
-        let (term, is_led) = (self.node.raft().term(), self.node.raft().leader_id() != 0);
-        self.led_term.take_if(|_| is_led);
-        let elections = term - *self.led_term.get_or_insert(term);
-        let pace =
-            self.election_pace.max(elections.min(STUCK_TICKS / self.setup.raft.election_tick));
+        // A campaign may fail because the voters' disks are slower, or their logs are longer. So
+        // the loser waits longer each time, which also gives the others their turn.
+        let raft = self.node.raft();
+        if raft.leader_id() != 0 {
+            self.campaigns.clear();
+        } else if raft.role() == raftcore::Role::Candidate
+            && self.campaigns.last() != Some(&raft.term())
+            && (self.campaigns.len() as u64) < STUCK_TICKS / self.setup.raft.election_tick
+        {
+            self.campaigns.push(raft.term());
+        }
+        let pace = self.election_pace + self.campaigns.len().saturating_sub(1) as u64;
         if self.is_leader() || (self.saving.is_none() && self.ticks.is_multiple_of(pace)) {
             self.node.tick()?;
         }
