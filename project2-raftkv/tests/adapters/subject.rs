@@ -38,6 +38,7 @@ struct Running {
 
 impl Subject<Cluster> for Life {
     fn handle(&mut self, input: Input) -> Vec<Effect> {
+        let only_looks = matches!(input.event, Event::Look);
         let done = match input.event {
             Event::Open(open) => {
                 self.recorder = Recorder::new(open.files.clone());
@@ -58,11 +59,14 @@ impl Subject<Cluster> for Life {
         if let (Some(look), Some(running), None) = (input.look, &self.running, &self.stopped) {
             let inspected = inspect(&running.store, &running.kv, &look);
             // An inspection is a reader, so it may write pages and meet the failure of a disk.
-            if let Err(error) = running.kv.check().and(running.table.check()) {
-                effects.extend(self.recorder.take());
-                self.stopped = Some(error.to_string());
-            } else {
-                effects.push(Effect::Inspected(Box::new(inspected)));
+            match running.kv.check().and(running.table.check()) {
+                Ok(()) => effects.push(Effect::Inspected(Box::new(inspected))),
+                // The world ignores all other effects of a look. The next event stops the store.
+                Err(_) if only_looks => {}
+                Err(error) => {
+                    effects.extend(self.recorder.take());
+                    self.stopped = Some(error.to_string());
+                }
             }
         }
         if let Some(why) = &self.stopped {

@@ -8,6 +8,7 @@ use proto::kvrpcpb::{
 };
 use proto::tikvpb::tikv_client::TikvClient;
 use tikv_client::{TimestampExt as _, TransactionClient};
+use tonic::transport::Endpoint;
 
 use super::sickness::ctl;
 use super::txn_cluster::until;
@@ -34,8 +35,8 @@ async fn a_short_store_refuses_only_new_values() {
         lock_ttl: 600_000,
         ..Default::default()
     };
-    let address = format!("http://{}", cluster.address(0));
-    let mut store = TikvClient::connect(address.clone()).await.unwrap();
+    let address = Endpoint::from_shared(format!("http://{}", cluster.address(0))).unwrap();
+    let mut store = TikvClient::new(address.connect_lazy());
     let [a, b, c] = [now().await, now().await, now().await];
     for (key, start) in [("a", a), ("b", b), ("c", c)] {
         let answer = store.kv_prewrite(prewrite(Op::Put, key, start)).await.unwrap().into_inner();
@@ -51,7 +52,7 @@ async fn a_short_store_refuses_only_new_values() {
     ctl(&cluster, "delete raw");
     says(&cluster, "get raw", "(nothing)").await;
 
-    let mut store = TikvClient::connect(address).await.unwrap();
+    let mut store = TikvClient::new(address.connect_lazy());
     let new = now().await;
     for (op, key, start, is_refused) in
         [(Op::Put, "d", new, true), (Op::Put, "a", a, false), (Op::Del, "d", new, false)]

@@ -69,6 +69,7 @@ struct Running<S, N: Shown> {
 
 impl<S: Service, N: Shown> Subject<Cluster> for Life<S, N> {
     fn handle(&mut self, input: Input) -> Vec<Effect> {
+        let only_looks = matches!(input.event, Event::Look);
         let done = match input.event {
             Event::Open(open) => {
                 self.recorder = Recorder::new(open.files.clone());
@@ -89,11 +90,14 @@ impl<S: Service, N: Shown> Subject<Cluster> for Life<S, N> {
         if let (Some(look), Some(running), None) = (input.look, &self.running, &self.stopped) {
             let inspected = inspect(&running.store, &running.kv, &look, &mut self.shown);
             // An inspection is a reader, so it may write pages and meet the failure of a disk.
-            if let Err(error) = running.kv.check().and(running.table.check()) {
-                effects.extend(self.recorder.take());
-                self.stopped = Some(error.to_string());
-            } else {
-                effects.push(Effect::Inspected(Box::new(inspected)));
+            match running.kv.check().and(running.table.check()) {
+                Ok(()) => effects.push(Effect::Inspected(Box::new(inspected))),
+                // The world ignores all other effects of a look. The next event stops the store.
+                Err(_) if only_looks => {}
+                Err(error) => {
+                    effects.extend(self.recorder.take());
+                    self.stopped = Some(error.to_string());
+                }
             }
         }
         if let Some(why) = &self.stopped {
