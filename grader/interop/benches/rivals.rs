@@ -5,7 +5,7 @@
 //! | `cluster` | puts and reads of one Raft group with etcd |
 //! | `regions` | puts into many regions with etcd; it also measures idle regions |
 //! | `txn` | a bank with etcd, and one store with bare redb |
-//! | `clients` | puts, gets and transfers with etcd, through each system's official Go client |
+//! | `clients` | puts, gets, scans, loads and transfers with etcd, through each system's official Go client |
 //! | `engine` | the storage engine with bare redb |
 //!
 //! `RIVALS_PARTS` selects the parts ("cluster,regions,txn,clients,engine"). Each part is a module in

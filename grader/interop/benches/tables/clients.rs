@@ -9,8 +9,8 @@
 //! The systems are measured in turns. A ratio is the median of the turns' ratios.
 //!
 //! Variables: `CLIENTS_ROUNDS` is the number of turns for each (5), `CLIENTS_CLIENTS` the numbers
-//! of concurrent clients ("1,16,64"), and `CLIENTS_LOADS` the loads
-//! ("put,get,transfer,transfer-1pc").
+//! of concurrent clients ("1,16,64"), `CLIENTS_SIZE` the length of the values (256), and
+//! `CLIENTS_LOADS` the [`LOADS`].
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -22,12 +22,15 @@ use super::etcd::Etcd;
 use super::measure::{TURN, Turn, median};
 use crate::common::{Cluster, numbers, wanted};
 
+/// The second `put-get` runs on stores that hold the loaded data.
+const LOADS: &str = "put,get,transfer,transfer-1pc,put-get,scan,load,put-get";
+
 /// A system's name in the Go program, and its addresses.
 type System<'a> = [&'a str; 2];
 
 /// Builds a package with Go's usual optimizations, and returns the path of its program. Returns
 /// `None` if Go is missing or fails, and says so.
-fn go_build(package: &str, name: &str) -> Option<PathBuf> {
+pub fn go_build(package: &str, name: &str) -> Option<PathBuf> {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("rivals").join(name);
     let program = program.with_extension(std::env::consts::EXE_EXTENSION);
     let mut go = Command::new("go");
@@ -44,7 +47,8 @@ fn go_build(package: &str, name: &str) -> Option<PathBuf> {
 
 /// Runs the Go program, and returns its output.
 fn load(program: &Path, [name, addresses]: System, load: &str, flags: &[String]) -> Vec<u8> {
-    let output = Command::new(program).args(flags).args([name, load, addresses]).output();
+    let size = format!("-size={}", numbers::<u64>("CLIENTS_SIZE", "256")[0]);
+    let output = Command::new(program).arg(size).args(flags).args([name, load, addresses]).output();
     let output = output.expect("it was just built");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     output.stdout
@@ -59,8 +63,7 @@ fn turn_of(output: &[u8]) -> Turn {
 
 pub async fn run() {
     let Some(program) = go_build(".", "load") else { return };
-    let Some(etcd) = go_build("go.etcd.io/etcd/server/v3", "etcd") else { return };
-    let Some(etcd) = Etcd::start_program(&etcd).await else { return };
+    let Some(etcd) = Etcd::start().await else { return };
     let (cluster, members) = (Cluster::start(3).await, etcd.addresses.join(","));
     let systems = [["tinykv", &cluster.pd_addr], ["etcd", &members]];
     for system in systems {
@@ -70,7 +73,7 @@ pub async fn run() {
     println!("\nthe official Go clients, beside {}", etcd.version);
     println!("medians of {rounds} turns of {TURN:?} each; times in ms");
     println!("load          clients  who       per s     p50     p99  conflicts/s   ratio");
-    for kind in wanted("CLIENTS_LOADS", "put,get,transfer,transfer-1pc") {
+    for kind in wanted("CLIENTS_LOADS", LOADS) {
         for clients in numbers::<u64>("CLIENTS_CLIENTS", "1,16,64") {
             let round = |seed| {
                 let flags = [("clients", clients), ("seconds", TURN.as_secs()), ("seed", seed)];

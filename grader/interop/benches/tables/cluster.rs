@@ -1,6 +1,6 @@
 //! Measures durable puts and linearizable reads of three `raftkv` processes, compared with etcd.
 //!
-//! Three `raftkv` and three `etcd` processes (Debian's package `etcd-server`) run on loopback and
+//! Three `raftkv` and three `etcd` processes run on loopback and
 //! on the same disk. Both sync each write on a majority before they answer. Both get the same load
 //! from tonic clients. Each client sends one call after the other to the leader, over at most eight
 //! shared connections.

@@ -1,6 +1,5 @@
 //! Starts three etcd processes, and makes the same calls to them as to our stores.
 
-use std::path::Path;
 use std::process::Command;
 
 use interop::group::addresses;
@@ -114,17 +113,10 @@ pub struct Etcd {
 }
 
 impl Etcd {
-    /// Starts three members and waits for a leader. Returns `None` if etcd is not installed.
+    /// Builds etcd, starts three members and waits for a leader. Returns `None` without Go.
     pub async fn start() -> Option<Etcd> {
-        Etcd::start_program(Path::new("etcd")).await
-    }
-
-    /// Works like [`Etcd::start`], with this build of etcd.
-    pub async fn start_program(program: &Path) -> Option<Etcd> {
-        let Ok(said) = Command::new(program).arg("--version").output() else {
-            println!("etcd is not installed: `apt-get install etcd-server` to compare");
-            return None;
-        };
+        let program = &super::clients::go_build("go.etcd.io/etcd/server/v3", "etcd")?;
+        let said = Command::new(program).arg("--version").output().expect("it was just built");
         let said = String::from_utf8_lossy(&said.stdout);
         let version = said.lines().next().unwrap_or_default().replace("Version: ", "");
         let dir = TempDir::new().expect("a temporary directory can be created");

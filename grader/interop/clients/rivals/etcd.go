@@ -31,6 +31,23 @@ func (e etcd) get(ctx context.Context, key string) ([]byte, error) {
 	return found.Kvs[0].Value, nil
 }
 
+func (e etcd) putAll(ctx context.Context, keys [][]byte, value []byte) error {
+	var puts []clientv3.Op
+	for _, key := range keys {
+		puts = append(puts, clientv3.OpPut(string(key), string(value)))
+	}
+	_, err := e.client.Txn(ctx).Then(puts...).Commit()
+	return err
+}
+
+func (e etcd) scan(ctx context.Context, start, end string) (int, error) {
+	found, err := e.client.Get(ctx, start, clientv3.WithRange(end))
+	if err != nil {
+		return 0, err
+	}
+	return len(found.Kvs), nil
+}
+
 func (e etcd) open(ctx context.Context, account string, balance []byte) error {
 	return e.put(ctx, account, balance)
 }

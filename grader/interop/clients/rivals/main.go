@@ -2,12 +2,15 @@
 // with its default settings. It prints the rate and the latencies as JSON. The bench `rivals`
 // starts the servers and runs it in turns.
 //
-// Usage: rivals [-clients N] [-seconds N] [-seed N] tinykv|etcd LOAD ADDRESS[,...]
+// Usage: rivals [-clients N] [-seconds N] [-seed N] [-size N] tinykv|etcd LOAD ADDRESS[,...]
 //
 // The loads:
 //
 //	fill          writes the keys and opens the accounts; the other loads need it
-//	put, get      write or read one of 1,000 keys, with values of 256 bytes
+//	put, get      write or read one of 1,000 keys, with values of -size bytes
+//	put-get       writes one of these keys, and then reads it
+//	scan          reads 100 of them in order
+//	load          writes a batch of 100 new random keys, with values of 1,000 bytes
 //	transfer      moves money between two of 1,000 accounts, and starts again after a conflict
 //	transfer-1pc  does the same with one-phase commit; etcd has only one kind of commit
 //
@@ -33,7 +36,7 @@ import (
 
 const (
 	keys      = 1000
-	valueSize = 256
+	batchKeys = 100
 	accounts  = 1000
 	balance   = 100
 	// warmUp is the time before the measurement, in which the client connects and finds leaders.
@@ -44,6 +47,9 @@ const (
 type system interface {
 	put(ctx context.Context, key string, value []byte) error
 	get(ctx context.Context, key string) ([]byte, error)
+	putAll(ctx context.Context, keys [][]byte, value []byte) error
+	// scan reads the pairs of a range, and returns their number.
+	scan(ctx context.Context, start, end string) (int, error)
 	// open sets the balance of an account.
 	open(ctx context.Context, account string, balance []byte) error
 	// transfer makes one attempt to move one unit. It returns false after a conflict.
@@ -82,17 +88,20 @@ type run struct {
 	conflicts atomic.Int64
 }
 
-var value = bytes.Repeat([]byte("v"), valueSize)
+var value []byte
+var longValue = bytes.Repeat([]byte("v"), 1000)
 
 func main() {
 	var r run
 	flag.IntVar(&r.clients, "clients", 1, "the number of concurrent clients")
 	flag.Uint64Var(&r.seed, "seed", 1, "the seed for the choice of keys")
 	seconds := flag.Int("seconds", 2, "how long to measure")
+	size := flag.Uint("size", 256, "the length of the values, in bytes; `fill` needs the same")
 	flag.Parse()
+	value = bytes.Repeat([]byte("v"), int(*size))
 	connect := map[string]func([]string) (system, error){"tinykv": newTinyKV, "etcd": newEtcd}[flag.Arg(0)]
 	if flag.NArg() != 3 || connect == nil {
-		fmt.Fprintln(os.Stderr, "Usage: rivals [-clients N] [-seconds N] [-seed N] tinykv|etcd LOAD ADDRESS[,...]")
+		fmt.Fprintln(os.Stderr, "Usage: rivals [-clients N] [-seconds N] [-seed N] [-size N] tinykv|etcd LOAD ADDRESS[,...]")
 		os.Exit(2)
 	}
 	r.load, r.duration = flag.Arg(1), time.Duration(*seconds)*time.Second
@@ -172,8 +181,28 @@ func (r *run) operation(ctx context.Context, dice *rand.Rand) (int64, error) {
 	switch r.load {
 	case "put":
 		return 0, r.system.put(ctx, key(dice.IntN(keys)), value)
-	case "get":
-		found, err := r.system.get(ctx, key(dice.IntN(keys)))
+	case "load":
+		batch := make([][]byte, batchKeys)
+		for n := range batch {
+			// With the seed, a later run would write the same keys again.
+			batch[n] = fmt.Appendf(nil, "l%016x", rand.Uint64())
+		}
+		return 0, r.system.putAll(ctx, batch, longValue)
+	case "scan":
+		first := dice.IntN(keys - batchKeys)
+		found, err := r.system.scan(ctx, key(first), key(first+batchKeys))
+		if err == nil && found != batchKeys {
+			err = fmt.Errorf("a scan found %d keys instead of %d", found, batchKeys)
+		}
+		return 0, err
+	case "get", "put-get":
+		chosen := key(dice.IntN(keys))
+		if r.load == "put-get" {
+			if err := r.system.put(ctx, chosen, value); err != nil {
+				return 0, err
+			}
+		}
+		found, err := r.system.get(ctx, chosen)
 		if err == nil && !bytes.Equal(found, value) {
 			err = fmt.Errorf("read %q instead of the value that `fill` writes", found)
 		}
@@ -188,7 +217,7 @@ func (r *run) operation(ctx context.Context, dice *rand.Rand) (int64, error) {
 			}
 		}
 	}
-	return 0, fmt.Errorf("%q is not fill, put, get, transfer or transfer-1pc", r.load)
+	return 0, fmt.Errorf("%q is not fill, put, get, put-get, scan, load, transfer or transfer-1pc", r.load)
 }
 
 func (r *run) checkTotal(ctx context.Context) error {

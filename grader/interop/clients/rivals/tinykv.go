@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"os"
+	"slices"
 
 	"github.com/pingcap/log"
 	tikverr "github.com/tikv/client-go/v2/error"
@@ -40,6 +41,15 @@ func (t tinyKV) put(ctx context.Context, key string, value []byte) error {
 
 func (t tinyKV) get(ctx context.Context, key string) ([]byte, error) {
 	return t.raw.Get(ctx, []byte(key))
+}
+
+func (t tinyKV) putAll(ctx context.Context, keys [][]byte, value []byte) error {
+	return t.raw.BatchPut(ctx, keys, slices.Repeat([][]byte{value}, len(keys)))
+}
+
+func (t tinyKV) scan(ctx context.Context, start, end string) (int, error) {
+	found, _, err := t.raw.Scan(ctx, []byte(start), []byte(end), batchKeys)
+	return len(found), err
 }
 
 func (t tinyKV) open(ctx context.Context, account string, balance []byte) error {
