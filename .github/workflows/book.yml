@@ -1,4 +1,4 @@
-# Builds the book with one live page of the viewer, and publishes it on GitHub Pages.
+# Builds the live book with one page of the viewer, and publishes it on GitHub Pages.
 # Untested: actionlint accepts this file, but it has never run on GitHub.
 name: book
 on:
@@ -26,7 +26,8 @@ jobs:
         run: |
           sed -i 's|^<!-- live page -->$|[Try the viewer](live/figure-8.html) on figure 8 of the Raft paper.|' docs/src/viewer.md
           grep -q live/figure-8.html docs/src/viewer.md
-      - run: mdbook build docs
+      - run: rustup target add wasm32-unknown-unknown
+      - run: cargo grade book --no-open
       - name: Record the live page
         run: >
           cargo grade view stage2ab::figures::figure_8_an_old_entry_on_a_majority_is_not_committed

@@ -16,6 +16,8 @@ jobs:
         with:
           fetch-depth: 0 # `cargo install --git` cannot read a shallow clone
       - run: rustup update stable && rustup default stable
+      - run: rustup target add wasm32-unknown-unknown
+      - run: cargo install mdbook --version 0.5.2 --locked
       - run: grader/release/make.py "$RUNNER_TEMP/release"
       - run: grader/release/check.py "$RUNNER_TEMP/release" --install
       - run: gh release create "$GITHUB_REF_NAME" --draft --notes-file CHANGELOG.md "$RUNNER_TEMP"/release/*

@@ -20,10 +20,15 @@ def check_starter(folder):
     holes = re.findall(r'\[\[stage.hole\]\]\nid = "(.*)"', course)
     empty = re.findall(r'crate::hole\("(.*?)"', "".join(sources.values()))
     assert holes and set(holes) <= set(empty), f"these holes are not empty: {set(holes) - set(empty)}"
-    for private in (".git", "grader/zoo", "grader/oracle"):
+    for private in (".git", "grader/live", "grader/zoo", "grader/oracle"):
         assert not (folder / private).exists(), f"the starter contains {private}"
     # `cargo grade` is an alias in a hidden folder.
     assert "grade" in subprocess.check_output(["cargo", "--list"], cwd=folder, text=True).split()
+
+
+def check_book(folder: Path) -> None:
+    assert (folder / "live.html").exists(), f"{folder} lacks the live book"
+    assert "live.html" in (folder / "break-it.html").read_text(encoding="utf-8"), "no puzzle has a button"
 
 
 @contextlib.contextmanager
@@ -81,6 +86,8 @@ def main():
         for archive in args.release.glob("*.tar.gz"):
             subprocess.check_call(["tar", "-xf", archive, "-C", scratch])
         check_starter(Path(scratch, "tinykv-starter"))
+        check_book(Path(scratch, "tinykv-starter/docs/book"))
+        check_book(Path(scratch, "tinykv-book"))
         (folder,) = Path(scratch).glob("tinykv-*-*")
         check_server(folder)
         if args.install:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Makes the two archives of a release: the starter for students, and the program `tinykv`."""
+"""Makes the archives of a release: the starter for students, the live book, and the program `tinykv`."""
 
 import argparse
 import gzip
@@ -33,9 +33,9 @@ def build():
     return next(filter(None, paths))
 
 
-def library_licences():
+def library_licences(program=("--package=txn", "--features=tls")):
     """Returns the licences of the crates in the program. Most require a copy in each archive."""
-    tree = cargo("tree", "--locked", "--package=txn", "--features=tls", "--edges=normal,no-proc-macro", "--prefix=none")
+    tree = cargo("tree", "--locked", *program, "--edges=normal,no-proc-macro", "--prefix=none")
     linked = {tuple(line.split()[:2]) for line in tree.splitlines()}
     host = cargo("-vV").split("host: ")[1].split()[0]
     metadata = cargo("metadata", "--locked", "--format-version=1", f"--filter-platform={host}")
@@ -61,6 +61,14 @@ def fill_server(folder, binary):
     shutil.copy(HERE / "tinykv@.service", folder)
 
 
+def add_book(workspace: Path, command: list[str]) -> bool:
+    """Builds the live book of the clone or of a starter. Returns false if a tool is missing."""
+    code = subprocess.call([*command, "--reference", str(ROOT)], cwd=workspace)
+    if code not in (0, 1):
+        raise subprocess.CalledProcessError(code, command)
+    return code == 0
+
+
 def pack(folder, out):
     """Packs a folder. Returns the archive's line for `sha256sum --check`."""
 
@@ -80,6 +88,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("out", type=Path, help="the folder for the archives; it must be new or empty")
     parser.add_argument("--binary", type=Path, help="pack this program instead of building it")
+    parser.add_argument("--book-builder", type=Path, help="run `PROGRAM book` instead of `cargo grade book`")
     args = parser.parse_args()
     args.out.mkdir(parents=True, exist_ok=True)
     if any(args.out.iterdir()):
@@ -90,7 +99,17 @@ def main():
         server = Path(scratch, f"tinykv-{platform.system().lower()}-{platform.machine()}")
         cargo("grade", "handout", starter)
         fill_server(server, args.binary or build())
-        (args.out / "SHA256SUMS").write_text(pack(starter, args.out) + pack(server, args.out))
+        book = ["cargo", "run", "--package=play", f"--manifest-path={ROOT}/Cargo.toml", "--", "--book", "--no-open"]
+        book = [args.book_builder.resolve(), "book"] if args.book_builder else book
+        folders = [starter, server]
+        if add_book(ROOT, book) and add_book(starter, book):
+            folders.append(shutil.copytree(ROOT / "docs/book", Path(scratch, "tinykv-book")))
+            shutil.copy(ROOT / "docs/LICENSE", folders[-1])
+            for pages in (folders[-1], starter / "docs/book"):
+                (pages / "LICENSE-LIBRARIES").write_text(library_licences(["--package=live"]), encoding="utf-8")
+        else:
+            print("warning: the release lacks the live book; see above", file=sys.stderr)
+        (args.out / "SHA256SUMS").write_text("".join(pack(folder, args.out) for folder in folders))
 
 
 if __name__ == "__main__":

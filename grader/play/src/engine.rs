@@ -15,10 +15,12 @@ use grader::model::course::Course;
 use grader::model::holes::Holes;
 use grader::model::track;
 use grader::model::workspace::Workspace;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use sim::harness::output::{MARK_RUNS, NEXT_RUN};
 use sim::play::process::{ANSWER, MOVES, REQUEST};
 use sim::play::{Cause, Played, Request, Script, Stop};
+
+use crate::reference::Judge;
 
 /// A move that takes this long counts as endless. The reference needs less than a millisecond.
 const ENDLESS: Duration = Duration::from_secs(5);
@@ -30,12 +32,28 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const PRINTED: usize = 20;
 
 /// The result of a script.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Answer {
     #[serde(flatten)]
     pub played: Played,
     /// The end of the text that the code has printed during the last move.
+    #[serde(default)]
     pub printed: Vec<String>,
+    pub verdict: Option<Verdict>,
+}
+
+/// The result of a puzzle.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Verdict {
+    pub won: bool,
+    pub text: String,
+}
+
+impl Answer {
+    /// Returns true if the script has won its puzzle, or has no puzzle and has reached its end.
+    pub fn passes(&self) -> bool {
+        self.verdict.as_ref().map_or(self.played.stop.is_none(), |verdict| verdict.won)
+    }
 }
 
 /// The student's code.
@@ -43,6 +61,8 @@ pub struct Engine {
     workspace: Workspace,
     pub course: Course,
     pub holes: Holes,
+    /// A puzzle, which is played in place of that code.
+    pub judge: Option<Judge>,
     plain: bool,
     /// The test program of each package that is built.
     programs: BTreeMap<&'static str, PathBuf>,
@@ -52,12 +72,13 @@ impl Engine {
     pub fn new(workspace: Workspace, plain: bool) -> Result<Self> {
         let course = workspace.course()?;
         let holes = Holes::find(&workspace, &course)?;
-        Ok(Engine { workspace, course, holes, plain, programs: BTreeMap::new() })
+        Ok(Engine { workspace, course, holes, judge: None, plain, programs: BTreeMap::new() })
     }
 
     /// Makes the next script use the code as it is now.
     pub fn reload(&mut self) -> Result<()> {
-        *self = Engine::new(self.workspace.clone(), self.plain)?;
+        let new = Engine::new(self.workspace.clone(), self.plain)?;
+        *self = Engine { judge: self.judge.take(), ..new };
         Ok(())
     }
 
@@ -79,9 +100,12 @@ impl Engine {
 
     /// Plays a script. It is an error if the code does not compile.
     pub fn play(&mut self, mut request: Request) -> Result<Answer> {
+        if let Some(judge) = &self.judge {
+            return judge.play(&request);
+        }
         let script = match Script::parse(&request.script) {
             Ok(script) => script,
-            Err(stop) => return Ok(Answer { played: stop.into(), printed: Vec::new() }),
+            Err(stop) => return Ok(Answer { played: stop.into(), ..Answer::default() }),
         };
         request.stage = self.stage();
         let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
@@ -105,7 +129,7 @@ impl Engine {
         let streams = [&finished.stdout, &finished.stderr].into_iter().filter(|_| is_one_run);
         let printed = streams.flat_map(|text| last_lines(text)).collect();
         if let Ok(answer) = fs::read(folder.path().join(ANSWER)) {
-            return Ok(Answer { played: serde_json::from_slice(&answer)?, printed });
+            return Ok(Answer { played: serde_json::from_slice(&answer)?, printed, verdict: None });
         }
         let moves = moves()
             .with_context(|| format!("the test program cannot play: {}", finished.stderr))?;
@@ -122,7 +146,7 @@ impl Engine {
         };
         let stop = Stop::new(Cause::Crashed, what);
         let played = self.before_the_end(request, &String::from_utf8_lossy(&moves), stop)?;
-        Ok(Answer { played, printed })
+        Ok(Answer { played, printed, verdict: None })
     }
 
     /// Returns the answer of a process that has not survived the last of these moves.

@@ -8,7 +8,7 @@ use sim::play::{Board, Cause};
 use crate::engine::{Answer, Engine};
 
 /// Returns the explanation and the code's own output. Both may be empty.
-pub fn stop(engine: &Engine, Answer { played, printed }: &Answer) -> String {
+pub fn stop(engine: &Engine, Answer { played, printed, verdict }: &Answer) -> String {
     let (course, holes, paint) = (&engine.course, &engine.holes, engine.paint());
     let layout =
         Context { course, holes, docs: &BTreeMap::new(), paint, suspects: &[], in_full: false };
@@ -16,11 +16,15 @@ pub fn stop(engine: &Engine, Answer { played, printed }: &Answer) -> String {
     if !printed.is_empty() {
         rows.extend(["\n".into(), layout.row("output", &printed.join("\n"))]);
     }
-    let Some(stop) = &played.stop else { return rows.concat() };
+    let has_won = verdict.as_ref().is_some_and(|verdict| verdict.won);
+    let verdict =
+        verdict.iter().map(|verdict| format!("\n{}", layout.row("puzzle", &verdict.text)));
+    let Some(stop) = &played.stop else { return rows.into_iter().chain(verdict).collect() };
     let (title, label, detail) = match stop.cause {
         Cause::Wrong => (paint.open("stopped"), "why", "note"),
         Cause::Unwritten => (paint.open("not written yet"), "why", "fact"),
         Cause::Unexpected => (paint.bad("failed"), "why", "fact"),
+        _ if has_won => (paint.good("goal reached"), "broke", "fact"),
         _ => (paint.bad("failed"), "broke", "fact"),
     };
     rows.push(match (stop.line, played.steps.last()) {
@@ -33,7 +37,7 @@ pub fn stop(engine: &Engine, Answer { played, printed }: &Answer) -> String {
     if stop.cause == Cause::Wrong {
         rows.push(layout.row("moves", &possible(&played.board)));
     }
-    rows.concat()
+    rows.into_iter().chain(verdict).collect()
 }
 
 /// Lists the possible moves, with one line for each row of the board.

@@ -37,7 +37,7 @@ pub fn run(engine: &mut Engine, paths: &[PathBuf]) -> Result<bool> {
     {
         let answer = engine.play(Request::new(&read(file)?))?;
         say(&format!("{}{}", answer.played, explain::stop(engine, &answer)));
-        return Ok(answer.played.stop.is_none());
+        return Ok(answer.passes());
     }
     let mut files = Vec::new();
     for path in paths {
@@ -47,12 +47,16 @@ pub fn run(engine: &mut Engine, paths: &[PathBuf]) -> Result<bool> {
     }
     let mut failed = Vec::new();
     for file in &files {
-        match engine.play(Request::new(&read(file)?))?.played.stop {
-            None => say(&format!("ok      {}\n", file.display())),
-            Some(stop) => {
-                say(&format!("{}  {}, {stop}\n", engine.paint().bad("failed"), file.display()));
-                failed.push(file);
-            }
+        let answer = engine.play(Request::new(&read(file)?))?;
+        // The name may come from a student.
+        let name = file.to_string_lossy().replace(char::is_control, "?");
+        if answer.passes() {
+            say(&format!("ok      {name}\n"));
+        } else {
+            let stop = answer.played.stop.map(|stop| stop.to_string());
+            let why: Vec<String> = stop.into_iter().chain(answer.verdict.map(|v| v.text)).collect();
+            say(&format!("{}  {name}, {}\n", engine.paint().bad("failed"), why.join(". ")));
+            failed.push(file);
         }
     }
     say(&format!("\n{} of {} scripts pass.\n", files.len() - failed.len(), files.len()));
@@ -62,7 +66,8 @@ pub fn run(engine: &mut Engine, paths: &[PathBuf]) -> Result<bool> {
     Ok(failed.is_empty())
 }
 
-fn scripts_in(folder: &Path) -> Result<Vec<PathBuf>> {
+/// Lists the scripts in a folder and below it, sorted.
+pub fn scripts_in(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in
         fs::read_dir(folder).with_context(|| format!("cannot list {}", folder.display()))?

@@ -2,11 +2,17 @@
 //!
 //! [`sim::play`] describes scripts. The [`engine`] has a test program play them, and three front ends
 //! ask it: [`files`], the [`prompt`] and the [`web`] page. Each keeps only the text of a script.
+//!
+//! Puzzles run on the [`reference`](mod@reference) instead, with [`switches`] for their mistakes. `cargo grade book`
+//! is here, too, because the [`book`] has the same page.
 
+mod book;
 mod engine;
 mod explain;
 mod files;
 mod prompt;
+mod reference;
+mod switches;
 mod web;
 
 use std::path::PathBuf;
@@ -14,12 +20,14 @@ use std::process::ExitCode;
 
 use anyhow::{Result, ensure};
 use clap::Parser;
-use grader::cli::success;
+use grader::cli::{say, success};
 use grader::grading::limits;
+use grader::grading::report::progress::Progress;
 use grader::model::track;
 use grader::model::workspace::Workspace;
 
 use engine::Engine;
+use reference::Reference;
 
 /// Drives your Raft or your transactions by hand. docs/src/play.md lists the moves.
 #[derive(Debug, Parser)]
@@ -46,6 +54,12 @@ struct Options {
     /// The seed of the random moves
     #[arg(long, value_name = "N", default_value_t = 1, requires = "explore")]
     seed: u64,
+    /// Play a puzzle of docs/src/break-it.md: the finished code without one of its rules
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["explore", "own_raft"])]
+    puzzle: Option<String>,
+    /// In a starter: a clone of the course, whose code plays the puzzle
+    #[arg(long, value_name = "DIR", requires = "puzzle")]
+    reference: Option<PathBuf>,
     /// Print without colours and without a progress line
     #[arg(long)]
     plain: bool,
@@ -55,10 +69,12 @@ struct Options {
 }
 
 fn main() -> ExitCode {
-    if std::env::args_os().nth(1).is_some_and(|first| first == limits::COMMAND) {
-        return grader::cli::main();
-    }
-    run(&Options::parse()).map_or_else(
+    let done = match std::env::args_os().nth(1).unwrap_or_default().to_str() {
+        Some(limits::COMMAND) => return grader::cli::main(),
+        Some("--book") => book::build(&Parser::parse_from(std::env::args_os().skip(1))),
+        _ => run(&Options::parse()),
+    };
+    done.map_or_else(
         |e| {
             eprintln!("error: {e:#}");
             ExitCode::from(2)
@@ -72,12 +88,19 @@ fn run(options: &Options) -> Result<bool> {
     if options.own_raft {
         workspace = track::reference(&workspace)?;
     }
-    let mut engine = Engine::new(workspace, options.plain)?;
+    let clone = options.reference.clone().unwrap_or_else(|| workspace.root.clone());
+    let (mut engine, mut opening) = (Engine::new(workspace, options.plain)?, String::new());
+    if let Some(name) = &options.puzzle {
+        let judge = Reference::find(&clone)?.judge(name, &Progress::detect(options.plain))?;
+        say(&format!("Missing rule: {}\nGoal: {}\n\n", judge.puzzle.rule, judge.puzzle.goal));
+        opening.clone_from(&judge.puzzle.opening);
+        engine.judge = Some(judge);
+    }
     if !(options.prompt || options.web || options.explore || options.files.is_empty()) {
         return files::run(&mut engine, &options.files);
     }
     ensure!(options.files.len() <= 1, "a game begins with one script; name only one file");
-    let script = options.files.first().map_or(Ok(String::new()), |file| files::read(file))?;
+    let script = options.files.first().map_or(Ok(opening), |file| files::read(file))?;
     if options.web {
         web::serve(engine, &script, !options.no_open).map(|()| true)
     } else if options.explore {

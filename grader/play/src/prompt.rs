@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use grader::cli::say;
 use rustyline::DefaultEditor;
 use rustyline::error::ReadlineError;
-use sim::play::{Cause, Played, Request};
+use sim::play::{Cause, Request};
 
 use crate::engine::{Answer, Engine};
 use crate::explain;
@@ -30,7 +30,7 @@ struct Session<'a> {
     engine: &'a mut Engine,
     /// The script. A move that has failed stays its last line, so that it can be saved.
     lines: Vec<String>,
-    played: Played,
+    last: Answer,
     /// The files that this session has written, and so may replace.
     saved: BTreeSet<String>,
 }
@@ -38,7 +38,7 @@ struct Session<'a> {
 /// Plays until the input ends. Returns false if the game ends with a failure.
 pub fn run(engine: &mut Engine, script: &str) -> Result<bool> {
     let lines = script.lines().map(String::from).collect();
-    let mut session = Session { engine, lines, played: Played::default(), saved: BTreeSet::new() };
+    let mut session = Session { engine, lines, last: Answer::default(), saved: BTreeSet::new() };
     if script.is_empty() {
         say(WELCOME);
     }
@@ -48,7 +48,7 @@ pub fn run(engine: &mut Engine, script: &str) -> Result<bool> {
         say("\n");
         let line = match editor.readline("> ") {
             Ok(line) if !matches!(line.trim().to_lowercase().as_str(), "quit" | "exit") => line,
-            Ok(_) | Err(ReadlineError::Eof) => return Ok(session.played.stop.is_none()),
+            Ok(_) | Err(ReadlineError::Eof) => return Ok(session.last.passes()),
             Err(ReadlineError::Interrupted) => continue,
             Err(e) => return Err(e).context("cannot read the next move"),
         };
@@ -64,23 +64,26 @@ impl Session<'_> {
     fn handle(&mut self, line: &str) -> Result<()> {
         let (verb, rest) = line.split_once(' ').unwrap_or((line, ""));
         match (verb.to_lowercase().as_str(), rest.trim()) {
-            ("" | "show", "") => say(&self.played.board.to_string()),
+            ("" | "show", "") => say(&self.last.played.board.to_string()),
             ("help" | "?", _) => {
-                let moves = self.played.board.help.iter().map(|(form, what)| (&**form, &**what));
+                let moves =
+                    self.last.played.board.help.iter().map(|(form, what)| (&**form, &**what));
                 for (form, meaning) in moves.chain(COMMANDS) {
                     say(&format!("  {form:<29} {meaning}\n"));
                 }
             }
-            ("moves", "") => say(&explain::possible(&self.played.board)),
+            ("moves", "") => say(&explain::possible(&self.last.played.board)),
             ("undo", "") => {
-                let last = self.played.steps.last().context("there is no move to take back")?;
+                let last =
+                    self.last.played.steps.last().context("there is no move to take back")?;
                 say(&format!("took back: {}\n", last.text));
                 self.lines.truncate(last.line - 1);
-                self.played = self.ask(&[])?.played;
-                say(&self.played.board.to_string());
+                self.last = self.ask(&[])?;
+                say(&self.last.played.board.to_string());
             }
             ("reset", "") => {
-                self.lines.clear();
+                let puzzle = self.engine.judge.iter().map(|judge| &judge.puzzle);
+                self.lines = puzzle.flat_map(|it| it.opening.lines()).map(String::from).collect();
                 self.replay()?;
             }
             ("again", "") => self.engine.reload().and_then(|()| self.replay())?,
@@ -97,23 +100,23 @@ impl Session<'_> {
     fn replay(&mut self) -> Result<()> {
         let answer = self.ask(&[])?;
         say(&format!("{}{}", answer.played, explain::stop(self.engine, &answer)));
-        self.played = answer.played;
+        self.last = answer;
         Ok(())
     }
 
     fn make(&mut self, line: &str) -> Result<()> {
         ensure!(
-            self.played.stop.is_none() || self.played.steps.is_empty(),
+            self.last.played.stop.is_none() || self.last.played.steps.is_empty(),
             "the last move has failed. Type `undo` or `save FILE`, or change your code and type `again`"
         );
         let answer = self.ask(&[line.into()])?;
         let explanation = explain::stop(self.engine, &answer);
         if answer.played.stop.as_ref().is_none_or(|stop| stop.cause != Cause::Wrong) {
-            if let Some(step) = answer.played.steps.get(self.played.steps.len()) {
+            if let Some(step) = answer.played.steps.get(self.last.played.steps.len()) {
                 say(&format!("{}\n{}", step.said, answer.played.board));
             }
             self.lines.push(line.into());
-            self.played = answer.played;
+            self.last = answer;
         }
         say(&explanation);
         Ok(())

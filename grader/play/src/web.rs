@@ -60,7 +60,9 @@ impl Server {
 pub fn serve(mut engine: Engine, script: &str, opens: bool) -> Result<()> {
     // The first build shows its progress and its errors in the terminal.
     engine.play(Request::new(script))?;
+    let puzzle = engine.judge.as_ref().map(|judge| judge.puzzle.clone());
     let mut routes = Router::new()
+        .route("/puzzle", get(Json(puzzle)))
         .route("/script", get(async |State(server): State<Server>| server.lock().script.clone()))
         .route("/play", post(async |State(server), Json(asked)| respond(play(&server, asked))))
         .route("/timeline", get(async |State(server)| respond(timeline(&server))));

@@ -64,6 +64,8 @@ enum Command {
     Replay(grading::Replay),
     View(view::View),
     Play(student::Play),
+    /// Build the book as a website in which you can play each script, and open it
+    Book(student::Play),
     Try(student::Try),
     Counts(grading::Counts),
     Solution(student::Solution),
@@ -186,6 +188,7 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
             Ok(ExitCode::SUCCESS)
         }
         Some(Command::Play(play)) => play.run(&app),
+        Some(Command::Book(book)) => book.build_book(&app),
         Some(Command::Try(tryout)) => tryout.run(&app),
         Some(Command::Counts(grading::Counts)) => grading::counts(&app),
         Some(Command::Solution(solution)) => solution.run(&app),

@@ -79,6 +79,11 @@ pub struct Play {
 }
 
 impl Play {
+    pub(super) fn build_book(mut self, app: &App) -> Result<ExitCode> {
+        self.arguments.insert(0, "--book".into());
+        self.run(app)
+    }
+
     pub(super) fn run(mut self, app: &App) -> Result<ExitCode> {
         self.arguments.extend(app.plain.then(|| "--plain".into()));
         app.run_package("play", &self.arguments)

@@ -46,6 +46,7 @@ const AUTHORS_ONLY: &[&str] = &[
     "docs/src/similarity.md",
     "grader/class",
     "grader/interop",
+    "grader/live",
     "grader/operations",
     "grader/oracle",
     "grader/play/tests",

@@ -7,7 +7,9 @@
  * @typedef {{ panels: Panel[], moves: string[], help: [string, string][] }} Board
  * @typedef {{ line: number, comments: string[], text: string, said: string }} Step
  * @typedef {{ cause: string, line: number, what: string, facts: string[] }} Stop
- * @typedef {{ steps: Step[], board: Board, stop: Stop | null, printed?: string[] }} Played
+ * @typedef {{ steps: Step[], board: Board, stop: Stop | null, printed?: string[], verdict: Verdict | null }} Played
+ * @typedef {{ won: boolean, text: string }} Verdict
+ * @typedef {{ name: string, opening: string, rule: string, goal: string }} Puzzle
  */
 
 const LEGEND = "2@1 is entry 2, of term 1. Bold and underlined: this node knows that it is committed. Dashed: not on disk yet.";
@@ -78,4 +80,13 @@ function drawCell({ index, term, value, committed, durable }) {
   // A term has the same colour as in the viewer.
   if (term > 0) cell.style.background = `var(--c${(term % 8) + 1})`;
   return cell;
+}
+
+/** @param {Puzzle} puzzle */
+export function drawPuzzle({ name, rule, goal }) {
+  return [
+    make("h1", {}, `Break it: ${name}`),
+    make("div", {}, make("b", {}, "Missing rule. "), rule),
+    make("div", {}, make("b", {}, "Goal. "), goal),
+  ];
 }

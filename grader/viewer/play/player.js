@@ -10,13 +10,15 @@ const TRANSACTIONS = "clients t1 t2\n";
 export class Player {
   status = make("div", { className: "status", role: "status" });
   board = make("div", { className: "board" });
-  script = make("textarea", { rows: 18, spellcheck: false, ariaLabel: "script" });
+  script = make("textarea", { rows: 12, spellcheck: false, ariaLabel: "script" });
   typed = make("input", { placeholder: "or type a move", ariaLabel: "move", spellcheck: false, autocapitalize: "off" });
   help = make("dl", {});
+  coming = make("code", { className: "hint" });
   tools = {
     undo: make("button", { title: "takes back the last move (u)" }, "undo"),
     step: make("button", { title: "makes the next move that was taken back (s)" }, "step"),
     rewind: make("button", { title: "takes back all moves" }, "rewind"),
+    reset: make("button", { title: "returns to the script with which this page began" }, "reset"),
     save: make("button", { title: "downloads the script" }, "save"),
   };
   /** @type {string[]} Each move that was taken back, with its comments. The next one is last. */
@@ -24,6 +26,8 @@ export class Player {
   /** Clicks take turns, so that each one extends the script of the one before. */
   turn = Promise.resolve();
   waiting = 0;
+  /** The name of a saved script. */
+  name = "game";
 
   /**
    * @param {(script: string) => Promise<Played>} engine
@@ -31,12 +35,12 @@ export class Player {
    */
   constructor(engine, script) {
     this.engine = engine;
-    const tools = make("div", { className: "buttons" }, ...Object.values(this.tools));
+    const tools = make("div", { className: "buttons tools" }, ...Object.values(this.tools), this.coming);
     const form = make("form", {}, this.typed);
     const help = make("details", {}, make("summary", {}, "all moves"), this.help);
     this.root = make("div", { className: "player" },
-      make("div", { className: "game" }, this.status, this.board),
-      make("div", { className: "side" }, make("h2", {}, "script (you can edit it)"), this.script, form, tools, help));
+      make("div", { className: "game" }, tools, this.status, this.board),
+      make("div", { className: "side" }, make("h2", {}, "script (you can edit it)"), this.script, form, help));
     form.onsubmit = (event) => {
       event.preventDefault();
       this.move(this.typed.value);
@@ -46,7 +50,11 @@ export class Player {
     this.tools.undo.onclick = () => this.later(() => this.takeBack(1));
     this.tools.rewind.onclick = () => this.later(() => this.takeBack(Infinity));
     this.tools.step.onclick = () => this.later(() => this.load(this.text() + (this.ahead.pop() ?? "")));
-    this.tools.save.onclick = () => make("a", { download: "game.play", href: `data:,${encodeURIComponent(this.text())}` }).click();
+    this.tools.reset.onclick = () => this.later(() => {
+      this.ahead = [];
+      return this.load(script);
+    });
+    this.tools.save.onclick = () => make("a", { download: `${this.name}.play`, href: `data:,${encodeURIComponent(this.text())}` }).click();
     this.root.onkeydown = (event) => this.onKey(event);
     this.later(() => this.load(script));
   }
@@ -62,6 +70,7 @@ export class Player {
     this.root.ariaBusy = "true";
     this.turn = this.turn.then(work).catch((error) => this.tell(true, "The script cannot run.", [error.message])).then(() => {
       this.waiting -= 1;
+      this.coming.textContent = this.ahead.at(-1)?.match(/^[^#\n]*[^#\s]/m)?.[0].replace(/^/, "next: ") ?? "";
       this.root.ariaBusy = String(this.waiting > 0);
     });
   }
@@ -91,7 +100,9 @@ export class Player {
     }
     const closing = moves.pop();
     if (moves.length > 0) moves[moves.length - 1] += closing;
-    this.ahead.push(...moves.splice(-count).reverse());
+    // Without its first line, a game of transactions would become one of Raft.
+    const kept = moves.length > 1 && /^\s*clients\s/im.test(moves[0]) ? 1 : 0;
+    this.ahead.push(...moves.splice(Math.max(kept, moves.length - count)).reverse());
     return this.load(moves.join(""));
   }
 
@@ -103,18 +114,20 @@ export class Player {
   }
 
   async replay() {
+    // If the engine fails, the move that caused it can still be taken back.
+    this.tools.undo.disabled = false;
     const played = await this.engine(this.text());
     this.draw(played);
     return played;
   }
 
   /** @param {Played} played */
-  draw({ steps, board, stop, printed = [] }) {
+  draw({ steps, board, stop, printed = [], verdict }) {
     const focused = this.root.querySelector("button:focus");
     const place = this.buttons().findIndex((button) => button === focused);
     this.board.replaceChildren(...drawBoard(board));
     if (stop) for (const button of this.board.querySelectorAll("button")) button.disabled = true;
-    if (this.text() === "") this.board.querySelector(".general")?.append(make("button", { value: TRANSACTIONS }, "transactions instead"));
+    if (this.text() === "" && !verdict) this.board.querySelector(".general")?.append(make("button", { value: TRANSACTIONS }, "transactions instead"));
     this.help.replaceChildren(...board.help.flatMap(([form, meaning]) => [make("dt", {}, make("code", {}, form)), make("dd", {}, meaning)]));
     this.tools.undo.disabled = this.tools.rewind.disabled = this.text() === "";
     this.tools.step.disabled = this.ahead.length === 0;
@@ -127,6 +140,7 @@ export class Player {
     if (stop) this.tell(true, `${stop.line > 0 ? `line ${stop.line}: ` : ""}${stop.what}`, [...stop.facts, ...printed]);
     else if (last) this.tell(false, last.text, [last.comments.join(" "), last.text === "show" ? "" : last.said, ...printed]);
     else this.tell(false, this.ahead.length > 0 ? "Click step to follow the script, or make a move of your own." : FIRST_MOVE, []);
+    if (stop && verdict) this.status.append(make("p", { className: verdict.won ? "won" : "" }, verdict.text));
   }
 
   /** Returns the buttons that can be pressed: those of the board, or else the tools. */

@@ -1,5 +1,6 @@
 // Connects a game with the server of `cargo grade play --web`.
 
+import { drawPuzzle } from "./board.js";
 import { Player } from "./player.js";
 
 /** Each load of the page compiles the code again. */
@@ -20,4 +21,6 @@ async function ask(script) {
 }
 
 const script = await (await fetch("script")).text();
+const puzzle = await (await fetch("puzzle")).json();
+if (puzzle) document.querySelector("h1")?.replaceWith(...drawPuzzle(puzzle));
 document.querySelector("main")?.append(new Player(ask, script).root);

@@ -3,10 +3,13 @@
 //! `grader/oracle/tests/book` tests the games. The walks through the starters in `grader/interop`
 //! play with unwritten holes, mistakes and endless loops.
 
-#[path = "../../interop/src/browser.rs"]
+#[path = "../../../interop/src/browser.rs"]
 mod browser;
-#[path = "../../interop/src/skip.rs"]
+#[path = "../../../interop/src/skip.rs"]
 mod skip;
+
+mod book;
+mod puzzles;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -17,7 +20,7 @@ use std::process::{Child, Command, Stdio};
 use browser::Browser;
 use serde_json::json;
 
-const FIGURE_8: &str = include_str!("../../../docs/scripts/figure-8.play");
+const FIGURE_8: &str = include_str!("../../../../docs/scripts/figure-8.play");
 
 fn start(arguments: &[&str]) -> Child {
     let mut play = Command::new(env!("CARGO_BIN_EXE_grade-play"));
@@ -101,7 +104,7 @@ struct Page(Browser);
 impl Page {
     fn wait(&mut self) {
         // Another build may hold cargo's lock for minutes, and the server then waits for it.
-        while self.0.eval("document.querySelector('.player').ariaBusy") == "true" {
+        while self.0.eval("document.querySelector('.player')?.ariaBusy") == "true" {
             std::thread::sleep(std::time::Duration::from_millis(20));
         }
     }
@@ -166,6 +169,7 @@ fn figure_8_is_played_by_clicks_and_continued_by_keys() {
     page.0.press("s");
     assert_eq!(page.script(), clicked);
     (0..9).for_each(|_| page.0.press("ArrowUp"));
+    page.0.press("ArrowDown");
     page.enter();
     page.0.press("/");
     page.0.call("Input.insertText", json!({ "text": "propose n3 <i>x" }));

@@ -1,0 +1,153 @@
+//! Reads the puzzles of a clone of the course, and builds its crate `live` with their mistakes.
+
+use std::io::{Seek, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::{env, fs};
+
+use anyhow::{Context, Result, bail, ensure};
+use grader::generate::bugs;
+use grader::grading::cargo_build::{self, Wanted};
+use grader::grading::report::progress::Progress;
+use grader::model::build_folders::BuildFolders;
+use grader::model::workspace::Workspace;
+use grader::model::{manifest, tree};
+use serde::{Deserialize, Serialize};
+use sim::play::Request;
+
+use crate::engine::Answer;
+use crate::switches;
+
+const LIVE: &str = "grader/live";
+
+/// The name of the copy's program. It differs, so that a build of the clone cannot replace it.
+const PROGRAM: &str = "grade-puzzles";
+
+/// The target of the book's module.
+pub const WASM: &str = "wasm32-unknown-unknown";
+
+/// The module is small, and has the same checks as the program.
+const PROFILE: &str = r#"
+[profile.live]
+inherits = "release"
+opt-level = "z"
+lto = true
+strip = true
+debug-assertions = true
+overflow-checks = true
+package."*".debug-assertions = false
+"#;
+
+/// One table of `grader/live/puzzles.toml`.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Puzzle {
+    pub name: String,
+    bug: String,
+    #[serde(default)]
+    pub opening: String,
+    pub rule: String,
+    pub goal: String,
+    breaks: String,
+    explanation: String,
+}
+
+/// A clone of the course.
+pub struct Reference {
+    workspace: Workspace,
+    pub puzzles: Vec<Puzzle>,
+}
+
+/// A puzzle with the program that plays it.
+pub struct Judge {
+    pub puzzle: Puzzle,
+    program: PathBuf,
+}
+
+impl Reference {
+    /// Opens the clone that contains this folder.
+    pub fn find(folder: &Path) -> Result<Self> {
+        #[derive(Deserialize)]
+        struct File {
+            puzzle: Vec<Puzzle>,
+        }
+        let (workspace, path) = (Workspace::find(folder)?, format!("{LIVE}/puzzles.toml"));
+        ensure!(
+            workspace.root.join(&path).exists(),
+            "{} does not have the finished code with its puzzles\nName a current clone of the course with `--reference DIR`, or play in the book of a release.",
+            workspace.root.display()
+        );
+        let file: File = toml::from_str(&workspace.read(&path)?).context(path)?;
+        Ok(Reference { workspace, puzzles: file.puzzle })
+    }
+
+    /// Builds the program for a puzzle.
+    pub fn judge(&self, name: &str, progress: &Progress) -> Result<Judge> {
+        let is_asked = |puzzle: &&Puzzle| puzzle.name == name.to_lowercase().replace(' ', "-");
+        let Some(puzzle) = self.puzzles.iter().find(is_asked).cloned() else {
+            let names: Vec<&str> = self.puzzles.iter().map(|puzzle| &*puzzle.name).collect();
+            bail!("there is no puzzle `{name}`; the puzzles are {}", names.join(", "));
+        };
+        let wanted =
+            Wanted { judges: [("live".into(), PROGRAM.into())].into(), ..Wanted::default() };
+        let copy = self.copy()?;
+        let built = cargo_build::build(&copy, &wanted, false, progress)?;
+        let errors = || format!("the puzzles do not compile:\n\n{}", built.errors_for(&copy.root));
+        Ok(Judge { puzzle, program: built.judge(PROGRAM).with_context(errors)?.into() })
+    }
+
+    /// Builds the WebAssembly module. Returns `None` if Rust lacks that target.
+    pub fn module(&self) -> Result<Option<Vec<u8>>> {
+        let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
+        let mut ask = Command::new(rustc);
+        ask.args(["--print", "target-libdir", "--target", WASM]).current_dir(&self.workspace.root);
+        let libraries = ask.output().context("rustc cannot be started; is it on the PATH?")?.stdout;
+        if !Path::new(String::from_utf8_lossy(&libraries).trim()).is_dir() {
+            return Ok(None);
+        }
+        let (copy, target) = (self.copy()?, self.workspace.scratch().join("wasm"));
+        let mut cargo = cargo_build::command(&copy.root);
+        // In a folder of its own, this long build does not block `cargo grade`.
+        BuildFolders { build: target.clone(), target: target.clone() }.set(&mut cargo);
+        cargo.args(["rustc", "--package=live", "--lib", "--crate-type=cdylib", "--profile=live"]);
+        // This also replaces the user's flags, which are meant for another target.
+        let home = env::home_dir().unwrap_or_default();
+        let flags = format!("--remap-path-prefix={}=~", home.display());
+        cargo.args(["--target", WASM]).env("CARGO_ENCODED_RUSTFLAGS", flags);
+        ensure!(cargo.status()?.success(), "the book's module does not compile; see above");
+        Ok(Some(fs::read(target.join(WASM).join("live/live.wasm"))?))
+    }
+
+    /// Writes the scratch copy with the switches.
+    fn copy(&self) -> Result<Workspace> {
+        let Reference { workspace, puzzles } = self;
+        let mut files = tree::read_course(&workspace.root)?;
+        let (zoo, _) = bugs::load(workspace)?;
+        let ids: Vec<String> = puzzles.iter().map(|puzzle| puzzle.bug.clone()).collect();
+        let (changed, select) = switches::add(&mut files, &bugs::select(&zoo, &ids)?)?;
+        let sources = tree::rust_files(&workspace.root, LIVE)?;
+        for path in sources.into_iter().chain([format!("{LIVE}/Cargo.toml")]) {
+            files
+                .insert(path.clone(), workspace.read(&path)?.replace("grade-live", PROGRAM).into());
+        }
+        files.insert(format!("{LIVE}/src/switch.rs"), select.into());
+        let is_absent = |member: &str| member != LIVE && tree::authors_only(member);
+        let root = manifest::without_members(tree::text(&files, "Cargo.toml")?, is_absent)?;
+        files.insert("Cargo.toml".into(), (root + PROFILE).into());
+        let changed: Vec<&str> = changed.iter().map(String::as_str).chain([LIVE]).collect();
+        workspace.linked_copy("puzzles", files, &changed)
+    }
+}
+
+impl Judge {
+    /// Plays a script without the puzzle's rule.
+    pub fn play(&self, request: &Request) -> Result<Answer> {
+        let mut question = tempfile::tempfile().context("cannot create a temporary file")?;
+        let text = serde_json::json!({ "request": request, "puzzle": self.puzzle }).to_string();
+        question.write_all(text.as_bytes()).and_then(|()| question.rewind())?;
+        let output =
+            Command::new(&self.program).stdin(question).stderr(Stdio::inherit()).output()?;
+        ensure!(output.status.success(), "the puzzle's program ended with {}", output.status);
+        Ok(serde_json::from_slice(&output.stdout)?)
+    }
+}

@@ -1,0 +1,66 @@
+//! Tests the puzzles in a terminal, and their page in the book.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+pub fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
+}
+
+pub fn read(path: &str) -> String {
+    fs::read_to_string(root().join(path)).unwrap()
+}
+
+pub fn all() -> Vec<Value> {
+    let file: Value = toml::from_str(&read("grader/live/puzzles.toml")).unwrap();
+    file["puzzle"].as_array().unwrap().clone()
+}
+
+/// Returns the exit code and the output for these scripts.
+pub fn judge(name: &str, paths: &[&str]) -> (i32, String) {
+    let mut play = std::process::Command::new(env!("CARGO_BIN_EXE_grade-play"));
+    let output = play.current_dir(root()).args(["--puzzle", name]).args(paths).output().unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    (output.status.code().unwrap(), text)
+}
+
+#[test]
+fn each_puzzle_has_a_solution_and_the_empty_script_loses() {
+    let page = read("docs/src/break-it.md").replace('\n', " ");
+    let sections: Vec<&str> = page.split("### ").skip(1).collect();
+    assert_eq!((sections.len(), all().len()), (12, 12));
+    let empty = tempfile::NamedTempFile::new().unwrap();
+    let empty = empty.path().to_str().unwrap();
+    for (puzzle, section) in all().iter().zip(sections) {
+        let [name, rule, goal] = ["name", "rule", "goal"].map(|key| puzzle[key].as_str().unwrap());
+        for part in [&format!("--puzzle {name} "), rule, goal, "First hint", "Second hint"] {
+            assert!(section.contains(part), "the book's {name} lacks `{part}`");
+        }
+        let solution = format!("grader/live/solutions/{name}.play");
+        let (_, text) = judge(name, &[&solution, empty, "docs/scripts"]);
+        assert!(text.contains(&format!("ok      {solution}")), "{text}");
+        assert!(text.contains(&format!("failed  {empty}, Not solved")), "{text}");
+        assert!(section.contains("(practice)") || !text.contains("ok      docs"), "{text}");
+    }
+}
+
+#[test]
+fn only_the_goal_wins() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let two_leaders = read("grader/live/solutions/late-yes.play");
+    let lost_entry =
+        "timeout n1\ndeliver n1 n2\ntimeout n2\nrun n2 n3\ntimeout n1\ntimeout n1\nrun";
+    for (name, script, code, part) in [
+        ("Late yes", &*two_leaders, 0, "Solved. A vote is"),
+        ("late-yes", lost_entry, 1, "the goal is different"),
+        ("two-votes", "voted twice", 1, "stops before the goal"),
+        ("stale-read", &two_leaders, 1, "no promise is broken"),
+        ("figure-9", "", 2, "figure-8, "),
+    ] {
+        fs::write(&file, script).unwrap();
+        let (exit, text) = judge(name, &[file.path().to_str().unwrap()]);
+        assert!(exit == code && text.contains(part), "{name}: {exit}\n{text}");
+    }
+}

@@ -1,0 +1,43 @@
+// Adds buttons to the scripts and puzzles of a chapter. They open the player in a frame, where its
+// styles and keys do not meet those of the book.
+
+/** @type {HTMLIFrameElement[]} */
+const players = [];
+
+for (const block of document.querySelectorAll("main pre")) {
+  const text = block.querySelector("code")?.textContent ?? "";
+  const example = text.match(/^\$ cargo grade play docs\/scripts\/([\w-]+)\.play\n/)?.[1];
+  const puzzle = text.match(/^cargo grade play --puzzle ([\w-]+)\s*$/)?.[1];
+  if (example) offer(block, { "Step through it": `example=${example}&rewind`, "Change it": `example=${example}` });
+  if (puzzle) offer(block, { "Play this puzzle": `puzzle=${puzzle}` });
+}
+
+/**
+ * @param {Element} block
+ * @param {Record<string, string>} choices The label and the player's address for each button.
+ */
+function offer(block, choices) {
+  const box = Object.assign(document.createElement("p"), { className: "live" });
+  for (const [textContent, address] of Object.entries(choices)) {
+    box.appendChild(Object.assign(document.createElement("button"), { textContent })).onclick = () => {
+      const frame = Object.assign(document.createElement("iframe"), { src: `live.html#${address}`, title: "a game" });
+      players.push(frame);
+      box.replaceChildren(frame);
+      frame.focus();
+    };
+  }
+  block.before(box);
+}
+
+function tellTheme() {
+  const theme = document.documentElement.matches(".coal, .navy, .ayu") ? "dark" : "light";
+  for (const frame of players) frame.contentWindow?.postMessage(theme, "*");
+}
+
+new MutationObserver(tellTheme).observe(document.documentElement, { attributeFilter: ["class"] });
+addEventListener("message", ({ source, data }) => {
+  const frame = players.find((frame) => frame.contentWindow === source);
+  // A frame only grows, so that the page does not jump with each move.
+  if (frame) frame.height = String(Math.max(Number(frame.height), Number(data) + 1));
+  tellTheme();
+});
