@@ -55,7 +55,7 @@ fn only_the_goal_wins() {
     for (name, script, code, part) in [
         ("Late yes", &*two_leaders, 0, "Solved. A vote is"),
         ("late-yes", lost_entry, 1, "the goal is different"),
-        ("two-votes", "voted twice", 1, "stops before the goal"),
+        ("two-votes", "changed its vote", 1, "stops before the goal"),
         ("stale-read", &two_leaders, 1, "no promise is broken"),
         ("figure-9", "", 2, "figure-8, "),
     ] {
