@@ -29,34 +29,26 @@
 //! costs are the single writer, and a whole page written for each small change.
 
 mod batch;
-mod checksums;
 mod cursor;
-mod expiry;
-mod file;
 mod measure;
 mod open;
-mod replace;
-mod saved;
-mod shrink;
 mod snapshot;
+mod upkeep;
 
-use std::panic::RefUnwindSafe;
-use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 
 pub use batch::WriteBatch;
 pub use cursor::{Cursor, Direction};
-pub use expiry::ExpiryCheck;
-pub use file::drop_cached_pages;
 pub use measure::RangeSize;
 pub use open::{Options, sync_dir};
-pub use replace::{database_exists, replace_file};
-pub use shrink::WasteCheck;
 pub use snapshot::Snapshot;
+pub use upkeep::expiry::ExpiryCheck;
+pub use upkeep::file::drop_cached_pages;
+pub use upkeep::replace::{database_exists, replace_file};
+pub use upkeep::shrink::WasteCheck;
 
 use crate::{Error, Result};
-use shrink::Shrink;
+use upkeep::{BeforeStep, Current, Shared};
 
 /// The name of a column family.
 pub type CfName = &'static str;
@@ -109,31 +101,6 @@ pub struct Engine {
     before_step: Option<Arc<BeforeStep>>,
 }
 
-type BeforeStep = dyn Fn(bool) + Send + Sync + RefUnwindSafe;
-
-/// The state of an engine. The locks are for [`Engine::shrink`], which replaces the file while it
-/// is in use.
-struct Shared {
-    current: RwLock<Current>,
-    /// Locked during each write.
-    shrink: Mutex<Shrink>,
-    shrinking: AtomicBool,
-    /// The path and the options, if the database is in a file.
-    file: Option<(PathBuf, Options)>,
-    damage: checksums::Damage,
-    /// No raw value expires before this second; see [`ExpiryCheck`].
-    next_expiry: AtomicU64,
-}
-
-/// The database that new snapshots read, or the copy that will replace it.
-struct Current {
-    db: redb::Database,
-    /// Counts the database's snapshots and cursors: each has a clone.
-    readers: Arc<()>,
-    /// The checksums of its file, if it has one.
-    checksums: Option<Arc<checksums::Checksums>>,
-}
-
 impl Engine {
     /// Commits `batch` atomically. An empty batch does nothing, not even an fsync.
     ///
@@ -145,52 +112,9 @@ impl Engine {
         if batch.is_empty() {
             return Ok(());
         }
-        self.before_step.iter().for_each(|hook| hook(true));
-        self.write_locked(&mut self.lock_writers(), batch, durability)
-    }
-
-    /// Returns a clone that calls `hook` before each commit (with true) and each snapshot (with
-    /// false). Tests give it to a job, and do the work of other threads in the hook.
-    #[must_use]
-    pub fn before_each_step(
-        &self,
-        hook: impl Fn(bool) + Send + Sync + RefUnwindSafe + 'static,
-    ) -> Self {
-        Engine { before_step: Some(Arc::new(hook)), ..self.clone() }
-    }
-
-    fn write_locked(
-        &self,
-        shrink: &mut Shrink,
-        batch: &WriteBatch,
-        durability: Durability,
-    ) -> Result<()> {
-        self.check()?;
-        self.commit(&self.current(), batch, durability)?;
-        self.shared.next_expiry.fetch_min(expiry::first_of(batch.puts()), Ordering::SeqCst);
-        if let Shrink::Copying(copy) = &*shrink
-            && let Err(error) = self.commit(copy, batch, Durability::None)
-        {
-            *shrink = Shrink::Failed(error);
-        }
-        Ok(())
-    }
-
-    fn commit(&self, to: &Current, batch: &WriteBatch, durability: Durability) -> Result<()> {
-        let failed = |e: redb::Error| open::storage_error("commit a batch", e);
-        let mut transaction = to.db.begin_write().map_err(|e| failed(e.into()))?;
-        if durability == Durability::Immediate {
-            // Otherwise redb reads every page after a crash, to find the free ones.
-            transaction.set_quick_repair(to.checksums.as_ref().is_some_and(|c| c.are_saved()));
-        }
-        transaction
-            .set_durability(match durability {
-                Durability::Immediate => redb::Durability::Immediate,
-                Durability::None => redb::Durability::None,
-            })
-            .map_err(|e| failed(e.into()))?;
-        batch.apply(&transaction, &self.cfs)?;
-        transaction.commit().map_err(|e| failed(e.into()))
+        let writer = self.begin_write(durability)?;
+        batch.apply(&writer.transaction, &self.cfs)?;
+        writer.commit(batch)
     }
 
     /// Returns a snapshot of the current data.
@@ -198,25 +122,6 @@ impl Engine {
     /// # Errors
     /// [`Error::Io`] or [`Error::Corrupt`].
     pub fn snapshot(&self) -> Result<Snapshot> {
-        self.before_step.iter().for_each(|hook| hook(false));
-        self.check()?;
-        Snapshot::new(&self.current(), self.cfs.clone())
-    }
-
-    /// Checks that no thread has met a damaged page or a failing disk. A server calls this
-    /// regularly, because the error of a call goes only to its client.
-    ///
-    /// # Errors
-    /// [`Error::Corrupt`] or [`Error::Io`]: the server must stop.
-    pub fn check(&self) -> Result<()> {
-        self.shared.damage.get().map_or(Ok(()), |damage| Err(damage.clone()))
-    }
-
-    fn current(&self) -> RwLockReadGuard<'_, Current> {
-        self.shared.current.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn lock_writers(&self) -> MutexGuard<'_, Shrink> {
-        self.shared.shrink.lock().unwrap_or_else(PoisonError::into_inner)
+        Snapshot::new(&*self.begin_read()?, self.cfs.clone())
     }
 }

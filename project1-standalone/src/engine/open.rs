@@ -8,9 +8,9 @@ use std::sync::{Arc, Mutex, RwLock};
 use redb::StorageBackend;
 use redb::backends::FileBackend;
 
-use super::checksums::{Checksums, Damage};
-use super::file::{CheckedFile, drop_cached_pages};
-use super::shrink::copy_of;
+use super::upkeep::checksums::{Checksums, Damage};
+use super::upkeep::file::{CheckedFile, drop_cached_pages};
+use super::upkeep::shrink::copy_of;
 use super::{CfName, Current, DATA_CFS, Engine, MAX_CFS, Shared, definition};
 use crate::{Error, Result};
 
@@ -133,7 +133,7 @@ impl Engine {
         }
         fs::create_dir_all(dir).map_err(unusable)?;
         let path = dir.join(name);
-        super::replace::recover(&path).map_err(unusable)?;
+        super::upkeep::replace::recover(&path).map_err(unusable)?;
         if !path.exists() {
             Self::create(dir, &path, options)?;
         } else if path.metadata().map_err(unusable)?.len() == 0 {

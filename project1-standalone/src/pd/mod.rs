@@ -1,4 +1,5 @@
-//! The solo PD: the parts of a scheduler that an unmodified official client needs.
+//! The solo PD: the parts of a scheduler that an unmodified official client needs. You can skip
+//! it in project 1.
 //!
 //! An official client does not ask a store where the data is. It asks PD (the *placement driver*,
 //! TiKV's scheduler) for PD's leader, for timestamps, for the region of a key, and for a store's

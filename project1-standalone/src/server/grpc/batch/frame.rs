@@ -9,7 +9,7 @@ use prost::encoding::decode_key;
 use tonic::Status;
 
 use crate::server::MAX_REQUEST_LEN;
-use crate::server::wire::Incoming;
+use crate::server::grpc::wire::Incoming;
 
 /// The maximum number of commands in a frame. The Go client sends at most 128 by default.
 pub(super) const MAX_COMMANDS: usize = 16_384;

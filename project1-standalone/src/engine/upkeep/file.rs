@@ -37,7 +37,7 @@ pub fn drop_cached_pages(file: &File) -> io::Result<()> {
 
 /// A backend that verifies its reads, and reports failed writes and syncs to its engine.
 #[derive(Debug)]
-pub(super) struct CheckedFile<F> {
+pub(in crate::engine) struct CheckedFile<F> {
     file: F,
     checksums: Arc<Checksums>,
     /// The header of the commit in progress. It waits for that commit's sync, because other syncs
@@ -48,7 +48,7 @@ pub(super) struct CheckedFile<F> {
 }
 
 impl<F: StorageBackend> CheckedFile<F> {
-    pub(super) fn new(file: F, checksums: Arc<Checksums>) -> Self {
+    pub(in crate::engine) fn new(file: F, checksums: Arc<Checksums>) -> Self {
         CheckedFile { file, checksums, header: Mutex::default(), has_grown: false.into() }
     }
 

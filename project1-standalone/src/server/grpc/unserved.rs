@@ -17,7 +17,7 @@ use tonic::body::Body;
 use tonic::codegen::{BoxFuture, Service, http};
 use tonic::{Code, Status};
 
-use super::GrpcService;
+use crate::server::GrpcService;
 
 /// The text in the handlers that tonic generates for methods that a server leaves out.
 const GENERATED: &str = "Not yet implemented";

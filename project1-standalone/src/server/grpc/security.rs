@@ -13,7 +13,7 @@ use std::sync::{Arc, Once};
 
 use tonic::transport::{Error, Server};
 
-use super::with_causes;
+use crate::server::with_causes;
 
 /// The flags for encrypted connections. They have PD's names. Give all of them, or none.
 #[derive(Debug, Default, Clone, PartialEq, Eq, clap::Args)]

@@ -21,7 +21,7 @@ use super::security::protect;
 use super::socket::SILENCE;
 pub use super::socket::Socket;
 use super::unserved::Named;
-use super::{GrpcService, Security, ServiceRouter, Stop, TimeLimit};
+use crate::server::{GrpcService, Security, ServiceRouter, Stop, TimeLimit};
 use crate::{Error, Result};
 
 /// The time that accepted calls have to finish after the [`Stop`]. Clients wait for 2 s at most, so

@@ -10,9 +10,9 @@
 use std::sync::atomic::Ordering;
 
 use super::shrink::PIECE_BYTES;
-use super::{CfName, Direction, Durability, Engine, WriteBatch};
 use crate::Result;
 use crate::clock::UnixSeconds;
+use crate::engine::{CfName, Direction, Durability, Engine, WriteBatch};
 use crate::keys::{KeyRange, RAW_PREFIX};
 use crate::raw::value;
 
@@ -91,7 +91,7 @@ impl ExpiryCheck {
         now: UnixSeconds,
     ) -> Result<Option<Vec<u8>>> {
         // No batch may come between reading a value and removing it.
-        let mut writers = engine.lock_writers();
+        let writers = engine.lock_writers();
         let range = KeyRange { start, end: vec![RAW_PREFIX + 1] };
         let mut cursor = engine.snapshot()?.cursor(cf, range, Direction::Forward)?;
         let (mut expired, mut bytes, mut next) = (WriteBatch::new(), 0, None);
@@ -113,7 +113,9 @@ impl ExpiryCheck {
         drop(cursor);
         if !expired.is_empty() {
             // redb reuses the pages only after a durable commit.
-            engine.write_locked(&mut writers, &expired, Durability::Immediate)?;
+            let writer = engine.begin_locked(writers, Durability::Immediate)?;
+            expired.apply(&writer.transaction, &engine.cfs)?;
+            writer.commit(&expired)?;
         }
         Ok(next)
     }

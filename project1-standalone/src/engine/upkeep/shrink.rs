@@ -22,8 +22,9 @@ use std::sync::{Arc, PoisonError};
 
 use redb::ReadableTableMetadata as _;
 
-use super::open::{storage_error, sync_dir};
-use super::{CfName, Current, Durability, Engine, Options, WriteBatch, replace};
+use super::{Current, replace};
+use crate::engine::open::{storage_error, sync_dir};
+use crate::engine::{CfName, Durability, Engine, Options, WriteBatch};
 use crate::{Error, Result};
 
 /// The size of a piece in bytes. Its last pair may exceed it.
@@ -39,7 +40,7 @@ const CHECKS: u32 = 720;
 
 /// The state of a shrink, which every writer must check.
 #[derive(Default)]
-pub(super) enum Shrink {
+pub(in crate::engine) enum Shrink {
     #[default]
     Idle,
     /// Every batch must also be written to this database.
@@ -49,7 +50,7 @@ pub(super) enum Shrink {
 }
 
 /// Returns the path of the unfinished copy of a file.
-pub(super) fn copy_of(path: &Path) -> PathBuf {
+pub(in crate::engine) fn copy_of(path: &Path) -> PathBuf {
     path.with_extension("copy")
 }
 
@@ -179,7 +180,7 @@ impl Engine {
             Shrink::Failed(error) => return Err(error),
             Shrink::Idle => unreachable!("only this shrink ends its copy"),
         };
-        self.commit(&db, &WriteBatch::new(), Durability::Immediate)?;
+        self.write_copy(&db, &WriteBatch::new(), Durability::Immediate)?;
         replace::rename_over(&copy, path).map_err(failed)?;
         old_checksums.stop_saving();
         if let Err(error) = sync_dir(path.parent().unwrap_or(path)) {
@@ -188,7 +189,7 @@ impl Engine {
         // This syncs the directory, too, but ignores errors. So it must come second.
         checksums.start_saving();
         // Only such a commit can be opened with the saved checksums. If it fails, so does the next.
-        let _ = self.commit(&db, &WriteBatch::new(), Durability::Immediate);
+        let _ = self.write_copy(&db, &WriteBatch::new(), Durability::Immediate);
         let mut current = self.shared.current.write().unwrap_or_else(PoisonError::into_inner);
         Ok(Some(mem::replace(&mut current, db)))
     }
@@ -210,7 +211,7 @@ impl Engine {
             }
         }
         // Sync each piece, so that the last sync is short.
-        self.commit(copy, &piece, Durability::Immediate)?;
+        self.write_copy(copy, &piece, Durability::Immediate)?;
         Ok(last)
     }
 }

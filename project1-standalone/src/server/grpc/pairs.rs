@@ -10,8 +10,8 @@ use bytes::Bytes;
 use prost::encoding::message;
 use proto::kvrpcpb::KvPair;
 
-use super::Call;
 use crate::raw::MAX_ANSWER_LEN;
+use crate::server::Call;
 use crate::{Error, Result};
 
 /// The number of the field with the pairs, in the answers of all scans and batch gets.

@@ -13,7 +13,7 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::{BoxFuture, Service, http};
 
-use super::GrpcService;
+use crate::server::GrpcService;
 
 /// The time between our answer and tonic's. tokio's timers have a resolution of one millisecond.
 const EARLIER: Duration = Duration::from_millis(2);

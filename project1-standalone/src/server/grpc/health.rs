@@ -15,7 +15,7 @@ use proto::health::{HealthCheckRequest, HealthCheckResponse};
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status};
 
-use super::Stop;
+use crate::server::Stop;
 
 /// The service `grpc.health.v1.Health` of a server that ends with `stop`.
 pub struct HealthService {

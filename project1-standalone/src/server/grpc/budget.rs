@@ -32,11 +32,11 @@ use prost::Message;
 use tokio::sync::{OwnedSemaphorePermit as Permit, Semaphore};
 use tonic::{Request, Status};
 
-use super::MAX_REQUEST_LEN;
 use super::blocking::{few_at_once, is_blocking_thread, on_blocking_thread};
 use super::weight::{MAX_WEIGHT, Weight};
 use crate::Error;
 use crate::raw::MAX_ANSWER_LEN;
+use crate::server::MAX_REQUEST_LEN;
 
 /// The bytes of a connection's requests in progress (128 MiB).
 const RECEIVED: usize = 2 * MAX_REQUEST_LEN;
@@ -139,7 +139,7 @@ struct Answer {
     room: Option<Permit>,
     /// The room that this attempt needed and did not get.
     missed: Option<usize>,
-    /// Encoded fields that follow the handler's answer; see [`Pairs`](super::Pairs).
+    /// Encoded fields that follow the handler's answer; see [`Pairs`](crate::server::Pairs).
     appended: Vec<Bytes>,
 }
 

@@ -29,7 +29,8 @@ use super::budget::Budget;
 use super::health::about_health;
 use super::weight::{self, Shape, weigh};
 use super::wire::{self, Incoming, PREFIX_LEN};
-use super::{GrpcService, MAX_REQUEST_LEN, batch, expiry};
+use super::{batch, expiry};
+use crate::server::{GrpcService, MAX_REQUEST_LEN};
 
 /// The calls that must not run twice. Their answers repeat each key of the request twice.
 const SPLITS: [&str; 2] = ["/tikvpb.Tikv/SplitRegion", "/pdpb.PD/SplitRegions"];

@@ -18,7 +18,7 @@ pub fn replace_file(path: &Path, content: &[u8]) -> io::Result<()> {
     file.write_all(content)?;
     file.sync_all()?;
     fs::rename(&new, path)?;
-    super::sync_dir(path.parent().unwrap_or(path))
+    crate::engine::sync_dir(path.parent().unwrap_or(path))
 }
 
 /// Creates an empty file with the permissions and the owner of `old`, if that file exists.
@@ -43,7 +43,7 @@ fn aside(path: &Path) -> PathBuf {
 }
 
 /// Returns true if a database is at this path, or will be once
-/// [`Engine::open`](super::Engine::open) has undone an interrupted shrink.
+/// [`Engine::open`](crate::engine::Engine::open) has undone an interrupted shrink.
 pub fn database_exists(path: &Path) -> bool {
     path.exists() || aside(path).exists()
 }
@@ -65,7 +65,7 @@ fn rename_in_two_steps(new: &Path, path: &Path) -> io::Result<()> {
 }
 
 /// Removes the old file if the new one has its name, and moves it back otherwise.
-pub(super) fn recover(path: &Path) -> io::Result<()> {
+pub(in crate::engine) fn recover(path: &Path) -> io::Result<()> {
     match (aside(path).exists(), path.exists()) {
         (false, _) => Ok(()),
         (true, true) => fs::remove_file(aside(path)),

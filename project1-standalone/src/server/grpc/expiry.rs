@@ -4,7 +4,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use super::SystemClock;
+use crate::server::SystemClock;
 
 /// The metadata of a health answer that has the server's [`warning`].
 pub const METADATA: &str = "tinykv-certificate-warning";

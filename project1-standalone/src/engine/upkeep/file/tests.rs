@@ -6,7 +6,7 @@ use sim::disk::{DiskCall, DiskOp, RecordingDisk};
 
 use super::*;
 use crate::Result;
-use crate::engine::checksums::Damage;
+use crate::engine::upkeep::checksums::Damage;
 use crate::engine::{CF_DEFAULT, Durability, Engine, Options, WriteBatch};
 
 const KEYS: u32 = 100;

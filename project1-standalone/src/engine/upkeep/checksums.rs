@@ -6,7 +6,7 @@
 //! read. That covers keys, values and inner pages, and also a write that the disk has lost.
 //!
 //! The checksums take 1 MiB of memory for each GiB of the file. At the start, redb reads every page
-//! in use and verifies it ([`Options::verify`](super::Options::verify)). That first read supplies
+//! in use and verifies it ([`Options::verify`](crate::engine::Options::verify)). That first read supplies
 //! the checksums of the existing blocks, unless they were [saved](super::saved).
 
 use std::fs::File;
@@ -27,11 +27,11 @@ const BLOCK: usize = 4096;
 const UNKNOWN: u32 = 0;
 
 /// The first damaged page, failed write or failed sync in any file of an engine.
-pub(super) type Damage = Arc<OnceLock<Error>>;
+pub(in crate::engine) type Damage = Arc<OnceLock<Error>>;
 
 /// The checksums of one file.
 #[derive(Debug)]
-pub(super) struct Checksums {
+pub(in crate::engine) struct Checksums {
     /// The name of the database, for errors.
     path: PathBuf,
     damage: Damage,
@@ -88,7 +88,7 @@ fn slot(by_block: &mut Vec<u32>, block: u32) -> &mut u32 {
 }
 
 impl Checksums {
-    pub(super) fn new(path: PathBuf, damage: Damage, large: u64) -> Arc<Self> {
+    pub(in crate::engine) fn new(path: PathBuf, damage: Damage, large: u64) -> Arc<Self> {
         Arc::new(Checksums {
             path,
             damage,
@@ -157,7 +157,7 @@ impl Checksums {
     }
 
     /// Reads the saved checksums. Returns `None` if there are none for the file's last commit.
-    pub(super) fn load(&self) -> Option<()> {
+    pub(in crate::engine) fn load(&self) -> Option<()> {
         let (mut file, mut first) = (File::open(&self.path).ok()?, [0; BLOCK]);
         let len = file.metadata().ok()?.len();
         file.read_exact(&mut first).ok().filter(|()| len >= self.large)?;
@@ -176,7 +176,7 @@ impl Checksums {
     }
 
     /// Saves the checksums from now on, while the file is large. All blocks in use must be known.
-    pub(super) fn start_saving(&self) {
+    pub(in crate::engine) fn start_saving(&self) {
         self.is_copy.store(false, Ordering::SeqCst);
         let mut saved = lock(&self.saved);
         if saved.is_none() && self.large < u64::MAX && self.damage.get().is_none() {

@@ -53,8 +53,8 @@ use super::admission::too_large;
 use super::budget::{Admitted, Budget};
 use super::weight::{self, weigh};
 use super::wire::{self, Incoming, PREFIX_LEN};
-use super::{Call, GrpcService, MAX_REQUEST_LEN, ServiceRouter, Stop};
 use crate::raw::CLIENT_MESSAGE_LEN;
+use crate::server::{Call, GrpcService, MAX_REQUEST_LEN, ServiceRouter, Stop};
 use refusal::Refusals;
 pub use refusal::unserved;
 
