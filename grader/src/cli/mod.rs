@@ -16,7 +16,6 @@ mod pack;
 mod student;
 
 use std::ffi::OsString;
-use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -33,6 +32,8 @@ use crate::grading::view;
 use crate::model::track;
 use crate::model::workspace::Workspace;
 use crate::student::upgrade;
+
+pub use crate::grading::report::paint::say;
 
 /// Builds your crates, runs each test in its own process, and explains the first failure.
 #[derive(Debug, Parser)]
@@ -284,10 +285,4 @@ pub fn success(good: bool) -> ExitCode {
 
 fn code(report: &Report) -> ExitCode {
     success(report.passed())
-}
-
-/// Prints text. Ignores write errors, so a closed pipe (`| head`) does not cause a panic.
-pub fn say(text: &str) {
-    let mut out = std::io::stdout().lock();
-    let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());
 }

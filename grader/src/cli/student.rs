@@ -102,7 +102,7 @@ pub struct Try {
 
 impl Try {
     pub(super) fn run(self, app: &App) -> Result<ExitCode> {
-        tryout::run(app, self.stage.as_deref(), self.stay).map(success)
+        tryout::run(&app.workspace, app.plain, self.stage.as_deref(), self.stay).map(success)
     }
 }
 

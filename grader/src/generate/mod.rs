@@ -5,7 +5,7 @@
 //! copy.
 
 pub mod bugs;
-pub mod cut;
-pub mod markers;
 pub mod packages;
 pub mod submission;
+
+pub use crate::model::{cut, markers};

@@ -41,7 +41,7 @@ pub fn demo(workspace: &Workspace, seed: Option<u64>) -> Result<ExitCode> {
     let file = folder.join("demo.html");
     write_page(&trace, &file, seed)?;
     // Without a test's name, `view` opens the newest page.
-    crate::cli::say(&format!(
+    crate::grading::report::paint::say(&format!(
         "\nStep through this failure in the viewer, with every message and every log:\n\n  \
          page    {}\n  see     cargo grade view\n",
         file.display()

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
-use crate::generate::cut;
+use crate::model::cut;
 use crate::model::holes;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;

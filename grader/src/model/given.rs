@@ -15,9 +15,9 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use crate::generate::markers;
 use crate::model::base::Base;
 use crate::model::course::Course;
+use crate::model::markers;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::{COURSE, Workspace};
 

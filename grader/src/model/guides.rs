@@ -7,8 +7,8 @@
 use anyhow::{Context, Result};
 use serde::Deserialize;
 
-use crate::generate::cut;
 use crate::model::course::{Hole, Stage};
+use crate::model::cut;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 

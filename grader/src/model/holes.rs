@@ -10,8 +10,8 @@ use std::fmt;
 
 use anyhow::Result;
 
-use crate::generate::markers;
 use crate::model::course::{Course, Hole, Stage};
+use crate::model::markers;
 use crate::model::workspace::Workspace;
 use crate::model::{track, tree};
 

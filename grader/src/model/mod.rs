@@ -4,7 +4,7 @@
 //! reads the descriptions of the tests. [`holes`] finds the holes and whether they are written, and
 //! [`former_holes`] lists those that are given code now. [`track`] replaces the holes of Raft with
 //! a blank file. [`guides`] has the help for each hole. [`releases`] has what else an upgrade
-//! needs.
+//! needs. [`markers`] finds the solutions in a file, and [`cut`] the code that they stand for.
 //!
 //! [`workspace`] finds files and packages, and [`build_folders`] finds cargo's output. [`base`]
 //! stores a starter's original files, and [`given`] decides which of a student's files count.
@@ -14,6 +14,7 @@ pub mod base;
 pub mod build_folders;
 pub(crate) mod cargo;
 pub mod course;
+pub mod cut;
 pub mod dependencies;
 pub mod former_holes;
 pub mod given;
@@ -22,6 +23,7 @@ mod hole_calls;
 pub mod holes;
 pub mod included;
 pub mod manifest;
+pub mod markers;
 pub(crate) mod outline;
 pub mod private_tests;
 pub mod releases;

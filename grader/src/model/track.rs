@@ -16,7 +16,6 @@ use std::fs;
 use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 
-use crate::generate::bugs;
 use crate::model::course::{Course, Hole, Stage, Test};
 use crate::model::manifest;
 use crate::model::tree::{self, Files};
@@ -241,12 +240,12 @@ pub fn reference(workspace: &Workspace) -> Result<Workspace> {
     }
     tree::leave_out_authors_parts(&mut files)?;
     // The track has its own bugs for its stages.
-    for folder in [bugs::FOLDER, &format!("{}/own-raft", bugs::FOLDER)] {
+    for folder in [tree::ZOO, &format!("{}/own-raft", tree::ZOO)] {
         for entry in fs::read_dir(workspace.root.join(folder)).into_iter().flatten().flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
-            let is_replaced = folder == bugs::FOLDER && STAGES.iter().any(|s| name.starts_with(s));
+            let is_replaced = folder == tree::ZOO && STAGES.iter().any(|s| name.starts_with(s));
             if !is_replaced && let Ok(content) = fs::read(entry.path()) {
-                files.insert(format!("{}/{name}", bugs::FOLDER), content);
+                files.insert(format!("{}/{name}", tree::ZOO), content);
             }
         }
     }

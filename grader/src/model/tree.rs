@@ -52,8 +52,10 @@ const AUTHORS_ONLY: &[&str] = &[
     "grader/play/tests",
     "grader/release",
     "grader/tests",
-    "grader/zoo",
+    ZOO,
 ];
+
+pub(crate) const ZOO: &str = "grader/zoo";
 
 /// The folders with the sources of `cargo grade`. No test program depends on them.
 pub const TOOLS: [&str; 2] = ["grader/src/", "grader/author/src/"];

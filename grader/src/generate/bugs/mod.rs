@@ -22,7 +22,7 @@ pub use files::{parse_patch as parse, parse_stage};
 pub use patch::{Patch, Wrong};
 
 /// The folder of the bugs, relative to the root.
-pub const FOLDER: &str = "grader/zoo";
+pub const FOLDER: &str = tree::ZOO;
 
 /// The file that explains why some mutants pass all tests. It contains no bugs.
 pub const REASONS: &str = "grader/zoo/survivors.toml";

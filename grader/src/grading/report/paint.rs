@@ -1,7 +1,7 @@
 //! Colours for the terminal. They only repeat information that is also in the text.
 
 use std::fmt::Display;
-use std::io::{IsTerminal, stdout};
+use std::io::{IsTerminal, Write, stdout};
 
 /// A painter that adds colours, or leaves text unchanged.
 #[derive(Debug, Clone, Copy, Default)]
@@ -72,4 +72,10 @@ pub(super) fn enable_escape_codes() -> bool {
         return std::env::var_os("TERM").is_some();
     }
     true
+}
+
+/// Prints text. Ignores write errors, so a closed pipe (`| head`) does not cause a panic.
+pub fn say(text: &str) {
+    let mut out = std::io::stdout().lock();
+    let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());
 }

@@ -21,8 +21,9 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use crate::cli::{App, say};
 use crate::grading::cargo_build;
+use crate::grading::report::paint::{Paint, say};
+use crate::grading::report::progress::Progress;
 use crate::grading::report::{Report, Standing};
 use crate::model::course::Course;
 use crate::model::holes::{Holes, State};
@@ -146,8 +147,13 @@ pub(crate) fn offer(
 ///
 /// # Errors
 /// `stage` names no system, or the grader cannot start cargo or create the temporary folder.
-pub(crate) fn run(app: &App, stage: Option<&str>, stay: bool) -> Result<bool> {
-    let (reach, paint) = (Reach::of(&app.workspace)?, app.paint());
+pub(crate) fn run(
+    workspace: &Workspace,
+    plain: bool,
+    stage: Option<&str>,
+    stay: bool,
+) -> Result<bool> {
+    let (reach, paint) = (Reach::of(workspace)?, Paint::detect(plain));
     let chosen = reach.choose(stage)?;
     let system = &SYSTEMS[chosen];
     if let Some(open) = reach.open.as_ref().filter(|_| chosen >= reach.written) {
@@ -161,17 +167,18 @@ pub(crate) fn run(app: &App, stage: Option<&str>, stay: bool) -> Result<bool> {
     // The printed commands use `tinykv ctl` if it compiles.
     let needed = ["standalone", system.program];
     let wanted: Vec<&str> = needed.into_iter().chain(stay.then_some("tinykv")).collect();
-    let built = cargo_build::servers(&app.workspace, &wanted, paint.colours(), &app.progress())?;
+    let built =
+        cargo_build::servers(workspace, &wanted, paint.colours(), &Progress::detect(plain))?;
     if let Some(missing) = needed.iter().find(|name| built.program(name).is_none()) {
         let title = paint.bad(format!("the program {missing} does not compile"));
-        say(&format!("{title}. The first error:\n\n{}", built.errors_for(&app.workspace.root)));
+        say(&format!("{title}. The first error:\n\n{}", built.errors_for(&workspace.root)));
         return Ok(false);
     }
 
     say(&paint.strong(format!("Your code as {} (after stage {})\n\n", system.what, system.after)));
     let raft = if system.program == "raftkv" { "your own Raft" } else { "the course's Raft" };
-    let whole_raft = track::is_on(&app.workspace).then_some(raft);
-    let mut scene = Scene { rig: Rig::new(&app.workspace, built)?, paint, whole_raft };
+    let whole_raft = track::is_on(workspace).then_some(raft);
+    let mut scene = Scene { rig: Rig::new(workspace, built)?, paint, whole_raft };
     let addresses = match (system.play)(&mut scene).and_then(|at| scene.rig.check().map(|()| at)) {
         Ok(addresses) => addresses,
         Err(why) => {
@@ -185,8 +192,8 @@ pub(crate) fn run(app: &App, stage: Option<&str>, stay: bool) -> Result<bool> {
         }
     };
     if stay {
-        crate::grading::watch::release_own_program(&app.workspace);
-        say(&invitation(&scene.rig, &addresses, system, &app.workspace.root));
+        crate::grading::watch::release_own_program(workspace);
+        say(&invitation(&scene.rig, &addresses, system, &workspace.root));
         // Without a terminal, there may be no input. Then only a signal ends the run.
         while !matches!(stdin().read_line(&mut String::new()), Ok(1..)) {
             std::thread::park();

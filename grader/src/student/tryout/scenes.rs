@@ -12,8 +12,8 @@ use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 
 use super::rig::{Rig, TIMEOUT, field, free_addresses};
-use crate::cli::say;
 use crate::grading::report::paint::Paint;
+use crate::grading::report::paint::say;
 use crate::model::track;
 
 const KEY: &str = "greeting";

@@ -1,6 +1,6 @@
 //! The markers of the reference: `// BEGIN SOLUTION 1.raw_get` and `// END SOLUTION`.
 //!
-//! This module only reads lines. [`cut`](crate::generate::cut) finds out which code a block
+//! This module only reads lines. [`cut`](crate::model::cut) finds out which code a block
 //! contains. The two are separate on purpose: the handout's last check compares its result with
 //! these lines, and must not depend on the code that did the cutting.
 

@@ -15,7 +15,7 @@
 use proc_macro2::{LineColumn, Span};
 use syn::{FnArg, ImplItem, Item, Pat, ReturnType, Signature, TraitItem, Type};
 
-use crate::generate::markers::{self, Block, Unpaired};
+use crate::model::markers::{self, Block, Unpaired};
 
 /// A function with a body.
 #[derive(Debug, Clone)]
