@@ -83,7 +83,6 @@ pub enum Error {
         .path.display()
     )]
     OtherData {
-        /// The directory.
         path: PathBuf,
         /// The kind of data found in the directory.
         holds: String,
@@ -97,7 +96,6 @@ pub enum Error {
         .path.display()
     )]
     NewerFormat {
-        /// The directory.
         path: PathBuf,
         /// The directory's format.
         found: u32,
@@ -114,7 +112,6 @@ pub enum Error {
         flag: &'static str,
         /// The address as given by the user.
         addr: String,
-        /// The reason.
         why: String,
     },
 

@@ -63,3 +63,10 @@ pub use store::Store;
 
 #[allow(deprecated)]
 pub use former::openings;
+
+/// The id of a region.
+pub type RegionId = u64;
+/// The id of a store.
+pub type StoreId = u64;
+/// A number that distinguishes a peer from a later one of the same region on the same store.
+pub type Life = u64;

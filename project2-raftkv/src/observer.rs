@@ -7,7 +7,6 @@ use proto::metapb::{Peer, Region};
 #[derive(Debug, Clone, PartialEq)]
 pub struct PeerView {
     pub region: Region,
-    /// The peer.
     pub me: Peer,
     /// The leader, if the peer is certain of it.
     pub leader: Option<Peer>,

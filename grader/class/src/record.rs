@@ -57,7 +57,6 @@ pub struct Score {
     pub format: u32,
     /// The name of the folder or archive.
     pub id: String,
-    /// The result.
     #[serde(flatten)]
     pub result: GradingResult,
     /// The points, without extra credit.

@@ -12,7 +12,6 @@ use raft::{Error, RaftState, Result, Storage, StorageError};
 pub struct Core {
     /// The term, the vote and the commit index.
     pub hard: HardState,
-    /// The members.
     pub conf: ConfState,
     /// The index and term of the last entry that is no longer in the log.
     pub truncated: (u64, u64),

@@ -147,7 +147,6 @@ pub struct Operation {
     pub client: u64,
     /// The store that the client asked.
     pub node: NodeId,
-    /// The operation.
     pub op: Op,
     /// The time of the call.
     pub invoked: Micros,

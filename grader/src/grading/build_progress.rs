@@ -17,7 +17,7 @@ pub(crate) struct BuildProgress<'a> {
 
 #[derive(Default)]
 struct State {
-    /// The packages that the line has been given, as `kv v0.1.0`.
+    /// The packages already sent to the progress line, as `kv v0.1.0`.
     announced: Vec<String>,
     /// The packages with a result. A result may be read before its package's announcement.
     finished: BTreeSet<String>,

@@ -25,7 +25,6 @@ pub struct Course {
     /// The resources that a test may use.
     #[serde(default)]
     pub limits: Limits,
-    /// The stages.
     #[serde(default, rename = "stage")]
     pub stages: Vec<Stage>,
 }

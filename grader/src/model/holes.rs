@@ -37,7 +37,6 @@ impl fmt::Display for Spot {
 pub struct Complaint {
     /// The file and line.
     pub spot: Spot,
-    /// The problem.
     pub what: String,
     /// The way to fix it.
     pub mend: String,

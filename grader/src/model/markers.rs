@@ -7,7 +7,6 @@
 /// A marked block. Line numbers start at 1.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Block {
-    /// The hole.
     pub id: String,
     /// The line of the opening marker.
     pub begin: usize,
@@ -20,7 +19,6 @@ pub struct Block {
 pub struct Unpaired {
     /// The line of the marker.
     pub line: usize,
-    /// The problem.
     pub what: String,
 }
 

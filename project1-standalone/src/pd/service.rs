@@ -123,7 +123,9 @@ impl<T: Topology, S: Storage> Inner<T, S> {
         let made_up =
             self.tso.lock().await.is_from_the_future(safe_point, SystemClock.unix_millis());
         made_up.then(|| {
-            let message = format!("safe point {safe_point} is from the future: take a timestamp");
+            let message = format!(
+                "safe point {safe_point} is from the future: use a timestamp that PD has issued"
+            );
             pdpb::Error { r#type: pdpb::ErrorType::InvalidValue.into(), message }
         })
     }

@@ -53,7 +53,6 @@ pub enum Reply {
 /// A reply and its recipient.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Letter {
-    /// The recipient.
     pub to: ClientId,
     pub reply: Reply,
 }

@@ -5,6 +5,8 @@
 
 use std::collections::VecDeque;
 
+use crate::{ByteCount, Index};
+
 /// Unanswered appends, oldest first.
 ///
 /// # Invariants
@@ -14,7 +16,7 @@ use std::collections::VecDeque;
 #[derive(Debug, Clone)]
 pub(crate) struct Inflights {
     /// The last index and the size in bytes of each append.
-    appends: VecDeque<(u64, u64)>,
+    appends: VecDeque<(Index, ByteCount)>,
     bytes: u64,
     window: usize,
     max_bytes: u64,

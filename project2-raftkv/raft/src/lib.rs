@@ -117,3 +117,10 @@ pub use ready::Ready;
 pub use status::Status;
 pub use storage::{RaftState, Storage};
 pub use wire::NOBODY;
+
+/// The position of an entry in the log, from 1.
+pub type Index = u64;
+/// The number of an election, and of the leadership that follows it.
+pub type Term = u64;
+/// A size in bytes.
+pub type ByteCount = u64;

@@ -394,7 +394,7 @@ impl<S: Storage> RaftLog<S> {
 }
 
 /// Returns the index and term of the last entry that a snapshot contains.
-pub fn place_of(snapshot: &Snapshot) -> (u64, u64) {
+pub fn place_of(snapshot: &Snapshot) -> (crate::Index, crate::Term) {
     snapshot
         .metadata
         .as_ref()

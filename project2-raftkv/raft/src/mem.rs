@@ -6,6 +6,7 @@ use proto::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 use crate::error::StorageError;
 use crate::storage::{RaftState, Storage};
 use crate::wire::{copy_of, fitting};
+use crate::{Index, Term};
 
 /// A log, a hard state and a snapshot in memory.
 ///
@@ -17,7 +18,7 @@ use crate::wire::{copy_of, fitting};
 pub struct MemStorage {
     state: RaftState,
     /// Index and term of the last entry that was removed from the front of `entries`.
-    truncated: (u64, u64),
+    truncated: (Index, Term),
     entries: Vec<Entry>,
     snapshot: Option<Snapshot>,
 }
@@ -32,7 +33,7 @@ impl MemStorage {
 
     /// Creates the storage of a restarted node from its stored state, the index and term of its
     /// truncated entry, and the entries after that.
-    pub fn restored(state: RaftState, truncated: (u64, u64), entries: Vec<Entry>) -> Self {
+    pub fn restored(state: RaftState, truncated: (Index, Term), entries: Vec<Entry>) -> Self {
         MemStorage { state, truncated, entries, snapshot: None }
     }
 

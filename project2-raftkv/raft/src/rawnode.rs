@@ -41,7 +41,7 @@ struct Record {
     soft_state: SoftState,
     hard_state: HardState,
     /// Index and term of its last entry.
-    last_entry: Option<(u64, u64)>,
+    last_entry: Option<(crate::Index, crate::Term)>,
     /// The index of its snapshot.
     snapshot: Option<u64>,
     /// The last index that this Ready and those before it have handed out to be applied.

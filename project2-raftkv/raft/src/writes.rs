@@ -18,13 +18,15 @@
 
 use std::collections::VecDeque;
 
+use crate::{Index, Term};
+
 /// One write of entries.
 #[derive(Debug)]
 struct Write {
     /// A lower bound for the index of its first entry.
     first: u64,
     /// The index and the term of its last entry.
-    last: (u64, u64),
+    last: (Index, Term),
 }
 
 /// The unfinished writes, in the order in which they become durable.
@@ -33,14 +35,14 @@ pub(crate) struct Writes(VecDeque<Write>);
 
 impl Writes {
     /// Adds a write of the entries from `first` to `last`, which is an index and a term.
-    pub(crate) fn begin(&mut self, first: u64, last: (u64, u64)) {
+    pub(crate) fn begin(&mut self, first: u64, last: (Index, Term)) {
         self.0.push_back(Write { first, last });
     }
 
     /// Removes the write that ends with `last` and all writes before it, because they are durable.
     /// Returns whether its entries stay on the disk. They do not if a later write begins at or
     /// before `last`.
-    pub(crate) fn finish(&mut self, last: (u64, u64)) -> bool {
+    pub(crate) fn finish(&mut self, last: (Index, Term)) -> bool {
         if let Some(place) = self.0.iter().position(|write| write.last == last) {
             self.0.drain(..=place);
         }

@@ -59,7 +59,7 @@ pub struct ApplyResult<O> {
     /// The last applied index. It is valid once the batch is committed.
     pub applied_index: u64,
     /// The index and term of each entry, and the result for its proposer.
-    pub entries: Vec<(u64, u64, Applied)>,
+    pub entries: Vec<(raftcore::Index, raftcore::Term, Applied)>,
     /// The outcomes of admin commands, in their order.
     pub outcomes: Vec<O>,
     /// The total length of written keys and values in bytes, which shows how fast the region grows.

@@ -34,12 +34,15 @@ use std::io;
 
 use prost::Message as _;
 use proto::raft_serverpb::RaftLocalState;
+use raftcore::ByteCount;
 use redb::StorageBackend;
 
 use super::redb::{decode, encode};
 use super::{LogBatch, LogOp};
 use crate::Result;
 use crate::error::Error;
+
+type JournalEpoch = u64;
 
 /// `len u32 | crc32 u32 | epoch u64`, followed by `len` bytes of operations. The checksum covers
 /// everything after it.
@@ -208,7 +211,7 @@ impl Journal {
 
     /// Reads the mark at the position for `epoch`. Returns the epoch in the mark and the number of
     /// durable bytes, or `None` if the mark is invalid.
-    fn read_mark(&self, epoch: u64) -> Result<Option<(u64, u64)>> {
+    fn read_mark(&self, epoch: u64) -> Result<Option<(JournalEpoch, ByteCount)>> {
         let mut mark = [0; MARK];
         let read = self.file.read(self.mark_offset(epoch), &mut mark);
         read.map_err(failed("read the log's journal"))?;

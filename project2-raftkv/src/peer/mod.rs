@@ -46,6 +46,7 @@ use proto::eraftpb::MessageType;
 use proto::metapb::{self, Region};
 use proto::raft_cmdpb::{RaftCmdRequest, RaftRequestHeader};
 use proto::raft_serverpb::RaftMessage;
+use raftcore::{Index, Term};
 
 pub use gc::GcLimits;
 pub use round::{Answer, ReadGrant, Restore, Round, Turned};
@@ -106,7 +107,7 @@ struct Unpersisted {
     /// The messages that can be sent when the Ready is durable.
     messages: Vec<RaftMessage>,
     /// The indexes of its first and last entry.
-    entries: Option<(u64, u64)>,
+    entries: Option<(Index, Index)>,
 }
 
 /// One replica of a region. The module's documentation explains it.
@@ -117,7 +118,7 @@ pub struct Peer<N: RaftNode> {
     /// The last applied index. Readers of the data engine see the effect of all entries up to it.
     applied: u64,
     /// The waiting proposals, by index and term of their entry.
-    proposals: BTreeMap<(u64, u64), Proposal>,
+    proposals: BTreeMap<(Index, Term), Proposal>,
     reads: read::Reads,
     /// The Readys that are not durable yet, in the order of their numbers.
     unpersisted: VecDeque<Unpersisted>,
@@ -251,7 +252,7 @@ impl<N: RaftNode> Peer<N> {
         // callers may hold latches, and must keep them until then. The client does not wait for
         // this, because it has its own timeout.
         let mine = |term: u64| status.is_leader() && status.term == term;
-        let late: Vec<(u64, u64)> = self
+        let late: Vec<(Index, Term)> = self
             .proposals
             .iter()
             .filter(|((_, term), proposal)| proposal.deadline <= now && !mine(*term))

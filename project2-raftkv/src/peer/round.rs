@@ -35,7 +35,6 @@ pub struct ReadGrant {
 /// A request that was not accepted. The caller holds it back or refuses it.
 #[derive(Debug)]
 pub struct Turned<R> {
-    /// The reason.
     pub why: Refusal,
     /// The request. Its ranges may already be shortened to the region.
     pub request: R,

@@ -40,14 +40,12 @@ pub enum Action<J> {
 pub struct LogWrite {
     /// The number of the write. It increases with each write.
     pub id: u64,
-    /// The changes.
     pub batch: LogBatch,
 }
 
 /// One commit of the data.
 #[derive(Debug)]
 pub struct KvWrite {
-    /// The changes.
     pub batch: WriteBatch,
     /// `Immediate` if the commit must be durable when it returns.
     pub durability: Durability,

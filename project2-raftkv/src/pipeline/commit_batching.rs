@@ -28,7 +28,7 @@ const UNREAD_TICKS: u64 = 100;
 
 /// The facts that decide whether the next commit can wait.
 #[derive(Debug, Default, Clone, Copy)]
-pub(super) struct Laziness {
+pub(super) struct CommitBatching {
     /// The ticks since a reader or other work last needed a commit.
     unread_ticks: u64,
     /// The number of collected writes at the last tick.
@@ -37,7 +37,7 @@ pub(super) struct Laziness {
     due: bool,
 }
 
-impl Laziness {
+impl CommitBatching {
     /// Handles a tick. `data` is the collected data.
     pub(super) fn tick(&mut self, data: &WriteBatch) {
         self.unread_ticks += 1;
@@ -62,7 +62,7 @@ impl Laziness {
     /// Returns the state for the next commit. `needed` is true if work needed this one.
     pub(super) fn next(self, needed: bool) -> Self {
         let unread_ticks = if needed { 0 } else { self.unread_ticks };
-        Laziness { unread_ticks, ..Laziness::default() }
+        CommitBatching { unread_ticks, ..CommitBatching::default() }
     }
 
     fn is_unread(self) -> bool {
@@ -76,12 +76,13 @@ mod tests {
 
     use super::*;
 
-    const UNREAD: Laziness = Laziness { unread_ticks: UNREAD_TICKS + 1, writes: 0, due: false };
+    const UNREAD: CommitBatching =
+        CommitBatching { unread_ticks: UNREAD_TICKS + 1, writes: 0, due: false };
 
     /// Returns the number of values of this size that are collected before a commit.
-    fn collected(laziness: Laziness, value_bytes: usize) -> u64 {
+    fn collected(batching: CommitBatching, value_bytes: usize) -> u64 {
         let mut data = WriteBatch::new();
-        while laziness.can_wait(&data) {
+        while batching.can_wait(&data) {
             data.put(CF_DEFAULT, [], vec![0; value_bytes]);
         }
         data.len() as u64
@@ -89,7 +90,7 @@ mod tests {
 
     #[test]
     fn only_a_store_without_readers_collects_a_large_commit() {
-        assert_eq!(collected(Laziness::default(), 1024), SMALL_BYTES / 1024);
+        assert_eq!(collected(CommitBatching::default(), 1024), SMALL_BYTES / 1024);
         assert_eq!(collected(UNREAD.next(false), 1024), LARGE_BYTES / 1024);
         assert_eq!(collected(UNREAD.next(true), 1024), SMALL_BYTES / 1024);
         assert_eq!(collected(UNREAD, 1), BEHIND_WRITES as u64);

@@ -62,10 +62,12 @@ pub use crate::former::pipeline::*;
 
 use crate::log_store::LogBatch;
 use crate::peer::Micros;
+use crate::{Life, RegionId};
 
-/// Identifies a Ready: its region, the life of its peer, and its number. A *life* is a number that
-/// distinguishes a peer from a later one in the same region.
-pub type ReadyId = (u64, u64, u64);
+type ReadyNumber = u64;
+
+/// Identifies a Ready among those of all peers.
+pub type ReadyId = (RegionId, Life, ReadyNumber);
 
 /// A log write in progress.
 struct Writing<J> {
@@ -139,7 +141,7 @@ impl<O, J, E: From<LogWrite> + From<KvWrite> + From<J>> Pipeline<'_, O, J, E> {
     /// Handles a tick, which may end the wait of a postponed commit.
     pub fn tick(&mut self) {
         if self.lazy {
-            self.resting.laziness.tick(self.data);
+            self.resting.batching.tick(self.data);
         }
     }
 
@@ -150,11 +152,11 @@ impl<O, J, E: From<LogWrite> + From<KvWrite> + From<J>> Pipeline<'_, O, J, E> {
     /// If another commit is in progress.
     pub fn commit(&mut self) {
         assert!(self.committing.is_none(), "only one commit of the data may be in progress");
-        if self.lazy && self.resting.laziness.can_wait(self.data) && !self.resting.is_urgent() {
+        if self.lazy && self.resting.batching.can_wait(self.data) && !self.resting.is_urgent() {
             return;
         }
         let (batch, resting) = (mem::take(self.data), mem::take(self.resting));
-        self.resting.laziness = resting.laziness.next(resting.needed);
+        self.resting.batching = resting.batching.next(resting.needed);
         if batch.is_empty() {
             // These jobs wait for nothing else.
             self.start(resting.jobs);

@@ -10,21 +10,23 @@
 use std::collections::BTreeSet;
 use std::mem;
 
+use raftcore::{Index, Term};
 use standalone::engine::WriteBatch;
 
-use super::commit_batching::Laziness;
+use super::commit_batching::CommitBatching;
 use crate::apply::{Applied, ApplyResult};
 use crate::limits::{BEHIND_BYTES, BEHIND_WRITES};
 use crate::log_store::LogBatch;
+use crate::{Life, RegionId};
 
 /// The index, term and result of consecutive entries.
-type Answers = Vec<(u64, u64, Applied)>;
+type Answers = Vec<(Index, Term, Applied)>;
 
 /// Work that waits for one commit of the data. `O` is the outcome of an admin command, and `J` a
 /// job.
 pub struct PendingCommit<O, J> {
     /// The results of the applied entries, in order: region, life of its peer, result.
-    pub applied: Vec<(u64, u64, ApplyResult<O>)>,
+    pub applied: Vec<(RegionId, Life, ApplyResult<O>)>,
     /// Log operations that follow this commit.
     pub log: LogBatch,
     /// Jobs that need this commit and the log operations after it.
@@ -38,7 +40,7 @@ pub struct PendingCommit<O, J> {
     /// The lives of the peers that have a writer without an answer in `applied`.
     unanswered: BTreeSet<u64>,
     /// The facts that decide whether a server postpones the commit.
-    pub(super) laziness: Laziness,
+    pub(super) batching: CommitBatching,
 }
 
 impl<O, J> Default for PendingCommit<O, J> {
@@ -51,7 +53,7 @@ impl<O, J> Default for PendingCommit<O, J> {
             synced: false,
             needed: false,
             unanswered: BTreeSet::new(),
-            laziness: Laziness::default(),
+            batching: CommitBatching::default(),
         }
     }
 }
@@ -79,7 +81,7 @@ impl<O, J> PendingCommit<O, J> {
 
     /// Returns the answers that waited only for the commit before this one, with their region and
     /// life. Call this when that commit is complete and its writers are answered.
-    pub fn release(&mut self) -> Vec<(u64, u64, Answers)> {
+    pub fn release(&mut self) -> Vec<(RegionId, Life, Answers)> {
         self.unanswered.clear();
         let mut released = Vec::new();
         for (region, life, result) in mem::take(&mut self.applied) {
@@ -94,7 +96,7 @@ impl<O, J> PendingCommit<O, J> {
     /// Returns true if this commit is as large as it should get with this data. That is more than
     /// [`is_behind`] allows if the store has no readers.
     pub fn is_behind(&self, data: &WriteBatch) -> bool {
-        self.laziness.is_behind(data)
+        self.batching.is_behind(data)
     }
 
     /// Returns true if any work would be delayed if the commit were postponed.

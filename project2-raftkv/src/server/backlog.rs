@@ -10,8 +10,10 @@ use std::time::Duration;
 
 use prost::Message as _;
 use proto::eraftpb::MessageType;
+use raftcore::{Index, Term};
 
 use super::inputs::Input;
+use crate::RegionId;
 use crate::region::not_leader;
 use crate::store::Request;
 
@@ -47,7 +49,7 @@ fn data_bytes<W>(input: &Input<W>) -> Option<usize> {
 }
 
 /// Identifies an append: its region, term, base index and number of entries.
-fn append_id<W>(input: &Input<W>) -> Option<(u64, u64, u64, usize)> {
+fn append_id<W>(input: &Input<W>) -> Option<(RegionId, Term, Index, usize)> {
     let Input::Message(envelope) = input else { return None };
     let message = envelope.message.as_ref()?;
     Some((envelope.region_id, message.term, message.index, message.entries.len()))

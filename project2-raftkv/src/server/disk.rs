@@ -48,7 +48,6 @@ impl MemoryBudget {
 
 /// An open store with its files.
 pub struct Opened<S> {
-    /// The data.
     pub kv: Engine,
     pub log: Arc<dyn LogStore>,
     /// The store that uses these files.

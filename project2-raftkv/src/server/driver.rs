@@ -77,9 +77,8 @@ pub trait Driven: Send + 'static {
 ///
 /// The loop runs in a separate thread, unless the runtime has only one worker thread. Then the loop
 /// is a task of the runtime, like those of the sockets. With two threads, each message from one to
-/// the other would wake the receiver, about six times per write. We measured the cost with three
-/// stores and their clients on two cores: a single client lost a tenth of its speed, and 64 clients
-/// lost a sixth of their throughput.
+/// the other would wake the receiver, about six times per write. With three stores on two cores, that
+/// costs a single client a tenth of its speed, and 64 clients a sixth.
 ///
 /// A round never waits for a worker. The loop itself writes only data that needs no fsync.
 ///

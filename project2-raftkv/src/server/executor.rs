@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, TrySendError};
 use std::time::Duration;
 
+use raftcore::ByteCount;
 use standalone::engine::{Durability, Engine};
 use tokio::sync::mpsc::UnboundedSender;
 
@@ -18,6 +19,8 @@ use crate::log_store::LogStore;
 use crate::pipeline::{Action, LogWrite, Watchdog, answer};
 use crate::store::limits::BEHIND_BYTES;
 use crate::{Error, Result};
+
+type WriteId = u64;
 
 /// A worker's queue, and the work that did not fit into it.
 struct Queue<W> {
@@ -60,7 +63,7 @@ pub struct Executor<J, N: Neighbours> {
     transport: Transport<N>,
     log: Queue<LogWrite>,
     /// The id and the size in bytes of each unfinished log write.
-    log_writes: VecDeque<(u64, u64)>,
+    log_writes: VecDeque<(WriteId, ByteCount)>,
     data: KvWriter,
     region: Queue<Box<J>>,
     /// The number of unfinished jobs.

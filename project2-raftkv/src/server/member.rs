@@ -19,7 +19,7 @@ use super::driver::spawn;
 use super::executor::Executor;
 use super::group::{Driver, Members, Word};
 use super::inputs::{Input, Inputs, TICK};
-use super::pd::{Facade, PeerTopology, ViewForwarder};
+use super::pd::{MemberPd, PeerTopology, ViewForwarder};
 use super::service::{StoreService, between_stores};
 use super::stages::{self, Extras};
 use super::transport::Transport;
@@ -153,7 +153,7 @@ impl Member {
             views: watched,
         };
         let storage = Arc::new(RaftStorage::new(inputs.clone()).in_cluster(topology.cluster));
-        let pd = with_etcd(Facade::new(topology, inputs.clone(), stop.clone()));
+        let pd = with_etcd(MemberPd::new(topology, inputs.clone(), stop.clone()));
         let raw = RawApi::new(storage, Latches::new(), Arc::new(SystemClock));
         let raw = TikvService::new(raw).with_stop(stop.clone());
         let stores = StoreService::new(neighbours, inputs.clone(), stop.clone()).into_server();

@@ -110,18 +110,18 @@ type Service = PdService<PeerTopology, RaftStorage<Inputs<Word>>>;
 
 /// The PD of one member. It forwards calls to the service while this member leads.
 #[derive(Clone)]
-pub(super) struct Facade {
+pub(super) struct MemberPd {
     topology: PeerTopology,
     leading: watch::Receiver<Option<Arc<Service>>>,
 }
 
-impl Facade {
+impl MemberPd {
     /// Creates a PD with this topology. Its ledger is in the storage behind `inputs`. Call it on a
     /// tokio runtime.
     pub(super) fn new(topology: PeerTopology, inputs: Inputs<Word>, stop: Stop) -> Self {
         let (sender, leading) = watch::channel(None);
         tokio::spawn(task(follow(topology.clone(), inputs, stop, sender)));
-        Facade { topology, leading }
+        MemberPd { topology, leading }
     }
 
     async fn service(&self) -> Result<Arc<Service>, Status> {
@@ -175,7 +175,7 @@ async fn follow(
 type Answered<R> = Result<Response<R>, Status>;
 
 #[tonic::async_trait]
-impl Pd for Facade {
+impl Pd for MemberPd {
     async fn tso(
         &self,
         request: Request<Streaming<TsoRequest>>,

@@ -44,7 +44,7 @@ pub fn number(metadata: &MetadataMap, name: &str) -> Option<u64> {
 /// The name of the metadata with the id of the store that a call is meant for.
 pub(super) const RECEIVER: &str = "raftkv-receiver";
 
-/// Refuses a call that is meant for another store than `me`, which had this address before.
+/// Refuses a call that is meant for a store other than `me`, which had this address before.
 ///
 /// # Errors
 /// `Unavailable`: the caller looks up the address again.

@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::Semaphore;
 
+use crate::{RegionId, StoreId};
+
 /// The number of snapshots that are sent to one store at a time.
 const AT_ONCE: usize = 2;
 
@@ -30,7 +32,7 @@ struct Transfer {
 
 /// The latest transfers, by receiving store and region.
 #[derive(Default)]
-pub(super) struct Transfers(BTreeMap<(u64, u64), Transfer>);
+pub(super) struct Transfers(BTreeMap<(StoreId, RegionId), Transfer>);
 
 impl Transfers {
     /// Records a new transfer, which must wait for the returned time and then for its turn. Returns

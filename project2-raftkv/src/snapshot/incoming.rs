@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use proto::raft_serverpb::{RaftMessage, RaftSnapshotData};
+use raftcore::{Index, Term};
 use standalone::engine::{CF_DEFAULT, DATA_CFS, WriteBatch};
 
 use super::label;
@@ -38,7 +39,7 @@ struct Known {
 pub struct Incoming {
     message: RaftMessage,
     /// The index and term on the label.
-    at: (u64, u64),
+    at: (Index, Term),
     /// The number of parts, which is known when the first one has arrived.
     of: Option<u32>,
     parts: BTreeMap<u32, Known>,
@@ -56,7 +57,7 @@ impl Incoming {
     }
 
     /// Returns the index and term of the snapshot.
-    pub fn at(&self) -> (u64, u64) {
+    pub fn at(&self) -> (Index, Term) {
         self.at
     }
 

@@ -39,9 +39,7 @@ const CLEAR_KEYS: u64 = 16 << 10;
 /// The installation of a snapshot that Raft has accepted and whose parts are staged.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Install {
-    /// The region.
     pub region_id: u64,
-    /// The label.
     pub snapshot: eraftpb::Snapshot,
     /// The raft state that the log's file will have. Its commit index and last index are those of
     /// the snapshot.

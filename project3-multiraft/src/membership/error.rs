@@ -52,7 +52,6 @@ pub enum Error {
     CannotLead {
         /// The node's id.
         id: u64,
-        /// The reason.
         why: &'static str,
     },
 }

@@ -10,6 +10,7 @@
 //! Between the two steps, the peer still has the old region, like a peer with a slow disk. Its
 //! proposals from that time are checked again when they are applied.
 
+use raftcore::{Index, Term};
 use raftkv::Result;
 use raftkv::apply::{Applied, ApplyResult};
 
@@ -35,7 +36,7 @@ impl<N: MembershipNode> MultiStore<N> {
                 // On other stores, the parts of a split may have leaders earlier than here.
                 replica.peer.node_mut().suspend_lease();
             }
-            self.leave_out_taken(region, &mut result.outcomes);
+            self.drop_splits_with_used_ids(region, &mut result.outcomes);
             for outcome in &result.outcomes {
                 self.foresee(region, outcome);
             }
@@ -50,7 +51,7 @@ impl<N: MembershipNode> MultiStore<N> {
         &mut self,
         region: u64,
         life: u64,
-        answers: Vec<(u64, u64, Applied)>,
+        answers: Vec<(Index, Term, Applied)>,
     ) {
         if let Some(replica) = self.replicas.get_mut(&region).filter(|replica| replica.life == life)
         {

@@ -109,7 +109,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Removes the parts of executed splits whose id belongs to another region of this store. The
     /// split has overwritten that region's state in the batch, so the state is written again.
-    pub(super) fn leave_out_taken(&mut self, split: u64, outcomes: &mut [Changed]) {
+    pub(super) fn drop_splits_with_used_ids(&mut self, split: u64, outcomes: &mut [Changed]) {
         let replicas = &self.replicas;
         let is_taken = |part: &mut Region| {
             part.id != split && replicas.get(&part.id).is_some_and(Replica::is_initialised)

@@ -205,7 +205,7 @@ struct Creation<N> {
 struct Upkeep {
     budget: Option<Budget>,
     liveness: sleep::Liveness,
-    patrol: sizes::Patrol,
+    scan_position: sizes::ScanPosition,
     /// True if the cluster holds only raw keys, so that regions split at any key.
     is_raw_only: bool,
 }
@@ -292,7 +292,7 @@ impl<N: MembershipNode> MultiStore<N> {
             if self.config.sleep_ticks > 0 {
                 self.wake_leader(region);
                 self.tick_sleep(region);
-                self.sleep_without_the_absent(region);
+                self.sleep_despite_absent_members(region);
             }
         }
         self.tick_liveness();

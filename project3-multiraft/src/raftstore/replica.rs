@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use proto::metapb::{self, Region};
 use proto::raft_serverpb::RaftMessage;
+use raftcore::Index;
 use raftkv::apply::{Applied, Apply};
 use raftkv::callback::Waiter;
 use raftkv::log_store::LogBatch;
@@ -17,6 +18,8 @@ use super::admin::RegionAdmin;
 use super::sizes::Scan;
 use super::sleep::Sleep;
 use crate::membership::MembershipNode;
+
+type Tick = u64;
 
 /// The snapshots of one region that are under way.
 #[derive(Default)]
@@ -66,7 +69,7 @@ pub(super) struct Replica<N: MembershipNode> {
     /// use the old region.
     pub changing: u32,
     /// The last index of the log, and the tick at which the budget first saw it.
-    pub last_growth: (u64, u64),
+    pub last_growth: (Index, Tick),
     /// The peer's own removal is applied. It executes no later entries.
     pub removed: bool,
     /// The peer will be destroyed as soon as its snapshot is installed or its change is durable.

@@ -21,12 +21,13 @@ use std::mem;
 
 use proto::eraftpb::MessageType;
 use proto::raft_serverpb::RaftMessage;
-use raftkv::Result;
+use raftcore::Index;
 use raftkv::log_store::{LogBatch, LogOp};
 use raftkv::observer::PeerView;
 use raftkv::peer::GcLimits;
 use raftkv::pipeline::{LogWrites, ReadyId, Unsynced};
 use raftkv::store::limits::GATHERED_BYTES;
+use raftkv::{Life, RegionId, Result};
 
 use super::{Config, Effect, Job, MultiStore, PendingCommit};
 use crate::membership::MembershipNode;
@@ -41,7 +42,7 @@ pub(super) struct Writes {
     /// there is at most one.
     pub committing: Option<PendingCommit>,
     /// The region, life and applied index of each peer that this commit makes durable.
-    pub syncing: Vec<(u64, u64, u64)>,
+    pub syncing: Vec<(RegionId, Life, Index)>,
     /// The bytes that were committed to the data but not synced (R5).
     pub unsynced: Unsynced,
     /// Whether a small commit waits for the next tick, unless a reader needs it.

@@ -26,7 +26,7 @@ use super::MultiStore;
 use crate::membership::{self, MembershipNode};
 
 /// A request that was not accepted, with the reason.
-type Back = Option<(Refusal, Held)>;
+type Rejected = Option<(Refusal, Held)>;
 
 impl<N: MembershipNode> MultiStore<N> {
     /// Handles a client's request. The answer is an effect of this round or a later one. It comes
@@ -65,7 +65,7 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     /// Passes a request to its peer, or returns it with the reason for a refusal.
-    fn serve(&mut self, region: u64, request: Held) -> Back {
+    fn serve(&mut self, region: u64, request: Held) -> Rejected {
         let Some(replica) = self.replicas.get_mut(&region) else {
             return Some((region::region_not_found(region), request));
         };

@@ -43,7 +43,7 @@ pub(super) struct Scan {
 
 /// The position of the scans that take turns.
 #[derive(Debug, Default)]
-pub(super) struct Patrol {
+pub(super) struct ScanPosition {
     /// The lowest region id that this round has not looked at.
     next: u64,
     /// The tick at which the patrol continues.
@@ -104,7 +104,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Measures the next region whose size may be outdated, if it is time.
     pub(super) fn tick_patrol(&mut self) {
-        if self.ticks < self.upkeep.patrol.resumes_at {
+        if self.ticks < self.upkeep.scan_position.resumes_at {
             return;
         }
         let is_outdated = |replica: &Replica<N>| {
@@ -112,15 +112,18 @@ impl<N: MembershipNode> MultiStore<N> {
             let is_stale = applied != replica.peer.applied() || self.ticks - tick > FRESH_TICKS;
             replica.leads() && !is_running && replica.splitting.is_none() && is_stale
         };
-        let mut rest = self.replicas.range(self.upkeep.patrol.next..);
+        let mut rest = self.replicas.range(self.upkeep.scan_position.next..);
         match rest.find(|(_, replica)| is_outdated(replica)) {
             Some((&region, _)) => {
                 // The result of the scan sets the time.
-                self.upkeep.patrol =
-                    Patrol { next: region.saturating_add(1), resumes_at: u64::MAX };
+                self.upkeep.scan_position =
+                    ScanPosition { next: region.saturating_add(1), resumes_at: u64::MAX };
                 self.measure(region, self.config.split_bytes);
             }
-            None => self.upkeep.patrol = Patrol { next: 0, resumes_at: self.ticks + ROUND_TICKS },
+            None => {
+                self.upkeep.scan_position =
+                    ScanPosition { next: 0, resumes_at: self.ticks + ROUND_TICKS }
+            }
         }
     }
 
@@ -140,7 +143,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Handles the measured size of a region, and prepares a split if the region is too large.
     pub(super) fn measured(&mut self, region: &Region, measured: Measured) {
-        self.upkeep.patrol.resumes_at = self.ticks + measured.size / BYTES_PER_TICK;
+        self.upkeep.scan_position.resumes_at = self.ticks + measured.size / BYTES_PER_TICK;
         let Some(replica) = self.replicas.get_mut(&region.id) else { return };
         (replica.splitting, replica.scan.is_running) = (None, false);
         let version = replica.version();

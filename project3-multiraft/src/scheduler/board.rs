@@ -18,7 +18,6 @@ pub struct Board<'c> {
     pub stores: &'c BTreeMap<u64, StoreInfo>,
     /// The running operators.
     pub operators: &'c Operators,
-    /// The settings.
     pub config: &'c Config,
     /// The time, in uptime.
     pub now: Millis,

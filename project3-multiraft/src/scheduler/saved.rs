@@ -20,6 +20,8 @@ use bytes::Bytes;
 use prost::Message as _;
 use proto::metapb;
 
+pub(super) type SafePoint = u64;
+
 pub(super) const CLUSTER_ID: &[u8] = b"cluster_id";
 pub(super) const BOOTSTRAPPED: &[u8] = b"bootstrapped";
 pub(super) const RAW_ONLY: &[u8] = b"raw_only";
@@ -55,7 +57,7 @@ pub(super) struct Saved {
     pub(super) gc_safe_point: u64,
     pub(super) txn_safe_point: u64,
     pub(super) max_replicas: u64,
-    pub(super) holds: Vec<(Bytes, u64, u64)>,
+    pub(super) holds: Vec<(Bytes, standalone::clock::UnixSeconds, SafePoint)>,
     pub(super) stores: Vec<metapb::Store>,
     pub(super) regions: Vec<metapb::Region>,
 }

@@ -9,7 +9,7 @@ use standalone::latches::Latches;
 use standalone::raw::RawApi;
 use standalone::server::{SystemClock, TikvService, task};
 
-use super::last_timestamp::Seen;
+use super::last_timestamp::LastTimestamp;
 use super::leaderships::Leaderships;
 use super::measured::{self, Measured};
 use super::regions::Regions;
@@ -69,7 +69,8 @@ fn serve(
         .with_elsewhere(Arc::new(AllRegions::new(pd.clone())));
     if !pd.is_raw_only() {
         tokio::spawn(task(leaderships.clone().synchronise(pd.clone(), stop.clone())));
-        let oracle = horizon::Oracle::Scheduler(Box::new(pd.clone()), Seen::load(data, store));
+        let oracle =
+            horizon::Oracle::Scheduler(Box::new(pd.clone()), LastTimestamp::load(data, store));
         tokio::spawn(task(horizon::follow(concurrency.clone(), oracle, stop.clone())));
         let (led, sweeper) = (leaderships.clone(), gc::Sweeper::new(txn.clone(), tracker.clone()));
         tokio::spawn(task(gc::collect(sweeper, concurrency, led, pd.clone(), stop.clone())));

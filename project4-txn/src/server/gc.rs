@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use multiraft::raftstore::server::Pd;
 use proto::kvrpcpb::{Context, GcRequest, ScanLockRequest};
+use raftkv::RegionId;
 use standalone::engine::{CF_WRITE, Direction};
 use standalone::server::Stop;
 use standalone::{Storage, StorageReader as _};
@@ -21,6 +22,8 @@ use super::stages::Part;
 use super::tracked::Tracker;
 use crate::mvcc::{MvccReader, key};
 use crate::{Concurrency, Result, TimeStamp, TxnApi, commands};
+
+type LeaderTerm = u64;
 
 /// The interval between two reads of the scheduler's safe point.
 const EVERY: Duration = Duration::from_secs(5);
@@ -57,7 +60,7 @@ pub(super) struct Sweeper<S> {
     txn: TxnApi<S>,
     tracker: Tracker,
     /// The lowest safe point at which there may be new garbage, by region and term.
-    due: BTreeMap<(u64, u64), TimeStamp>,
+    due: BTreeMap<(RegionId, LeaderTerm), TimeStamp>,
 }
 
 impl<S: Storage> Sweeper<S> {

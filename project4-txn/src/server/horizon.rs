@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use multiraft::raftstore::server::Pd;
 use standalone::server::{Stop, SystemClock};
 
-use super::last_timestamp::Seen;
+use super::last_timestamp::LastTimestamp;
 use super::leaderships::timestamp;
 use crate::{Concurrency, TimeStamp};
 
@@ -55,7 +55,7 @@ impl Horizon {
 /// The source of the oracle's time.
 pub(super) enum Oracle {
     /// The scheduler, and the largest timestamp that it has given to this store.
-    Scheduler(Box<Pd>, Seen),
+    Scheduler(Box<Pd>, LastTimestamp),
     /// This machine's clock, when the oracle is part of this process.
     Here(Horizon),
 }

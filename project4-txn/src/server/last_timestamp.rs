@@ -29,17 +29,17 @@ const FILE: &str = "timestamp";
 const SAVE_EVERY: u64 = 2_000;
 
 /// The largest timestamp that the scheduler gave to this store, and the saved one.
-pub(super) struct Seen {
+pub(super) struct LastTimestamp {
     store: u64,
     data: PathBuf,
     largest: TimeStamp,
     saved: TimeStamp,
 }
 
-impl Seen {
+impl LastTimestamp {
     /// Reads the timestamp that an earlier run of the store has saved in its data directory. An
     /// invalid file counts as missing, because the other stores have theirs.
-    pub(super) fn load(data: PathBuf, store: u64) -> Seen {
+    pub(super) fn load(data: PathBuf, store: u64) -> LastTimestamp {
         let path = data.join(FILE);
         let saved = match fs::read_to_string(&path).map(|text| text.trim().parse().ok()) {
             Ok(Some(saved)) => TimeStamp::new(saved),
@@ -49,7 +49,7 @@ impl Seen {
                 TimeStamp::ZERO
             }
         };
-        Seen { store, data, largest: saved, saved }
+        LastTimestamp { store, data, largest: saved, saved }
     }
 
     /// Reports the timestamp to the scheduler. If a report is lost, the next one follows a second

@@ -49,7 +49,6 @@ pub struct Carrier {
     pub work: usize,
     /// The id of the bug.
     pub bug: String,
-    /// The mistake.
     pub what: String,
     /// The share of the bug's own code that the work contains, from 0 to 1.
     pub share: f64,

@@ -75,7 +75,6 @@ impl Work {
 pub struct Mistake {
     /// The id of the bug.
     pub id: String,
-    /// The mistake.
     pub what: String,
     /// The hashes of the token sequences that only the bug has.
     pub runs: BTreeSet<u64>,

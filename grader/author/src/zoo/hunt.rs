@@ -62,7 +62,6 @@ pub struct Finding {
     pub bug: String,
     /// The stage that must catch the bug.
     pub stage: String,
-    /// The result.
     #[serde(flatten)]
     pub result: HuntResult,
     /// The duration of the hunt for this bug, in seconds.

@@ -55,7 +55,7 @@ impl Workshop {
             // Another assignment needs mostly the same dependencies. This folder has no solutions.
             fs::remove_file(&kept)
                 .and_then(|()| fs::rename(self.warm_folder(&[]), self.target()))
-                .context("the last assignment's warm target folder cannot be reused")?;
+                .context("cannot reuse the last assignment's prebuilt target folder")?;
         }
         files::remove(&self.warm_folders())?;
         fs::create_dir_all(self.warm_folders())
@@ -124,7 +124,7 @@ impl Workshop {
             let _ = fs::remove_file(program);
         }
         fs::rename(&target, self.warm_folder(wanted.reference))
-            .context("the warm target folder cannot be kept")
+            .context("cannot save the prebuilt target folder")
     }
 
     /// Builds packages from these sources: one package on the reference's earlier ones, or all

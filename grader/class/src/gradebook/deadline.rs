@@ -70,7 +70,7 @@ pub(super) fn decide<'a>(
 struct Rules<'a> {
     due: Option<&'a Due>,
     grace: f64,
-    /// False if Moodle has another date than `--due` for every student. Then such a date may be the
+    /// False if Moodle's date differs from `--due` for every student. Then such a date may be the
     /// deadline of the class, and not a personal one.
     is_confirmed: bool,
 }

@@ -30,7 +30,6 @@ pub struct Overview<'a> {
 pub struct Line<'a> {
     /// Its name.
     pub id: &'a str,
-    /// The result.
     #[serde(flatten)]
     pub result: &'a GradingResult,
     /// The points, without extra credit.

@@ -74,7 +74,7 @@ impl Owner {
     }
 }
 
-/// The rows that have each value in a column.
+/// An index from a column's values to their rows.
 #[derive(Debug, Default)]
 struct Index(BTreeMap<String, Rows>);
 

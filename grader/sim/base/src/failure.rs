@@ -32,10 +32,7 @@ pub enum Failure {
     },
     /// No verdict is possible: the test reached its limit of real time, or the grader itself has
     /// failed.
-    Undecided {
-        /// The reason.
-        why: String,
-    },
+    Undecided { why: String },
 }
 
 /// The result of a test: nothing, or the reason why it did not pass.

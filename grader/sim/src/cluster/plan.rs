@@ -17,7 +17,6 @@ pub struct PlannedOp {
     pub client: u64,
     /// The pause after the client's previous operation.
     pub think: Micros,
-    /// The operation.
     pub op: Op,
 }
 

@@ -24,7 +24,6 @@ pub struct Context<'a> {
     pub holes: &'a Holes,
     /// The full description of each test, by name.
     pub docs: &'a BTreeMap<String, String>,
-    /// The colours.
     pub paint: Paint,
     /// Places in the source that may explain non-deterministic behaviour.
     pub suspects: &'a [String],

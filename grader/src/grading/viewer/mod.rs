@@ -56,7 +56,6 @@ pub struct Shown {
     pub command: String,
     /// A short description for readers: the rule of the test.
     pub about: String,
-    /// The events.
     pub lines: Vec<Line>,
 }
 

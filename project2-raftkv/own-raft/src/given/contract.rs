@@ -177,11 +177,9 @@ pub enum Effect {
     InstallSnapshot,
     /// Sends a message.
     Send {
-        /// The receiver.
         to: u64,
         /// The sender's current term.
         term: u64,
-        /// The content.
         body: Body,
     },
     /// Applies a committed and durable entry: each one once, in order, including empty ones.
@@ -225,7 +223,6 @@ pub enum Role {
 /// A leader's knowledge of one member's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Progress {
-    /// The member.
     pub id: u64,
     /// The paper's matchIndex. For the leader itself, its last durable index.
     pub match_index: u64,

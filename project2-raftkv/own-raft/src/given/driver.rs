@@ -15,7 +15,9 @@ use std::mem;
 
 use bytes::Bytes;
 use proto::eraftpb::{self, HardState, Message, MessageType, Snapshot};
-use raftcore::{Error, NOBODY, ReadState, Ready, Result, SoftState, Storage, StorageError};
+use raftcore::{
+    ByteCount, Error, Index, NOBODY, ReadState, Ready, Result, SoftState, Storage, StorageError,
+};
 
 use super::contract::{Config, Effect, Progress, Raft, Random, Role, Saved, Status};
 use super::disk::Disk;
@@ -48,7 +50,7 @@ pub struct Driver<R, S> {
     /// it cannot ask in a loop.
     without_snapshot: Vec<u64>,
     /// Index and size of this leadership's uncommitted proposals, their sum, and its limit.
-    uncommitted: VecDeque<(u64, u64)>,
+    uncommitted: VecDeque<(Index, ByteCount)>,
     uncommitted_bytes: u64,
     max_uncommitted_bytes: u64,
 }

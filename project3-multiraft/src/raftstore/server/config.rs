@@ -84,8 +84,8 @@ pub struct Flags {
     pub security: SecurityFlags,
 }
 
-/// The settings that were added after [`Flags`] and [`Settings`], whose fields are fixed because
-/// callers build them. Start from the default value.
+/// Optional settings. Unlike [`Flags`] and [`Settings`], which callers build field by field, this
+/// type can grow. Start from the default value.
 #[derive(Debug, Default, Clone, Args)]
 #[non_exhaustive]
 pub struct Options {

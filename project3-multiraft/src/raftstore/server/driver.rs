@@ -78,7 +78,7 @@ pub(super) struct Driver {
     pub(super) ticks: u64,
     /// True if a step of a transaction has arrived since the last early commit.
     pub(super) expects_reader: bool,
-    /// Thrown when the store must hand over its leaderships.
+    /// Signals that the store must hand over its leaderships.
     pub(super) stopping: Stop,
 }
 
@@ -263,7 +263,10 @@ impl Driven for Driver {
             Input::Word(Order::Look(answer)) => drop(answer.send(self.store.look())),
             Input::Word(Order::Report(answer)) => drop(answer.send(self.store.store_report())),
             Input::Word(Order::Die) => {
-                return Err(Error::System { doing: "go on", what: "it was killed".into() });
+                return Err(Error::System {
+                    doing: "keep the store running",
+                    what: "it was killed on request".into(),
+                });
             }
             Input::Stop => {}
         }

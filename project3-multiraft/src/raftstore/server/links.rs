@@ -6,9 +6,11 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError, RwLock};
 
+use raftkv::StoreId;
+
 /// The set of cut links, empty by default. Clones share the set.
 #[derive(Debug, Clone, Default)]
-pub struct Links(Arc<RwLock<BTreeSet<(u64, u64)>>>);
+pub struct Links(Arc<RwLock<BTreeSet<(StoreId, StoreId)>>>);
 
 impl Links {
     /// Cuts the link between two stores, in both directions.
@@ -27,11 +29,11 @@ impl Links {
     }
 
     /// Returns all cut links, each with the smaller store id first.
-    pub fn all(&self) -> Vec<(u64, u64)> {
+    pub fn all(&self) -> Vec<(StoreId, StoreId)> {
         self.0.read().unwrap_or_else(PoisonError::into_inner).iter().copied().collect()
     }
 }
 
-fn pair(one: u64, other: u64) -> (u64, u64) {
+fn pair(one: u64, other: u64) -> (StoreId, StoreId) {
     (one.min(other), one.max(other))
 }

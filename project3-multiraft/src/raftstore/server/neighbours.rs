@@ -35,7 +35,7 @@ const STORE: &str = "multiraft-store";
 const CLUSTER: &str = "multiraft-cluster";
 
 /// The reason why another process objects to a store's directory.
-pub(super) enum Objection {
+pub(super) enum DirectoryConflict {
     /// It has seen a later stamp of the store.
     KnowsLaterStamp,
     /// It runs as the same store.
@@ -86,7 +86,7 @@ impl Stores {
 
     /// Asks the store at `address` whether a directory with this stamp may run as this store.
     /// Returns `None` if it has no objection, or does not answer.
-    pub(super) async fn objection(&self, address: &str, stamp: i64) -> Option<Objection> {
+    pub(super) async fn objection(&self, address: &str, stamp: i64) -> Option<DirectoryConflict> {
         let endpoint = self.pd.endpoint(address).ok()?;
         let mut request = Request::new(tokio_stream::empty());
         self.introduce(request.metadata_mut());
@@ -94,8 +94,8 @@ impl Stores {
         let mut client = TikvClient::new(endpoint.connect_lazy());
         let answer = timeout(WITNESS_TIMEOUT, client.raft(request)).await;
         match answer.ok()?.err()?.code() {
-            Code::DataLoss => Some(Objection::KnowsLaterStamp),
-            Code::AlreadyExists => Some(Objection::IsThisStore),
+            Code::DataLoss => Some(DirectoryConflict::KnowsLaterStamp),
+            Code::AlreadyExists => Some(DirectoryConflict::IsThisStore),
             _ => None,
         }
     }

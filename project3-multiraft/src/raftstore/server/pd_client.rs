@@ -12,6 +12,7 @@ use proto::pdpb::{
     AskBatchSplitRequest, RegionHeartbeatRequest, ReportBatchSplitRequest, StoreHeartbeatRequest,
     StoreReport, StoreStats,
 };
+use raftcore::ByteCount;
 use raftkv::server::Input;
 use standalone::server::{Stop, task, with_causes};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
@@ -218,7 +219,7 @@ async fn beat(pd: &Pd, store: &Store, stats: StoreStats, inputs: &Inputs) -> Res
 }
 
 /// Returns the disk's capacity and its free space, in bytes.
-fn space(data: &std::path::Path) -> (u64, u64) {
+fn space(data: &std::path::Path) -> (ByteCount, ByteCount) {
     fs4::statvfs(data).map_or((0, 0), |disk| (disk.total_space(), disk.available_space()))
 }
 

@@ -63,7 +63,7 @@ pub(super) fn older_copy(store: u64, what: &str) -> AnyError {
 /// so only the next start can tell whether the store must be replaced.
 pub(super) fn advise_end(data: &Path, error: Error) -> AnyError {
     let what = match error {
-        Error::Corrupt(what) => format!("the store has met damaged data ({what})"),
+        Error::Corrupt(what) => format!("the store's data is damaged ({what})"),
         Error::Raft(error) => error.to_string(),
         other => return advise(data, other),
     };

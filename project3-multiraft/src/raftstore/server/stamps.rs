@@ -13,7 +13,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::identity::announce;
-use super::neighbours::{Objection, Stores};
+use super::neighbours::{DirectoryConflict, Stores};
 use super::pd::PAUSE;
 use super::record::{FILE, Record};
 use super::replace::older_copy;
@@ -56,7 +56,7 @@ pub(super) async fn check(stores: &Stores, data: &Path, accept: bool) -> Result<
         tokio::join!(async { stores.objection(&last_address?, found).await }, async {
             if is_outdated { Some("the scheduler".into()) } else { witness(stores, found).await }
         });
-    if matches!(twin, Some(Objection::IsThisStore)) {
+    if matches!(twin, Some(DirectoryConflict::IsThisStore)) {
         return Err(Twin { store: me, data: data.into() }.into());
     }
     let Some(witness) = witness else { return Ok(()) };
@@ -82,7 +82,7 @@ async fn witness(stores: &Stores, stamp: i64) -> Option<String> {
         }
     }
     while let Some((id, objection)) = answers.next().await {
-        if matches!(objection, Some(Objection::KnowsLaterStamp)) {
+        if matches!(objection, Some(DirectoryConflict::KnowsLaterStamp)) {
             return Some(format!("store {id}"));
         }
     }

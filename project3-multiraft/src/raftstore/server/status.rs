@@ -211,7 +211,7 @@ impl LogStore for Timed {
     }
 }
 
-type Seen = Arc<(Metrics, watch::Receiver<Counts>)>;
+type StatusState = Arc<(Metrics, watch::Receiver<Counts>)>;
 
 /// Returns the routes of the status server.
 pub(super) fn router(metrics: Metrics, counts: watch::Receiver<Counts>) -> Router {
@@ -221,7 +221,7 @@ pub(super) fn router(metrics: Metrics, counts: watch::Receiver<Counts>) -> Route
         .with_state(Arc::new((metrics, counts)))
 }
 
-async fn status(State(seen): State<Seen>) -> impl IntoResponse {
+async fn status(State(seen): State<StatusState>) -> impl IntoResponse {
     let counts = *seen.1.borrow();
     Json(json!({
         "store": seen.0.store,
@@ -233,7 +233,9 @@ async fn status(State(seen): State<Seen>) -> impl IntoResponse {
     }))
 }
 
-async fn scrape(State(seen): State<Seen>) -> Result<impl IntoResponse, (StatusCode, String)> {
+async fn scrape(
+    State(seen): State<StatusState>,
+) -> Result<impl IntoResponse, (StatusCode, String)> {
     let (metrics, counts) = (&seen.0, *seen.1.borrow());
     let set = |kind: &str, n: usize| {
         metrics.regions.with_label_values(&[kind]).set(i64::try_from(n).unwrap_or(i64::MAX));

@@ -169,7 +169,9 @@ impl Cluster {
     /// Refuses a safe point from the future.
     fn check_reached(&self, safe_point: u64, wall: UnixSeconds) -> Result<(), Error> {
         if self.tso.is_from_the_future(safe_point, wall.saturating_add(1).saturating_mul(1_000)) {
-            let text = format!("safe point {safe_point} is from the future: take a timestamp");
+            let text = format!(
+                "safe point {safe_point} is from the future: use a timestamp that PD has issued"
+            );
             return Err(refusal(ErrorType::InvalidValue, text));
         }
         Ok(())

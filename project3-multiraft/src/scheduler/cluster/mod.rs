@@ -21,6 +21,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use proto::metapb::{self, StoreState};
 use proto::pdpb::{Error, ErrorType, RequestHeader, ResponseHeader};
+use standalone::clock::UnixSeconds;
 use standalone::pd::Tso;
 
 use super::Millis;
@@ -57,7 +58,7 @@ pub struct Cluster {
     txn_safe_point: u64,
     /// The holds on the GC safe point, by service. Each is the end of the hold (seconds since 1970)
     /// and the lowest version that must stay.
-    holds: BTreeMap<Bytes, (u64, u64)>,
+    holds: BTreeMap<Bytes, (UnixSeconds, saved::SafePoint)>,
     stores: BTreeMap<u64, StoreInfo>,
     regions: RegionMap,
     operators: Operators,

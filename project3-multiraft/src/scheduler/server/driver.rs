@@ -40,13 +40,13 @@ pub struct Times {
 pub type Order = Result<RegionHeartbeatResponse, Status>;
 
 /// The place where the cluster's writes are saved.
-pub(super) enum Keeper {
+pub(super) enum Persistence {
     Alone(Box<Cluster>, Disk),
     Replicated(Box<Replicated>),
 }
 
 pub(super) struct State {
-    pub(super) keeper: Keeper,
+    pub(super) persistence: Persistence,
     streams: BTreeMap<u64, mpsc::Sender<Order>>,
 }
 
@@ -80,12 +80,12 @@ pub struct Driver {
 impl Driver {
     /// Creates a driver whose uptime starts now. If saving fails, it triggers `stop`.
     pub fn new(cluster: Cluster, disk: Disk, stop: Stop) -> Self {
-        Driver::with(Keeper::Alone(Box::new(cluster), disk), stop)
+        Driver::with(Persistence::Alone(Box::new(cluster), disk), stop)
     }
 
-    pub(super) fn with(keeper: Keeper, stop: Stop) -> Self {
+    pub(super) fn with(persistence: Persistence, stop: Stop) -> Self {
         Driver {
-            state: Mutex::new(State { keeper, streams: BTreeMap::new() }),
+            state: Mutex::new(State { persistence, streams: BTreeMap::new() }),
             changed: watch::Sender::new(0),
             work: Notify::new(),
             failure: OnceLock::new(),
@@ -123,9 +123,9 @@ impl Driver {
         if let Some(why) = self.failure.get() {
             return Err(Status::unavailable(why));
         }
-        let (cluster, disk) = match &mut state.keeper {
-            Keeper::Alone(cluster, disk) => (cluster, disk),
-            Keeper::Replicated(replicated) => {
+        let (cluster, disk) = match &mut state.persistence {
+            Persistence::Alone(cluster, disk) => (cluster, disk),
+            Persistence::Replicated(replicated) => {
                 self.work.notify_one();
                 return replicated.call(|cluster| call(cluster, self.times()));
             }
@@ -170,7 +170,7 @@ impl Driver {
         self.wait_for_leadership().await?;
         let (answer, confirmation) = {
             let mut state = self.lock();
-            (self.call_locked(&mut state, call)?, Confirmation::of(&mut state.keeper, needs))
+            (self.call_locked(&mut state, call)?, Confirmation::of(&mut state.persistence, needs))
         };
         confirmation.wait(self.stop()).await.map(|()| answer)
     }

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 use super::Disk;
-use super::driver::{Driver, HOLD, Keeper};
+use super::driver::{Driver, HOLD, Persistence};
 use super::links::Links;
 use super::start::{MIXED, advise};
 use crate::process::AnyError;
@@ -128,8 +128,8 @@ pub(super) struct Confirmation(Option<oneshot::Receiver<()>>);
 
 impl Confirmation {
     /// Asks a majority. A single scheduler needs none.
-    pub(super) fn of(keeper: &mut Keeper, needs: Needs) -> Confirmation {
-        let Keeper::Replicated(replicated) = keeper else { return Confirmation(None) };
+    pub(super) fn of(persistence: &mut Persistence, needs: Needs) -> Confirmation {
+        let Persistence::Replicated(replicated) = persistence else { return Confirmation(None) };
         let (release, released) = oneshot::channel();
         if let Some(ticket) = replicated.member.ticket(needs) {
             replicated.waiting.insert(ticket, release);
@@ -151,9 +151,9 @@ impl Confirmation {
 impl Driver {
     /// Runs `look` on the member. Returns `None` for a single scheduler.
     pub(super) fn member<T>(&self, look: impl FnOnce(&mut Member) -> T) -> Option<T> {
-        match &mut self.lock().keeper {
-            Keeper::Alone(..) => None,
-            Keeper::Replicated(replicated) => Some(look(&mut replicated.member)),
+        match &mut self.lock().persistence {
+            Persistence::Alone(..) => None,
+            Persistence::Replicated(replicated) => Some(look(&mut replicated.member)),
         }
     }
 
@@ -224,11 +224,11 @@ impl Driver {
     pub(super) async fn remove_member(&self, address: &str) -> Result<Result<(), String>, Status> {
         self.wait_for_leadership().await?;
         let (proposed, confirmation) = {
-            let keeper = &mut self.lock().keeper;
-            let Keeper::Replicated(replicated) = keeper else {
+            let persistence = &mut self.lock().persistence;
+            let Persistence::Replicated(replicated) = persistence else {
                 return Ok(Err("this scheduler has only one member".into()));
             };
-            (replicated.member.remove(address), Confirmation::of(keeper, Needs::AllWrites))
+            (replicated.member.remove(address), Confirmation::of(persistence, Needs::AllWrites))
         };
         self.work.notify_one();
         confirmation.wait(self.stop()).await.map(|()| proposed)
@@ -278,7 +278,7 @@ impl Driver {
             links.send(round.envelopes);
             let mut state = self.lock();
             round.orders.into_iter().for_each(|order| state.send(order));
-            if let Keeper::Replicated(replicated) = &mut state.keeper {
+            if let Persistence::Replicated(replicated) = &mut state.persistence {
                 for ticket in round.released {
                     // The caller may have given up.
                     let _ = replicated.waiting.remove(&ticket).map(|release| release.send(()));

@@ -69,7 +69,9 @@ fn combine(from: &[PathBuf]) -> Result<(u64, Record), String> {
             .map_err(|e| wrong(&format!("{e}. Name another store's directory")))?
             .ok_or_else(|| wrong("it has no file `identity`. Name the --data of a store"))?;
         if *cluster.get_or_insert(id) != id {
-            return Err(wrong("it belongs to another cluster than the first store. Leave one out"));
+            return Err(wrong(
+                "it and the first store belong to different clusters. Leave one out",
+            ));
         }
         all.learn(record.describe());
         all.gc_safe_point = all.gc_safe_point.max(record.gc_safe_point);

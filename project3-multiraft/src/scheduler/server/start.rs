@@ -12,7 +12,7 @@ use standalone::server::net::Listener;
 use standalone::server::{ServiceRouter, Stop, SystemClock, task};
 use tokio::task::JoinSet;
 
-use super::driver::Keeper;
+use super::driver::Persistence;
 use super::links::{Inbox, Links, between_members};
 use super::member::Replicated;
 use super::{Disk, Driver, Options, Service, Settings, status};
@@ -80,10 +80,10 @@ impl Scheduler {
         let pages = crate::pages::bind(&settings.status_addr).await?;
         let (addr, status_addr) = (listener.addr(), pages.addr()?);
 
-        let (keeper, log) = open(disk, listener.advertised(), settings, options)?;
-        let cluster = match &keeper {
-            Keeper::Alone(cluster, _) => Some(cluster.id()),
-            Keeper::Replicated(_) => None,
+        let (persistence, log) = open(disk, listener.advertised(), settings, options)?;
+        let cluster = match &persistence {
+            Persistence::Alone(cluster, _) => Some(cluster.id()),
+            Persistence::Replicated(_) => None,
         };
         let (stop, url) = (Stop::new(), settings.security.url(listener.advertised()));
         let member = Member {
@@ -92,7 +92,7 @@ impl Scheduler {
             peer_urls: vec![url.clone()],
             client_urls: vec![url],
         };
-        let driver = Arc::new(Driver::with(keeper, stop.clone()));
+        let driver = Arc::new(Driver::with(persistence, stop.clone()));
         let service = Service::new(driver.clone(), member, stop.clone());
         let service = ServiceRouter {
             takes: between_members,
@@ -160,7 +160,7 @@ fn open(
     address: &str,
     settings: &Settings,
     options: &Options,
-) -> Result<(Keeper, Option<Disk>), AnyError> {
+) -> Result<(Persistence, Option<Disk>), AnyError> {
     options.check_members(address)?;
     let now = SystemClock.unix_millis();
     let config = Config { seed: now, ..settings.schedule.clone() };
@@ -176,7 +176,7 @@ fn open(
             options.raw_only |= std::mem::take(&mut data).contains(&saved::raw_only());
         }
         let member = Replicated::open(&disk, address, &options, data, config)?;
-        return Ok((Keeper::Replicated(Box::new(member)), Some(disk)));
+        return Ok((Persistence::Replicated(Box::new(member)), Some(disk)));
     }
     if options.raw_only && data.is_empty() {
         let (key, value) = saved::raw_only();
@@ -184,7 +184,7 @@ fn open(
         disk.save(&[Write { key, value: Some(value) }], true).map_err(advise)?;
         data.push(saved::raw_only());
     }
-    Ok((Keeper::Alone(Box::new(Cluster::open(config, data, now, 0)?), disk), None))
+    Ok((Persistence::Alone(Box::new(Cluster::open(config, data, now, 0)?), disk), None))
 }
 
 /// Adds advice for a scheduler with damaged data.

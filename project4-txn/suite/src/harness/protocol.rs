@@ -135,7 +135,6 @@ pub enum Input {
         region: u64,
         /// The number of the leadership.
         leadership: u64,
-        /// The timestamp.
         ts: u64,
     },
     /// Write these changes directly to the storage, without the handlers.

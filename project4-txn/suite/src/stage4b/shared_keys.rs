@@ -143,7 +143,7 @@ fn a_repeated_prewrite_keeps_later_changes_of_its_lock(run: &mut World) -> Outco
 // graded: 4B after 4B.commit, since 0.1.4, chapter-4b.md#late-and-double
 /// A commit returns the timestamp of the transaction's commit record.
 ///
-/// A retry may ask for another timestamp than the first request. The client commits its other keys
+/// A retry and its first request may name different timestamps. The client commits its other keys
 /// at the timestamp in the answer.
 fn a_commit_returns_the_timestamp_of_its_record(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;

@@ -227,7 +227,6 @@ pub enum Effect {
     Disk {
         /// The name of the file.
         file: String,
-        /// The operation.
         op: DiskOp,
     },
     /// The store has removed a file. This is durable at once. As a simplification, a removed file

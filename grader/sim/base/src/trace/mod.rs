@@ -48,7 +48,6 @@ pub use text::moment;
 pub struct Line {
     /// The virtual time in microseconds.
     pub t: Micros,
-    /// The event.
     #[serde(flatten)]
     pub event: Event,
 }
@@ -74,14 +73,12 @@ pub enum Event {
     },
     /// A store starts.
     Open {
-        /// The store.
         n: NodeId,
         /// The number of the life, from 1.
         life: u64,
     },
     /// A store crashes.
     Crash {
-        /// The store.
         n: NodeId,
         /// `kill` (all writes survive) or `power cut` (only synced writes certainly survive).
         how: String,
@@ -90,21 +87,13 @@ pub enum Event {
         lost: Vec<String>,
     },
     /// A store stops by itself.
-    Stop {
-        /// The store.
-        n: NodeId,
-        /// The reason.
-        why: String,
-    },
+    Stop { n: NodeId, why: String },
     /// A store sends a message.
     Send {
-        /// The sender.
         n: NodeId,
-        /// The receiver.
         to: NodeId,
         /// The id of the message.
         id: u64,
-        /// The channel.
         ch: Channel,
         /// The type of the message.
         kind: String,
@@ -123,7 +112,6 @@ pub enum Event {
     },
     /// A message arrives.
     Deliver {
-        /// The receiver.
         n: NodeId,
         /// The id of the message.
         id: u64,
@@ -132,12 +120,10 @@ pub enum Event {
     Drop {
         /// The id of the message.
         id: u64,
-        /// The reason.
         why: String,
     },
     /// A file's writes become durable.
     Sync {
-        /// The store.
         n: NodeId,
         file: String,
         /// The number of writes since the last sync.
@@ -146,25 +132,18 @@ pub enum Event {
         bytes: u64,
     },
     /// A write or a sync fails.
-    DiskError {
-        /// The store.
-        n: NodeId,
-        file: String,
-    },
+    DiskError { n: NodeId, file: String },
     /// A store gives work to another thread.
     Job {
-        /// The store.
         n: NodeId,
         /// The store's life.
         life: u64,
         /// The id of the job.
         job: u64,
-        /// The thread.
         lane: Lane,
     },
     /// The other thread does the work.
     Run {
-        /// The store.
         n: NodeId,
         /// The store's life.
         life: u64,
@@ -173,7 +152,6 @@ pub enum Event {
     },
     /// A peer has changed.
     State {
-        /// The store.
         n: NodeId,
         region: u64,
         /// The peer's id.
@@ -208,11 +186,7 @@ pub enum Event {
         voters: Vec<NodeId>,
     },
     /// A peer was destroyed.
-    Gone {
-        /// The store.
-        n: NodeId,
-        region: u64,
-    },
+    Gone { n: NodeId, region: u64 },
     /// A client sends a request.
     Call {
         /// The id of the attempt.
@@ -223,7 +197,6 @@ pub enum Event {
         /// The start timestamp of the transaction that the request belongs to.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         txn: Option<u64>,
-        /// The operation.
         text: String,
         /// The key, for filters. Empty for a scan.
         key: String,
@@ -239,7 +212,6 @@ pub enum Event {
     },
     /// A transaction locks a key.
     Lock {
-        /// The store.
         n: NodeId,
         key: String,
         /// The start timestamp of the transaction.
@@ -252,7 +224,6 @@ pub enum Event {
     },
     /// A lock is removed.
     Unlock {
-        /// The store.
         n: NodeId,
         key: String,
         /// The start timestamp of the transaction that held it.
@@ -260,7 +231,6 @@ pub enum Event {
     },
     /// A transaction is committed or rolled back on a key.
     Record {
-        /// The store.
         n: NodeId,
         key: String,
         /// The start timestamp of the transaction.
@@ -272,10 +242,8 @@ pub enum Event {
     },
     /// An input of a subject and its effects. Used in tests whose world has no trace of its own.
     Exchange {
-        /// The subject.
         n: NodeId,
         input: String,
-        /// The effects.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         effects: Vec<String>,
     },

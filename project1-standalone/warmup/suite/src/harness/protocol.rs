@@ -50,7 +50,6 @@ pub enum Input {
 /// A letter from the outbox.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Letter {
-    /// The recipient.
     pub to: u64,
     /// The reply in the letter.
     pub content: Content,

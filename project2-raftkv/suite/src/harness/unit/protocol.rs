@@ -123,7 +123,6 @@ pub enum Input {
     },
     /// `LogStore::commit`
     Commit {
-        /// The operations.
         ops: Vec<Op>,
         /// True if the commit must be durable.
         sync: bool,

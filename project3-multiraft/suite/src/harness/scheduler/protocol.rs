@@ -100,7 +100,6 @@ pub enum Input {
         settings: Settings,
         /// The pairs that earlier processes have saved.
         saved: Vec<(ByteBuf, ByteBuf)>,
-        /// The time.
         now: Now,
     },
     /// Handle these calls, one after the other. Each has the name of an RPC and an encoded request.

@@ -44,7 +44,6 @@ pub struct Pd<'w, 'a> {
     link: Box<dyn Link<Scheduler>>,
     /// The settings. A restart uses them again.
     pub settings: Settings,
-    /// The clocks.
     pub now: Now,
     /// The cluster id that the scheduler has reported.
     pub cluster: u64,

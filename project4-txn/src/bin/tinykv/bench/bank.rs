@@ -11,7 +11,7 @@ use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 
 use super::records::uniform;
-use super::run::{Kind, Load, Trouble};
+use super::run::{Kind, Load, OperationError};
 use crate::client::transaction::Failed;
 
 /// The initial balance of an account.
@@ -61,7 +61,10 @@ impl Load {
         }
     }
 
-    pub(super) async fn bank_operation(&self, rng: &mut ChaCha8Rng) -> Result<Kind, Trouble> {
+    pub(super) async fn bank_operation(
+        &self,
+        rng: &mut ChaCha8Rng,
+    ) -> Result<Kind, OperationError> {
         if rng.random_range(0..100) < SUMS {
             return self.sum().await.map(|()| Kind::Sum);
         }
@@ -74,7 +77,7 @@ impl Load {
                 Err(Failed::Conflict(_)) => {
                     self.conflicts.fetch_add(1, Ordering::Relaxed);
                 }
-                Err(failed) => return Err(Trouble::Error(failed.to_string())),
+                Err(failed) => return Err(OperationError::Error(failed.to_string())),
             }
         }
     }
@@ -92,8 +95,8 @@ impl Load {
         txn.commit().await.map(drop)
     }
 
-    async fn sum(&self) -> Result<(), Trouble> {
-        let failed = |failed: Failed| Trouble::Error(failed.to_string());
+    async fn sum(&self) -> Result<(), OperationError> {
+        let failed = |failed: Failed| OperationError::Error(failed.to_string());
         let mut txn = self.begin().await.map_err(failed)?;
         let accounts = txn.scan(ACCOUNTS.0, ACCOUNTS.1, u32::MAX).await.map_err(failed)?;
         let sum: i64 = accounts.iter().filter_map(|(_, value)| number(value)).sum();
@@ -102,7 +105,7 @@ impl Load {
         if count == self.records && sum == expected {
             return Ok(());
         }
-        Err(Trouble::Wrong(format!(
+        Err(OperationError::Wrong(format!(
             "the bank is wrong: at {} there are {count} accounts with {sum} in all; it began with {} accounts and {expected}",
             txn.start(),
             self.records

@@ -7,7 +7,7 @@ use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 
 use super::records::{key, latest, value, zipfian};
-use super::run::{Kind, Load, Trouble};
+use super::run::{Kind, Load, OperationError};
 use super::{Mix, Workload};
 use crate::client::Client;
 use crate::client::transaction::{Failed, Txn};
@@ -21,7 +21,7 @@ impl Load {
     }
 
     /// Executes one operation and returns its kind.
-    pub(super) async fn operation(&self, rng: &mut ChaCha8Rng) -> Result<Kind, Trouble> {
+    pub(super) async fn operation(&self, rng: &mut ChaCha8Rng) -> Result<Kind, OperationError> {
         let mix = match self.workload {
             Workload::Raw(mix) | Workload::Txn(mix) => mix,
             Workload::Bank => return self.bank_operation(rng).await,
@@ -44,7 +44,7 @@ impl Load {
             Workload::Raw(_) => self.raw(kind, key(n), rng).await,
             _ => self.transaction(kind, key(n), rng).await.map_err(|failed| failed.to_string()),
         };
-        done.map(|()| kind).map_err(Trouble::Error)
+        done.map(|()| kind).map_err(OperationError::Error)
     }
 
     async fn raw(&self, kind: Kind, key: Vec<u8>, rng: &mut ChaCha8Rng) -> Result<(), String> {

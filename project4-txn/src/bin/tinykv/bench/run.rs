@@ -54,7 +54,7 @@ impl Kind {
 }
 
 /// The reason why an operation failed.
-pub enum Trouble {
+pub enum OperationError {
     /// The failure is counted, and the client continues.
     Error(String),
     /// The database has returned wrong data, so the run must end.
@@ -284,11 +284,11 @@ async fn work(load: Arc<Load>, n: u32) -> Tally {
                 let _ = times.record(micros.max(1));
                 load.done.fetch_add(1, Ordering::Relaxed);
             }
-            Err(Trouble::Error(why)) => {
+            Err(OperationError::Error(why)) => {
                 load.failed.fetch_add(1, Ordering::Relaxed);
                 tally.first_error.get_or_insert(why);
             }
-            Err(Trouble::Wrong(what)) => {
+            Err(OperationError::Wrong(what)) => {
                 load.stop.store(true, Ordering::Relaxed);
                 tally.wrong = Some(what);
             }

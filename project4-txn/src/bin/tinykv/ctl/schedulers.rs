@@ -91,7 +91,7 @@ impl Session {
         let voters = listed.members.iter().filter_map(address_of);
         let all: BTreeSet<String> = voters.chain(listed.inactive_members.clone()).collect();
         let calls = all.into_iter().map(async |address| {
-            // The leader has just answered, perhaps at another address than it advertises.
+            // The leader has just answered, perhaps at an address that it does not advertise.
             let leads = listed.leader.as_ref().and_then(address_of).as_ref() == Some(&address);
             let answer = if leads { Ok(()) } else { self.ping(&address).await };
             let is_active = !listed.inactive_members.contains(&address);

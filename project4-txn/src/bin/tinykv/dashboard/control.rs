@@ -15,6 +15,7 @@ use axum::routing::post;
 use multiraft::raftstore::server::Links;
 use multiraft::scheduler::Change;
 use multiraft::scheduler::server::Driver;
+use raftkv::{RegionId, StoreId};
 use serde_json::{Value, json};
 use standalone::server::Security;
 use tokio::sync::{OnceCell, mpsc, oneshot};
@@ -200,7 +201,7 @@ async fn scheduler(
 
 async fn link(
     State((control, _)): State<Shared>,
-    Path((one, other, what)): Path<(u64, u64, String)>,
+    Path((one, other, what)): Path<(StoreId, StoreId, String)>,
 ) -> HttpResult {
     let slots = control.slots.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let known = || slots.iter().map(|slot| slot.id);
@@ -220,7 +221,7 @@ async fn link(
 
 async fn transfer(
     State((_, driver)): State<Shared>,
-    Path((region, to)): Path<(u64, u64)>,
+    Path((region, to)): Path<(RegionId, StoreId)>,
 ) -> HttpResult {
     let change = vec![Change::Transfer { to }];
     let taken = driver.tell(|cluster, times| cluster.admin(region, change, times.uptime));

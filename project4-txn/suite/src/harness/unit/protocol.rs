@@ -35,7 +35,6 @@ pub struct Settings {
 pub struct Input {
     /// The client's clock, in milliseconds.
     pub now: u64,
-    /// The input.
     pub what: What,
 }
 

@@ -17,7 +17,6 @@ use crate::harness::protocol::Durable;
 pub struct Image {
     /// Term, vote and commit index.
     pub hard: HardState,
-    /// The members.
     pub conf: ConfState,
     /// The index of the last entry that changed the members, or 0 if no entry has changed them.
     pub conf_index: u64,
