@@ -111,6 +111,14 @@ fn print_ready(fields: fmt::Arguments, data: &Path) {
     let _ = writeln!(io::stdout(), "ready {fields} data={}", data.display());
 }
 
+/// Parses a time such as `500ms`, `20s`, `30m`, `2h` or `7d`, and returns its milliseconds.
+pub fn parse_millis(text: &str) -> Option<u64> {
+    let units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
+    units.into_iter().find_map(|(unit, millis)| {
+        text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(millis)
+    })
+}
+
 /// Reads the file of `--config`.
 pub(crate) fn read_config<T: serde::de::DeserializeOwned>(
     path: &std::path::Path,

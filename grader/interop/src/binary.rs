@@ -36,6 +36,14 @@ pub fn build_with(package: &str, name: &'static str, features: &[&str]) -> PathB
     built.entry(name).or_insert_with(|| cargo_build(package, name, features)).clone()
 }
 
+/// Runs `tinykv ctl` with the addresses of a scheduler and, unless empty, of its status pages.
+pub fn ctl(pd: &str, status: &str, words: &[&str]) -> std::process::Output {
+    let mut ctl = Command::new(build_of("txn", "tinykv"));
+    ctl.env("NO_COLOR", "1").args(["ctl", "--pd", pd]);
+    ctl.args((!status.is_empty()).then(|| format!("--status={status}")));
+    ctl.args(words).output().expect("it runs")
+}
+
 fn cargo_build(package: &str, name: &str, features: &[&str]) -> PathBuf {
     if features.is_empty() && std::env::var_os(FRESH).is_some() {
         return finished(name);

@@ -45,6 +45,7 @@ pub mod schema;
 pub mod server;
 pub mod skip;
 pub mod trip;
+pub mod wait;
 
 /// Compiles the examples in the README.
 #[cfg(doctest)]

@@ -30,6 +30,11 @@ pub fn endpoint(address: &str) -> Endpoint {
     Endpoint::from_shared(format!("http://{address}")).expect("an address")
 }
 
+/// Connects to a server that is ready.
+pub async fn connect(address: &str) -> Channel {
+    endpoint(address).connect().await.expect("the server listens")
+}
+
 impl Pd {
     /// Connects to a PD that is ready.
     pub async fn connect(address: &str) -> Pd {

@@ -35,6 +35,7 @@
 
 mod done;
 mod gc;
+mod invariants;
 mod propose;
 mod read;
 mod ready;

@@ -173,6 +173,7 @@ impl Driven for Driver {
                 for to in self.executor.tick()? {
                     self.store.snapshot_progress(to);
                 }
+                self.store.check_invariants();
                 self.store.tick(now)
             }
             Input::Message(message) | Input::Part(message, ..)

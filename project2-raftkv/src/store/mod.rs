@@ -140,6 +140,11 @@ impl Store {
         Ok(())
     }
 
+    /// Panics if the store's state is inconsistent; see [`Peer::check_invariants`].
+    pub fn check_invariants(&self) {
+        self.peer.check_invariants(&self.apply, self.durable_applied);
+    }
+
     /// Handles a Raft message. The receiver has already checked its sender.
     ///
     /// # Errors

@@ -5,6 +5,7 @@ mod calls;
 mod files;
 pub mod handoff;
 mod jobs;
+mod life;
 mod look;
 pub mod parts;
 mod plain;

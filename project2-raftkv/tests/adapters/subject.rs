@@ -1,80 +1,21 @@
-//! The subject of the world tests: one run of one store.
+//! The subject of the world tests: a store with one region.
 
-use bytes::Bytes;
-use prost::Message as _;
-use proto::raft_serverpb::{RaftMessage, SnapshotChunk};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use raftkv::log_store::LogStore;
 use raftkv::pipeline::Action;
-use raftkv::store::{Config, Effect as Wanted, RegionJob};
+use raftkv::store::{Config, Effect, RegionJob};
 use raftkv::{Result, Store};
 use raftkv_suite::harness::config::StoreConfig;
-use sim::cluster::protocol::{Channel, Cluster, Effect, Event, Input, Micros, Open};
+use sim::cluster::protocol::{Inspected, Look, Micros, Open};
 use sim::cluster::recorder::Recorder;
-use sim::seam::Subject;
 use standalone::engine::Engine;
 
-use super::calls::{Calls, Service};
-use super::files;
-use super::jobs::{Jobs, Ran, engine_for_job};
-use super::look::inspect;
+use super::life::{self, Driven, Step};
 
 /// One run of a store, from its `Open` on.
-#[derive(Default)]
-pub struct Life {
-    running: Option<Running>,
-    recorder: Recorder,
-    stopped: Option<String>,
-}
-
-struct Running {
-    store: Store,
-    kv: Engine,
-    /// The table of the log.
-    table: Engine,
-    calls: Calls,
-    jobs: Jobs<RegionJob>,
-    busy_jobs: bool,
-    recorder: Recorder,
-}
-
-impl Subject<Cluster> for Life {
-    fn handle(&mut self, input: Input) -> Vec<Effect> {
-        let only_looks = matches!(input.event, Event::Look);
-        let done = match input.event {
-            Event::Open(open) => {
-                self.recorder = Recorder::new(open.files.clone());
-                Running::open(&open, input.now, self.recorder.clone()).map(|running| {
-                    self.running = Some(running);
-                })
-            }
-            _ if self.stopped.is_some() => return Vec::new(),
-            event => match &mut self.running {
-                Some(running) => running.handle(event, input.now, input.look.is_some()),
-                None => panic!("the world must open a store first"),
-            },
-        };
-        if let Err(error) = done {
-            self.stopped = Some(error.to_string());
-        }
-        let mut effects = self.recorder.take();
-        if let (Some(look), Some(running), None) = (input.look, &self.running, &self.stopped) {
-            let inspected = inspect(&running.store, &running.kv, &look);
-            // An inspection is a reader, so it may write pages and meet the failure of a disk.
-            match running.kv.check().and(running.table.check()) {
-                Ok(()) => effects.push(Effect::Inspected(Box::new(inspected))),
-                // The world ignores all other effects of a look. The next event stops the store.
-                Err(_) if only_looks => {}
-                Err(error) => {
-                    effects.extend(self.recorder.take());
-                    self.stopped = Some(error.to_string());
-                }
-            }
-        }
-        if let Some(why) = &self.stopped {
-            effects.push(Effect::Stopped { why: why.clone() });
-        }
-        effects
-    }
-}
+pub type Life = life::Life<super::calls::Calls, Store>;
 
 fn config(open: &Open, is_server: bool) -> Config {
     let wanted = StoreConfig::decode(&open.config).expect("the suite's own bytes");
@@ -99,120 +40,49 @@ fn config(open: &Open, is_server: bool) -> Config {
     config
 }
 
-impl Running {
-    fn open(open: &Open, now: Micros, recorder: Recorder) -> Result<Running> {
-        let (kv, table, log) = files::open(&recorder, true)?;
-        let is_server = files::is_server(&recorder);
-        let open_store = if is_server { Store::open_as_server } else { Store::open };
-        let store = open_store(kv.clone(), log.clone(), config(open, is_server), now)?;
-        files::note_whole(&recorder)?;
-        let (calls, jobs) = (Calls::new(open.seed), Jobs::new(kv.clone(), log, recorder.clone()));
-        Ok(Running { store, kv, table, calls, jobs, busy_jobs: open.has_busy_jobs(), recorder })
+impl Driven for Store {
+    type Job = RegionJob;
+    type Effect = Effect;
+    const HAS_JOURNAL: bool = true;
+
+    fn start(
+        kv: &Engine,
+        log: Arc<dyn LogStore>,
+        open: &Open,
+        is_server: bool,
+        now: Micros,
+    ) -> Result<Self> {
+        let start = if is_server { Store::open_as_server } else { Store::open };
+        start(kv.clone(), log, config(open, is_server), now)
     }
 
-    fn handle(&mut self, event: Event, now: Micros, ends_round: bool) -> Result<()> {
-        self.calls.set_now(now);
-        self.store.set_now(now);
-        match event {
-            // Inspecting a store must not change it: its pending work belongs to the next event.
-            Event::Open(_) | Event::Look => return Ok(()),
-            Event::Tick => {
-                self.jobs.tick()?;
-                self.store.tick(now)?;
-            }
-            Event::Message { from, channel, bytes } => {
-                self.message(from, channel, &Bytes::from(bytes.into_vec()))?;
-            }
-            Event::Unreachable { to, channel: Channel::Snapshot } => {
-                self.store.snapshot_sent(to, false);
-            }
-            Event::Unreachable { to, .. } => self.store.unreachable(to),
-            Event::Request { id, method, bytes, deadline } => {
-                self.calls.begin(id, &method, &bytes, deadline);
-            }
-            Event::RunJob { id } => self.job(id)?,
-            Event::FailDisk { file, call, nth } => self.recorder.fail(&file, call, nth),
-        }
-        if !ends_round {
-            return self.pass_requests(now);
-        }
-        self.go_on(now)?;
-        for effect in self.calls.take_overdue(now) {
-            self.recorder.note(effect);
+    fn step(&mut self, step: Step<'_, Self::Job>, now: Micros) -> Result<()> {
+        match step {
+            Step::Now => self.set_now(now),
+            Step::Tick => self.tick(now)?,
+            Step::Check => self.check_invariants(),
+            Step::Message(message) => self.message(message)?,
+            Step::SnapshotPart(message, data) => self.snapshot_part(message, data)?,
+            Step::SnapshotProgress(from) => self.snapshot_progress(from),
+            Step::SnapshotLost(to) => self.snapshot_sent(to, false),
+            Step::Unreachable(to) => self.unreachable(to),
+            Step::Request(request, deadline) => self.request(request, now, deadline)?,
+            Step::LogWritten(id) => self.log_written(id)?,
+            Step::KvWritten => self.kv_written()?,
+            Step::Job(job, kv) => self.region_done(job.run(kv))?,
         }
         Ok(())
     }
 
-    fn message(&mut self, from: u64, channel: Channel, bytes: &Bytes) -> Result<()> {
-        // The envelope must name the sender of the connection.
-        let sent_by = |message: &RaftMessage| message.from_peer.is_some_and(|p| p.store_id == from);
-        match channel {
-            Channel::Snapshot if self.jobs.confirms(from, bytes) => {
-                self.store.snapshot_progress(from);
-                Ok(())
-            }
-            Channel::Snapshot => {
-                let Ok(chunk) = SnapshotChunk::decode(bytes.clone()) else { return Ok(()) };
-                let Some(message) = chunk.message.filter(sent_by) else { return Ok(()) };
-                self.store.snapshot_part(message, &chunk.data)
-            }
-            _ => match RaftMessage::decode(bytes.clone()) {
-                Ok(message) if sent_by(&message) => self.store.message(message),
-                _ => Ok(()),
-            },
-        }
+    fn round(&mut self) -> Result<Option<Vec<Effect>>> {
+        Ok(Some(self.poll()?).filter(|effects| !effects.is_empty()))
     }
 
-    fn job(&mut self, id: u64) -> Result<()> {
-        match self.jobs.run(id)? {
-            Ran::Log(id) => self.store.log_written(id),
-            Ran::Kv => self.store.kv_written(),
-            Ran::Job(job) => {
-                self.store.region_done(job.run(&engine_for_job(&self.kv, self.busy_jobs)))
-            }
-            Ran::Nothing => Ok(()),
-        }
+    fn action(effect: Effect, _: &Recorder) -> Option<Action<RegionJob>> {
+        effect.into_action()
     }
 
-    /// Runs the handlers, and passes their requests to the store.
-    fn pass_requests(&mut self, now: Micros) -> Result<()> {
-        self.calls.run();
-        self.reply();
-        for (request, deadline) in self.calls.take_asked() {
-            self.store.request(request, now, deadline)?;
-        }
-        Ok(())
-    }
-
-    /// Runs the handlers, then the store, then its effects, until nothing more can be done now.
-    fn go_on(&mut self, now: Micros) -> Result<()> {
-        loop {
-            self.pass_requests(now)?;
-            let effects = self.store.poll()?;
-            if effects.is_empty() {
-                return Ok(());
-            }
-            for effect in effects {
-                self.carry_out(effect)?;
-            }
-        }
-    }
-
-    fn carry_out(&mut self, effect: Wanted) -> Result<()> {
-        let Some(action) = effect.into_action() else { return Ok(()) };
-        let answers = matches!(action, Action::Answer(_));
-        self.jobs.carry_out(action)?;
-        if answers {
-            // Reply at once, so that the effects are recorded in the right order.
-            self.calls.run();
-            self.reply();
-        }
-        Ok(())
-    }
-
-    fn reply(&mut self) {
-        for effect in self.calls.take_effects() {
-            self.recorder.note(effect);
-        }
+    fn inspect(&self, kv: &Engine, look: &Look, _: &mut BTreeSet<u64>) -> Inspected {
+        super::look::inspect(self, kv, look)
     }
 }

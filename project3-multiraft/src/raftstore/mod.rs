@@ -22,6 +22,7 @@
 //! | `handover` | moving all leaders away before the store stops |
 //! | `sleep` | idle regions go to sleep and cost nothing |
 //! | `budget` | limits for the cached entries and the logs of all regions together |
+//! | `invariants` | the assertions of a server |
 //! | `look` | reports for status pages |
 //! | [`effect`], [`cleanup`], [`split_check`] | work that runs outside the loop |
 //! | [`keys`] | the keys at which a region can be split |
@@ -98,6 +99,7 @@ pub mod effect;
 mod handover;
 mod heartbeats;
 mod ids;
+mod invariants;
 pub mod keys;
 mod look;
 pub mod map;

@@ -55,6 +55,9 @@ impl Subject<Scheduler> for Placement {
                 vec![Effect::Advanced(operator.at as u64, next)]
             }
             Input::Tick(now) => {
+                if std::env::var_os("TINYKV_EXTRA").is_some() {
+                    self.cluster().check_invariants();
+                }
                 self.cluster().tick(now.uptime);
                 self.effects(Vec::new())
             }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use axum::Router;
+use multiraft::process::AnyError;
 use multiraft::raftstore::server::{Clients, Handles, Options, Served, Settings, StoreServer};
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
@@ -17,8 +18,6 @@ use super::remote_regions::AllRegions;
 use super::tracked::Tracker;
 use super::{TokioTimer, TxnService, Watch, deadlocks, gc, horizon};
 use crate::{Concurrency, TimeStamp, TxnApi};
-
-type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Starts a store of a cluster. It is project 3's store, with raw and transactional calls. `pages`
 /// are served beside its status pages.

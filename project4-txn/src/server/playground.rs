@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use axum::Router;
 use futures_util::future::{join_all, select_all};
+use multiraft::process::AnyError;
 use multiraft::raftstore::server::{self as store, Links, Pd, PdError, Settings, StoreServer};
 use multiraft::scheduler::Config as Schedule;
 use multiraft::scheduler::server::{
@@ -18,8 +19,6 @@ use standalone::server::net::through_loopback;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Watch, start_store_with_options};
-
-type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// The maximum time for which the files of a stopped store stay in use.
 const CLOSING: Duration = Duration::from_secs(3);

@@ -149,6 +149,21 @@ impl<S: Storage> TxnService<S> {
         };
         respond(result).map(Response::new).map_err(|error| status(&error))
     }
+
+    /// Works like `answer`, but runs the handler to its end even if the client disconnects.
+    async fn write<Q, R, F>(
+        &self,
+        part: Part,
+        request: Request<Q>,
+        handler: impl FnOnce(Q) -> F,
+    ) -> Answer<R>
+    where
+        R: api::Response + prost::Message + 'static,
+        F: Future<Output = crate::Result<R>> + Send + 'static,
+    {
+        let call = Call::of(&request);
+        self.answer(part, call.to_the_end(handler(request.into_inner()))).await
+    }
 }
 
 /// Returns the gRPC status for an error that has no place in the response.
@@ -274,21 +289,12 @@ impl<S: Storage> Tikv for TxnService<S> {
 
     async fn kv_prewrite(&self, request: Request<PrewriteRequest>) -> Answer<PrewriteResponse> {
         let txn = self.prewriting(request.get_ref());
-        let (call, request) = (Call::of(&request), request.into_inner());
-        self.answer(
-            Part::Transactions,
-            call.to_the_end(async move { txn.kv_prewrite(request).await }),
-        )
-        .await
+        self.write(Part::Transactions, request, |r| async move { txn.kv_prewrite(r).await }).await
     }
 
     async fn kv_commit(&self, request: Request<CommitRequest>) -> Answer<CommitResponse> {
-        let (txn, call, request) = (self.txn.clone(), Call::of(&request), request.into_inner());
-        self.answer(
-            Part::Transactions,
-            call.to_the_end(async move { txn.kv_commit(request).await }),
-        )
-        .await
+        let txn = self.txn.clone();
+        self.write(Part::Transactions, request, |r| async move { txn.kv_commit(r).await }).await
     }
 
     async fn kv_batch_rollback(
@@ -296,12 +302,7 @@ impl<S: Storage> Tikv for TxnService<S> {
         request: Request<BatchRollbackRequest>,
     ) -> Answer<BatchRollbackResponse> {
         let txn = self.skipping_rollbacks(Some(request.get_ref().start_version));
-        let (call, request) = (Call::of(&request), request.into_inner());
-        self.answer(
-            Part::Recovery,
-            call.to_the_end(async move { txn.kv_batch_rollback(request).await }),
-        )
-        .await
+        self.write(Part::Recovery, request, |r| async move { txn.kv_batch_rollback(r).await }).await
     }
 
     async fn kv_pessimistic_lock(
@@ -309,22 +310,19 @@ impl<S: Storage> Tikv for TxnService<S> {
         request: Request<PessimisticLockRequest>,
     ) -> Answer<PessimisticLockResponse> {
         let txn = self.skipping_rollbacks(Some(request.get_ref().start_version));
-        let (call, request) = (Call::of(&request), request.into_inner());
-        self.answer(
-            Part::Transactions,
-            call.to_the_end(async move { txn.kv_pessimistic_lock(request).await }),
-        )
-        .await
+        self.write(Part::Transactions, request, |r| async move { txn.kv_pessimistic_lock(r).await })
+            .await
     }
 
     async fn kv_pessimistic_rollback(
         &self,
         request: Request<PessimisticRollbackRequest>,
     ) -> Answer<PessimisticRollbackResponse> {
-        let (txn, call, request) = (self.txn.clone(), Call::of(&request), request.into_inner());
-        self.answer(
+        let txn = self.txn.clone();
+        self.write(
             Part::Transactions,
-            call.to_the_end(async move { txn.kv_pessimistic_rollback(request).await }),
+            request,
+            |r| async move { txn.kv_pessimistic_rollback(r).await },
         )
         .await
     }
@@ -333,12 +331,9 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<TxnHeartBeatRequest>,
     ) -> Answer<TxnHeartBeatResponse> {
-        let (txn, call, request) = (self.txn.clone(), Call::of(&request), request.into_inner());
-        self.answer(
-            Part::Transactions,
-            call.to_the_end(async move { txn.kv_txn_heart_beat(request).await }),
-        )
-        .await
+        let txn = self.txn.clone();
+        self.write(Part::Transactions, request, |r| async move { txn.kv_txn_heart_beat(r).await })
+            .await
     }
 
     async fn kv_check_txn_status(
@@ -363,10 +358,11 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<CheckSecondaryLocksRequest>,
     ) -> Answer<CheckSecondaryLocksResponse> {
-        let (txn, call, request) = (self.txn.clone(), Call::of(&request), request.into_inner());
-        self.answer(
+        let txn = self.txn.clone();
+        self.write(
             Part::Recovery,
-            call.to_the_end(async move { txn.kv_check_secondary_locks(request).await }),
+            request,
+            |r| async move { txn.kv_check_secondary_locks(r).await },
         )
         .await
     }
@@ -375,36 +371,27 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<ResolveLockRequest>,
     ) -> Answer<ResolveLockResponse> {
-        let (txn, call, request) = (self.txn.clone(), Call::of(&request), request.into_inner());
-        self.answer(
-            Part::Recovery,
-            call.to_the_end(async move { txn.kv_resolve_lock(request).await }),
-        )
-        .await
+        let txn = self.txn.clone();
+        self.write(Part::Recovery, request, |r| async move { txn.kv_resolve_lock(r).await }).await
     }
 
     async fn kv_cleanup(&self, request: Request<CleanupRequest>) -> Answer<CleanupResponse> {
-        let (txn, call, request) = (self.txn.clone(), Call::of(&request), request.into_inner());
-        self.answer(Part::Recovery, call.to_the_end(async move { txn.kv_cleanup(request).await }))
-            .await
+        let txn = self.txn.clone();
+        self.write(Part::Recovery, request, |r| async move { txn.kv_cleanup(r).await }).await
     }
 
     async fn kv_gc(&self, request: Request<GcRequest>) -> Answer<GcResponse> {
-        let (txn, call, request) = (self.txn.clone(), Call::of(&request), request.into_inner());
-        self.answer(Part::Transactions, call.to_the_end(async move { txn.kv_gc(request).await }))
-            .await
+        let txn = self.txn.clone();
+        self.write(Part::Transactions, request, |r| async move { txn.kv_gc(r).await }).await
     }
 
     async fn kv_delete_range(
         &self,
         request: Request<DeleteRangeRequest>,
     ) -> Answer<DeleteRangeResponse> {
-        let (txn, call, request) = (self.txn.clone(), Call::of(&request), request.into_inner());
-        self.answer(
-            Part::Transactions,
-            call.to_the_end(async move { txn.kv_delete_range(request).await }),
-        )
-        .await
+        let txn = self.txn.clone();
+        self.write(Part::Transactions, request, |r| async move { txn.kv_delete_range(r).await })
+            .await
     }
 
     async fn unsafe_destroy_range(

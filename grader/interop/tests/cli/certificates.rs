@@ -5,8 +5,9 @@ use std::time::{Duration, SystemTime};
 use interop::browser::{Browser, chromium};
 use interop::cluster::metrics;
 use interop::process::Process;
+use interop::wait::block_until;
 
-use super::playground::running::{tinykv, until};
+use super::playground::running::tinykv;
 use super::settings::server;
 use crate::clients::tls::Authority;
 
@@ -34,7 +35,7 @@ fn only_a_certificate_near_its_end_is_reported() {
     });
     let mut ctl = tinykv();
     ctl.current_dir(&dir).args(["ctl", "--pd", pd]).args(tls("far")).arg("health");
-    until("a healthy cluster", || ctl.output().unwrap().status.success());
+    block_until("a healthy cluster", || ctl.output().unwrap().status.success());
     let health = String::from_utf8(ctl.output().unwrap().stdout).unwrap();
     // The authority ends before the far certificate.
     let of_authority = rcgen::CertificateParams::default().not_after.unix_timestamp().to_string();

@@ -8,8 +8,7 @@ use std::process::Command;
 
 use interop::binary;
 use interop::process::Process;
-
-use crate::cli::playground::running::until;
+use interop::wait::block_until;
 
 const PROGRAMS: [(&str, &str); 5] = [
     ("standalone", "standalone"),
@@ -52,7 +51,7 @@ fn the_examples_in_help_texts_run_as_they_are_printed() {
         shell.args(["-c", &format!("{CARGO}\n{line}")]).current_dir(&folder);
         shell.env("PROGRAMS", programs[0].parent().expect("it is in a folder"));
         let mut process = Process::default();
-        until(&format!("a success of `{line}`"), || {
+        block_until(&format!("a success of `{line}`"), || {
             process.spawn(&mut shell).expect("there is a shell");
             if process.read_line().is_some_and(|first| first.starts_with("ready ")) {
                 return true;

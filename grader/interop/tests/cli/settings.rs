@@ -5,11 +5,12 @@ use std::process::Command;
 
 use interop::process::Process;
 use interop::refusal::refusal;
+use interop::wait::block_until;
 use sim_base::rng::Rng;
 use standalone::server::log_filter;
 use tempfile::TempDir;
 
-use super::playground::running::{free_ports, tinykv, until};
+use super::playground::running::{free_ports, tinykv};
 
 /// Returns the command of a server that runs in `dir` with this file of settings.
 pub(super) fn server(dir: &Path, kind: &str, file: &str) -> Command {
@@ -20,8 +21,7 @@ pub(super) fn server(dir: &Path, kind: &str, file: &str) -> Command {
 }
 
 fn ctl(pd: &str, words: &[&str]) -> String {
-    let output = tinykv().args(["ctl", "--pd", pd]).args(words).output().unwrap();
-    String::from_utf8(output.stdout).unwrap()
+    String::from_utf8(interop::binary::ctl(pd, "", words).stdout).unwrap()
 }
 
 #[test]
@@ -77,8 +77,8 @@ fn the_advice_for_a_large_region_fits_its_keys() {
     for _ in 0..20 {
         ctl(pd, &["txn", "put", "hot", &value]);
     }
-    until("a note about versions", || ctl(pd, &["health"]).contains("ctl gc"));
+    block_until("a note about versions", || ctl(pd, &["health"]).contains("ctl gc"));
     assert!(!ctl(pd, &["health"]).contains("--raw-only"));
     ctl(pd, &["put", "hotter", "1"]);
-    until("a note about raw keys", || ctl(pd, &["health"]).contains("--raw-only"));
+    block_until("a note about raw keys", || ctl(pd, &["health"]).contains("--raw-only"));
 }

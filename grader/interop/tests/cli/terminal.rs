@@ -4,10 +4,11 @@ use std::io::{self, BufRead as _, BufReader};
 use std::process::Command;
 
 use interop::process::{Process, Signal};
+use interop::wait::block_until;
 use rustix::process::{Resource, getrlimit};
 use tempfile::TempDir;
 
-use super::playground::running::{Playground, free_ports, tinykv, until};
+use super::playground::running::{Playground, free_ports, tinykv};
 
 /// Starts a playground in memory through a shell. `line` runs it as `"$@"`. Returns the process
 /// and PD's address when it serves.
@@ -18,7 +19,7 @@ fn in_shell(line: &str, temporary: &TempDir) -> (Process, String) {
     shell.args(["playground", "--memory", "--pd-addr", &pd, "--addr", any, "--status-addr", any]);
     let mut playground = Process::default();
     playground.spawn(&mut shell).unwrap();
-    until("a playground that serves", || serves(&pd));
+    block_until("a playground that serves", || serves(&pd));
     (playground, pd)
 }
 

@@ -1,6 +1,7 @@
 //! Tests the details of TiKV's answers that only some clients rely on. The official Rust client
 //! would not notice a difference.
 
+use interop::pd::connect;
 use interop::server::Server;
 use proto::kvrpcpb::{
     CommitRequest, Context, GetRequest, KeyRange, RawChecksumRequest, RawGetKeyTtlRequest,
@@ -16,10 +17,6 @@ use proto::tikvpb::tikv_client::TikvClient;
 use standalone::keys::TAIL_START;
 use tempfile::TempDir;
 use tonic::transport::{Channel, Endpoint};
-
-async fn connect(address: &str) -> Channel {
-    Endpoint::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap()
-}
 
 async fn store(server: &Server) -> TikvClient<Channel> {
     TikvClient::new(connect(&server.addr).await)

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use interop::group::Group;
+use interop::pd::connect;
 use interop::server::Server;
 use proto::etcdserverpb::cluster_client::ClusterClient;
 use proto::etcdserverpb::kv_client::KvClient;
@@ -23,10 +24,6 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 use tonic_prost::ProstCodec;
-
-pub async fn connect(address: &str) -> Channel {
-    Endpoint::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap()
-}
 
 /// The servers of all four projects, each with a PD and at least one store.
 struct Servers {

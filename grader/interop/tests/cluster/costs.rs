@@ -1,9 +1,10 @@
 //! The work of a real store, counted and never timed: requests, commits, and bytes read at a start.
 
 use interop::cluster::Cluster;
+use interop::wait::block_until;
 use tikv_client::{RawClient, TransactionClient};
 
-use crate::cli::playground::running::{tinykv, until};
+use crate::cli::playground::running::tinykv;
 
 const PROPOSALS: &str = "tikv_raftstore_proposal_total{type=\"normal\"}";
 const COMMITS: &str = "tikv_raftstore_apply_log_duration_seconds_count";
@@ -16,7 +17,7 @@ fn run(cluster: &Cluster, command: &str, words: &[&str]) -> bool {
 
 fn one_store() -> Cluster {
     let cluster = Cluster::tinykv(1, &["--max-replicas", "1"], &[]);
-    until("a leader", || run(&cluster, "ctl", &["put", "a", "1"]));
+    block_until("a leader", || run(&cluster, "ctl", &["put", "a", "1"]));
     cluster
 }
 
@@ -37,7 +38,7 @@ fn records() -> std::ops::Range<String> {
 async fn the_loader_sends_full_requests_to_many_regions() {
     let cluster = one_store();
     for n in 1..16 {
-        until("a split", || run(&cluster, "ctl", &["split", &format!("user{n:x}")]));
+        block_until("a split", || run(&cluster, "ctl", &["split", &format!("user{n:x}")]));
     }
     // A transaction has two proposals for each batch.
     for (workload, most) in [("raw-c", 1_000.), ("txn-c", 2_000.)] {
@@ -80,7 +81,7 @@ async fn a_large_store_starts_without_reading_its_data_and_has_all_of_it() {
     assert!(run(&cluster, "bench", &flags));
     // A start reads the whole log, so wait until it is truncated.
     let log = cluster.disk(0).join("store/raft.redb");
-    until("a short log", || log.metadata().is_ok_and(|file| file.len() < 10_000_000));
+    block_until("a short log", || log.metadata().is_ok_and(|file| file.len() < 10_000_000));
     cluster.kill(0);
     cluster.revive(0);
     let io = format!("/proc/{}/io", cluster.process(0).expect("it runs"));
@@ -88,7 +89,7 @@ async fn a_large_store_starts_without_reading_its_data_and_has_all_of_it() {
     let read: u64 = io.split_whitespace().nth(1).expect("rchar comes first").parse().unwrap();
     assert!(read < 60_000_000, "the start has read {read} bytes");
 
-    until("a leader", || run(&cluster, "ctl", &["put", "a", "2"]));
+    block_until("a leader", || run(&cluster, "ctl", &["put", "a", "2"]));
     let keys = raw_client(&cluster).await.scan_keys(records(), 3_001).await.unwrap();
     assert_eq!(keys.len(), 3_000);
 }

@@ -3,6 +3,7 @@
 use std::fs;
 
 use interop::cluster::Cluster;
+use interop::wait::until;
 use proto::kvrpcpb::{
     BatchRollbackRequest, CommitRequest, Mutation, Op, PrewriteRequest, ResolveLockRequest,
 };
@@ -11,7 +12,6 @@ use tikv_client::{TimestampExt as _, TransactionClient};
 use tonic::transport::Endpoint;
 
 use super::sickness::ctl;
-use super::txn_cluster::until;
 
 const HUGE: &str = "999999999999";
 

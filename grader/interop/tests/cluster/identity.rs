@@ -8,6 +8,7 @@ use std::time::Duration;
 use interop::binary;
 use interop::cluster::Cluster;
 use interop::process::{Process, Signal};
+use interop::wait::until;
 use multiraft::raftstore::server::{Pd, PdError};
 use multiraft::scheduler::server::{Disk, recover};
 use multiraft::scheduler::{self, Config};
@@ -19,7 +20,6 @@ use proto::pdpb::{
 };
 
 use crate::cluster::tasks::connect;
-use crate::cluster::txn_cluster::until;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -8,12 +8,13 @@ use std::process::Output;
 
 use interop::cluster::Cluster;
 use interop::pd::Pd;
+use interop::wait::block_until;
 use proto::kvrpcpb::GetRequest;
 use proto::tikvpb::tikv_client::TikvClient;
 use tikv_client::{RawClient, TransactionClient};
 use tokio::task::block_in_place;
 
-use crate::cli::playground::running::{tinykv, until};
+use crate::cli::playground::running::tinykv;
 
 fn key(n: u32) -> String {
     format!("user:{n:08}")
@@ -24,9 +25,7 @@ fn value(n: u32) -> Vec<u8> {
 }
 
 fn ctl(cluster: &Cluster, words: &[&str]) -> Output {
-    let mut ctl = tinykv();
-    ctl.args(["ctl", "--pd", &cluster.pd()[0], "--status", cluster.scheduler_pages()]);
-    ctl.args(words).output().expect("it runs")
+    interop::binary::ctl(&cluster.pd()[0], cluster.scheduler_pages(), words)
 }
 
 fn says(cluster: &Cluster, words: &[&str]) -> String {
@@ -35,7 +34,7 @@ fn says(cluster: &Cluster, words: &[&str]) -> String {
 }
 
 fn wait(what: &str, so: impl FnMut() -> bool) {
-    block_in_place(|| until(what, so));
+    block_in_place(|| block_until(what, so));
 }
 
 /// Writes a MiB of values in each round, and reads them back until all are there. The official

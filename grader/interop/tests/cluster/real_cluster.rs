@@ -16,6 +16,7 @@
 use std::time::{Duration, Instant};
 
 use interop::group::Group;
+use interop::wait::until;
 use tikv_client::RawClient;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -35,16 +36,6 @@ const MEMORY: u64 = 256 << 20;
 
 /// Keeps the log short. A member that is down soon needs entries that the others have removed.
 const FLAGS: [&str; 2] = ["--log-entries", "1000"];
-
-/// Waits until a condition is true. Panics after [`TIMEOUT`].
-async fn until(what: &str, mut said: impl FnMut() -> bool) {
-    let waiting = async {
-        while !said() {
-            sleep(Duration::from_millis(50)).await;
-        }
-    };
-    timeout(TIMEOUT, waiting).await.unwrap_or_else(|_| panic!("still waiting: {what}"));
-}
 
 fn seconds() -> Duration {
     let wanted = std::env::var("REAL_CLUSTER_SECONDS").ok();
@@ -98,7 +89,10 @@ async fn catches_up_by_snapshot(group: &mut Group, client: &RawClient) {
     sleep(CUT).await;
     let before = group.said(2).matches("snapshot installed").count();
     group.revive(2);
-    until("a snapshot", || group.said(2).matches("snapshot installed").count() > before).await;
+    until("a snapshot", async || {
+        (group.said(2).matches("snapshot installed").count() > before).then_some(())
+    })
+    .await;
 
     // Member 2 misses the last write, so of members 2 and 3 only member 3 can lead. The reads then
     // return its data.

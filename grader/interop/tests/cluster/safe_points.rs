@@ -2,6 +2,7 @@
 
 use interop::cluster::Cluster;
 use interop::group::Group;
+use interop::pd::connect;
 use interop::server::Server;
 use proto::etcdserverpb::kv_client::KvClient;
 use proto::pdpb::pd_client::PdClient;
@@ -14,7 +15,7 @@ use standalone::pd::SAFE_POINT_KEY;
 use tempfile::TempDir;
 use tonic::transport::Channel;
 
-use crate::clients::go_clients::{connect, header, range};
+use crate::clients::go_clients::{header, range};
 
 #[derive(Clone)]
 struct Pd {

@@ -11,12 +11,13 @@ use std::time::{Duration, Instant};
 use interop::group::addresses;
 use interop::process::{Process, Signal};
 use interop::refusal::refusal;
+use interop::wait::block_until;
 use tempfile::TempDir;
 use tikv_client::{TimestampExt as _, TransactionClient};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
-use crate::cli::playground::running::{Playground, tinykv, until};
+use crate::cli::playground::running::{Playground, tinykv};
 use crate::clients::languages::go_program;
 
 /// Up to four schedulers, and one store.
@@ -73,15 +74,13 @@ impl Servers {
 
     fn ctl(&self, words: &[&str]) -> Output {
         let pages = [0, 1, 2, 3].map(|n| self.pages(n)).join(",");
-        let mut ctl = tinykv();
-        ctl.args(["ctl", "--pd", &self.list(&[0, 1, 2, 3]), "--status", &pages]);
-        ctl.args(words).output().expect("it runs")
+        interop::binary::ctl(&self.list(&[0, 1, 2, 3]), &pages, words)
     }
 
     /// Repeats a command until it succeeds, and returns its output.
     fn says(&self, words: &[&str]) -> String {
         let mut said = Vec::new();
-        until(&format!("a success of {words:?}"), || {
+        block_until(&format!("a success of {words:?}"), || {
             let output = self.ctl(words);
             said = output.stdout;
             output.status.success()
@@ -90,7 +89,7 @@ impl Servers {
     }
 
     fn wait_for(&self, members: &[usize]) {
-        until("all members", || {
+        block_until("all members", || {
             let said = self.says(&["scheduler"]);
             let is_up = |&n: &usize| said.contains(&format!("{}  Up", self.addresses[n]));
             said.lines().count() == members.len() && members.iter().all(is_up)
@@ -99,7 +98,7 @@ impl Servers {
 
     fn leader(&self) -> usize {
         let mut found = None;
-        until("a leader", || {
+        block_until("a leader", || {
             let said = self.says(&["scheduler"]);
             found = self.addresses.iter().position(|a| said.contains(&format!("{a}  Up  leads")));
             found.is_some()
@@ -141,7 +140,7 @@ fn a_single_scheduler_grows_to_three_and_survives_its_leaders() {
     let leader = servers.leader();
     servers.members[leader].kill();
     servers.expect_service();
-    until("a degraded cluster", || servers.ctl(&["health"]).status.code() == Some(3));
+    block_until("a degraded cluster", || servers.ctl(&["health"]).status.code() == Some(3));
     // Without the flag it is still a member, not a second scheduler.
     servers.start(leader, &[]);
     servers.wait_for(&ALL);
@@ -150,7 +149,7 @@ fn a_single_scheduler_grows_to_three_and_survives_its_leaders() {
     servers.members[leader].signal(Signal::STOP);
     servers.expect_service();
     // The store needs ids for this.
-    until("a split", || {
+    block_until("a split", || {
         servers.ctl(&["split", "m"]).status.success() || servers.says(&["region"]).contains("[m")
     });
     servers.members[leader].signal(Signal::CONT);
@@ -174,7 +173,7 @@ fn a_lost_member_is_replaced_at_its_own_address_or_at_another() {
         |servers: &Servers| servers.members[0].said().matches("members have changed").count();
     let before = promotions(&servers);
     servers.start(0, &ALL);
-    until("a vote for the new member", || promotions(&servers) > before);
+    block_until("a vote for the new member", || promotions(&servers) > before);
     servers.wait_for(&ALL);
 
     let refused = servers.ctl(&["remove-scheduler", &servers.addresses[1]]);
@@ -200,13 +199,15 @@ fn a_lost_member_is_replaced_at_its_own_address_or_at_another() {
 fn a_playground_runs_three_schedulers_and_kills_each() {
     let playground = Playground::start_with(&["--memory", "--schedulers", "3"]);
     let succeeds =
-        |words: &[&str]| until(&words.join(" "), || playground.ctl(words).status.success());
+        |words: &[&str]| block_until(&words.join(" "), || playground.ctl(words).status.success());
     succeeds(&["health"]);
     for address in playground.pd.split(',') {
         succeeds(&["kill-scheduler", address]);
         succeeds(&["txn", "put", "key", address]);
         assert!(playground.says(&["scheduler"]).contains(&format!("{address}  Down")));
-        until("the leader's page", || playground.http("GET /status HTTP/1.1").0.contains("200"));
+        block_until("the leader's page", || {
+            playground.http("GET /status HTTP/1.1").0.contains("200")
+        });
         succeeds(&["start-scheduler", address]);
     }
     assert!(playground.interrupt());

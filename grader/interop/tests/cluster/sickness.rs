@@ -11,12 +11,12 @@ use interop::binary;
 use interop::cluster::Cluster;
 use interop::process::Signal;
 use interop::server::Server;
+use interop::wait::until;
 use tempfile::TempDir;
 use tikv_client::RawClient;
 use tokio::sync::watch;
 
 use crate::cluster::tasks::connect;
-use crate::cluster::txn_cluster::until;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -37,9 +37,7 @@ fn leaders(cluster: &Cluster, store: usize) -> u64 {
 
 /// Runs `tinykv ctl`, and returns its output.
 pub(super) fn ctl(cluster: &Cluster, command: &str) -> String {
-    let mut ctl = Command::new(binary::build_of("txn", "tinykv"));
-    let output =
-        ctl.args(["ctl", "--pd", &cluster.pd()[0]]).args(command.split(' ')).output().unwrap();
+    let output = binary::ctl(&cluster.pd()[0], "", &command.split(' ').collect::<Vec<_>>());
     String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
 

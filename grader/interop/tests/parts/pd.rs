@@ -3,6 +3,7 @@
 
 use std::convert::identity;
 
+use interop::pd::connect;
 use interop::server::Server;
 use proto::kvrpcpb::{
     Context, RawDeleteRangeRequest, RawGetRequest, RawPutRequest, RawScanRequest,
@@ -193,13 +194,9 @@ fn the_regions_cover_everything_once() {
     assert_eq!(scan(&TAIL_START, b"", 9), [2]);
 }
 
-async fn channel(addr: &str) -> Channel {
-    Endpoint::from_shared(format!("http://{addr}")).unwrap().connect().await.unwrap()
-}
-
 /// Returns a PD client and the header that this PD accepts.
 async fn pd(server: &Server) -> (PdClient<Channel>, Option<RequestHeader>) {
-    let mut pd = PdClient::new(channel(&server.pd_addr).await);
+    let mut pd = PdClient::new(connect(&server.pd_addr).await);
     let members = pd.get_members(GetMembersRequest::default()).await.unwrap().into_inner();
     let cluster_id = members.header.unwrap().cluster_id;
     assert!(cluster_id > 0);
@@ -318,7 +315,7 @@ async fn the_persistent_state_of_pd_survives_a_kill() {
 #[tokio::test]
 async fn the_store_checks_region_and_epoch() {
     let server = Server::in_memory();
-    let mut store = TikvClient::new(channel(&server.addr).await);
+    let mut store = TikvClient::new(connect(&server.addr).await);
     let epoch = |version| Some(RegionEpoch { conf_ver: 1, version });
     let in_region = |region_id, version| {
         Some(Context { region_id, region_epoch: epoch(version), ..Default::default() })

@@ -17,6 +17,7 @@ mod project2 {
     mod calls;
     pub mod files;
     mod jobs;
+    mod life;
     mod look;
     pub mod subject;
     mod view;

@@ -144,6 +144,7 @@ impl Driver {
         self.ticks += 1;
         let duties = self.stopping.is_stopped().then(|| self.store.hand_over_all());
         if duties.is_some() || self.ticks.is_multiple_of(TOLD_TICKS) {
+            self.store.check_invariants();
             self.count(sending, duties);
         }
         Ok(())

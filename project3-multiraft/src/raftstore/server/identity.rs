@@ -33,9 +33,8 @@ use tonic::Request;
 use super::pd::{Pd, PdError, Retries};
 use super::record::STAMP;
 use super::replace::advise;
+use crate::process::AnyError;
 use crate::raftstore::raw_splits::RAW_ONLY;
-
-type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// The store's id, and its initial regions.
 pub(super) struct Identity {

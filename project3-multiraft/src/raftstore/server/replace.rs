@@ -12,8 +12,7 @@ use raftkv::Error;
 
 use super::identity;
 use super::pd::PdError;
-
-type AnyError = Box<dyn std::error::Error + Send + Sync>;
+use crate::process::AnyError;
 
 /// Returns the command that removes a store permanently.
 fn removal(store: &str) -> String {

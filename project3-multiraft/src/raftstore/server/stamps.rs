@@ -17,8 +17,7 @@ use super::neighbours::{DirectoryConflict, Stores};
 use super::pd::PAUSE;
 use super::record::{FILE, Record};
 use super::replace::older_copy;
-
-type AnyError = Box<dyn std::error::Error + Send + Sync>;
+use crate::process::AnyError;
 
 /// The interval between two updates from the scheduler, and the time limit for each.
 const EVERY: Duration = Duration::from_secs(2);

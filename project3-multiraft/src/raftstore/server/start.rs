@@ -31,9 +31,8 @@ use super::replace::{advise, advise_end, advise_start};
 use super::space::Space;
 use super::{leave, stamps, status};
 use crate::membership::Node;
+use crate::process::AnyError;
 use crate::raftstore::{Budget, Config, Store};
-
-type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Format 2 is for a cluster of raw keys, whose splits an older release would refuse to apply.
 pub(super) const LAYOUT: Layout =

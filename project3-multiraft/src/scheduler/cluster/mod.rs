@@ -9,6 +9,7 @@
 
 mod admin;
 mod gc;
+mod invariants;
 mod presplit;
 mod regions;
 mod restart;

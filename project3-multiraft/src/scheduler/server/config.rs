@@ -290,20 +290,10 @@ impl Schedule {
     }
 }
 
-/// Parses a time such as `500ms`, `20s`, `30m`, `2h` or `7d`.
+/// Reads a field with a time, which must not be zero.
 fn time(field: &str, text: Option<String>, default: Millis) -> Result<Millis, String> {
     let Some(text) = text else { return Ok(default) };
-    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let unit = match &text[digits..] {
-        "ms" => Some(1),
-        "s" => Some(1000),
-        "m" => Some(60_000),
-        "h" => Some(3_600_000),
-        "d" => Some(86_400_000),
-        _ => None,
-    };
-    let number = text[..digits].parse::<Millis>().ok().filter(|number| *number > 0);
-    number.zip(unit).and_then(|(number, unit)| number.checked_mul(unit)).ok_or_else(|| {
+    crate::process::parse_millis(&text).filter(|millis| *millis > 0).ok_or_else(|| {
         format!("`{field}` is \"{text}\": it must be a time such as \"500ms\", \"20s\" or \"30m\"")
     })
 }

@@ -10,11 +10,10 @@ use prost::Message as _;
 
 use super::Disk;
 use super::start::advise;
+use crate::process::AnyError;
 use crate::raftstore::server::record::Record;
 use crate::scheduler::replicated::has_member;
 use crate::scheduler::{ID_STEP, Outbox, saved};
-
-type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Creates the scheduler's directory `data` for the cluster of the stores in the directories
 /// `from`, which may be running. Returns the ids of the stores that the scheduler will wait for.

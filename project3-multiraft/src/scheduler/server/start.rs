@@ -16,6 +16,7 @@ use super::driver::Persistence;
 use super::links::{Inbox, Links, between_members};
 use super::member::Replicated;
 use super::{Disk, Driver, Options, Service, Settings, status};
+use crate::process::AnyError;
 use crate::scheduler::replicated::has_member;
 use crate::scheduler::{Cluster, Config, Write, saved};
 
@@ -25,8 +26,6 @@ const TICK: Duration = Duration::from_millis(500);
 /// The refusal of `--raw-only` for an existing cluster.
 pub(super) const MIXED: &str = "--raw-only is chosen when a cluster is created, and this directory \
     holds a mixed one. Leave it out, or create a new cluster on empty directories";
-
-type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A running scheduler.
 pub struct Scheduler {
@@ -207,6 +206,9 @@ async fn tick(driver: Arc<Driver>, stop: Stop) {
     let mut beats = stop.beats(TICK);
     while beats.wait().await {
         // A follower has no cluster, and a failed disk ends the process.
-        let _ = driver.tell(|cluster, times| cluster.tick(times.uptime));
+        let _ = driver.tell(|cluster, times| {
+            cluster.check_invariants();
+            cluster.tick(times.uptime);
+        });
     }
 }

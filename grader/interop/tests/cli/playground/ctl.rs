@@ -1,8 +1,9 @@
 //! Tests `tinykv ctl` with the real binary.
 
+use interop::wait::block_until;
 use tempfile::TempDir;
 
-use super::running::{Playground, until};
+use super::running::Playground;
 
 #[test]
 fn each_command_says_what_it_found_or_did() {
@@ -32,7 +33,9 @@ fn each_command_says_what_it_found_or_did() {
     playground.wait_for_copies();
     let parts = playground.says(&["split", "bob"]);
     assert!(parts.contains("[start, bob)"), "{parts}");
-    until("a region that begins at bob", || playground.says(&["region", "bob"]).contains("[bob, "));
+    block_until("a region that begins at bob", || {
+        playground.says(&["region", "bob"]).contains("[bob, ")
+    });
     let stores = playground.says(&["store"]);
     assert_eq!(stores.lines().count(), 3, "{stores}");
     let region = playground.says(&["region", "alice"]);
@@ -40,7 +43,7 @@ fn each_command_says_what_it_found_or_did() {
     assert_eq!(playground.says(&["region", &id]).split_whitespace().nth(1), Some(&id[..]));
     // The scheduler may refuse the transfer while it is busy, so repeat it.
     let follower = follower(&region);
-    until("another leader", || {
+    block_until("another leader", || {
         playground.ctl(&["transfer-leader", &id, &follower]);
         playground.says(&["region", &id]).contains(&format!("on store {follower} leads"))
     });

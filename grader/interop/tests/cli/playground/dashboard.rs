@@ -1,8 +1,9 @@
 //! Tests the dashboard: what a browser shows, and which requests may change something.
 
 use interop::browser::{Browser, chromium};
+use interop::wait::block_until;
 
-use super::running::{Playground, http, until};
+use super::running::{Playground, http};
 
 /// Returns a JavaScript expression for the number of regions on the page that this store leads.
 fn led_by(store: &str) -> String {
@@ -127,6 +128,6 @@ fn a_store_shows_its_state_and_has_no_buttons() {
         playground.says(&["txn", "put", &format!("key{n}"), "value"]);
         playground.says(&["txn", "get", &format!("key{n}")]);
     }
-    until("counts of log commits", || told()["append"]["count"].as_u64() > Some(0));
+    block_until("counts of log commits", || told()["append"]["count"].as_u64() > Some(0));
     assert_eq!(told()["old_locks"], 0);
 }

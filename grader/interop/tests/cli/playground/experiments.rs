@@ -2,10 +2,11 @@
 
 use interop::browser::{Browser, chromium};
 use interop::process::Signal;
+use interop::wait::block_until;
 use sim_base::rng::Rng;
 use tempfile::TempDir;
 
-use super::running::{Playground, free_ports, until};
+use super::running::{Playground, free_ports};
 
 /// Returns the ids of the stores that are not removed.
 fn stores(playground: &Playground) -> Vec<String> {
@@ -17,7 +18,7 @@ fn stores(playground: &Playground) -> Vec<String> {
 /// Repeats a command until it succeeds, and returns its output.
 fn insist(playground: &Playground, words: &[&str]) -> String {
     let mut said = String::new();
-    until(&format!("a successful {words:?}"), || {
+    block_until(&format!("a successful {words:?}"), || {
         let output = playground.ctl(words);
         said = String::from_utf8_lossy(&output.stdout).into_owned();
         print!("{words:?}: {said}{}", String::from_utf8_lossy(&output.stderr));
@@ -48,7 +49,9 @@ fn stores_have_the_ids_of_the_manual_and_a_removed_one_stays_away() {
     }
     assert!(playground.complains(&["transfer-leader", "5", "4"]).contains("such as ["));
     playground.says(&["remove-store", "4"]);
-    until("the store's end", || playground.complains(&["start-store", "4"]).contains("[1, 7, 10]"));
+    block_until("the store's end", || {
+        playground.complains(&["start-store", "4"]).contains("[1, 7, 10]")
+    });
     assert!(playground.interrupt());
 
     let playground = Playground::start_with(&["--data", path, "--stores", "2"]);
@@ -64,7 +67,9 @@ fn killed_and_removed_members_come_back() {
     let pd = playground.pd.clone();
     let members: Vec<&str> = pd.split(',').collect();
     let is_whole = |playground: &Playground| {
-        until("three members", || insist(playground, &["scheduler"]).matches("  Up").count() == 3);
+        block_until("three members", || {
+            insist(playground, &["scheduler"]).matches("  Up").count() == 3
+        });
         insist(playground, &["health"]);
     };
     is_whole(&playground);
@@ -145,7 +150,9 @@ fn a_page_without_current_data_says_so() {
     let mut browser = Browser::start(&program, 1280, 900);
     let playground = Playground::start_with(&["--memory", "--schedulers", "3"]);
     let members: Vec<&str> = playground.pd.split(',').collect();
-    until("three members", || insist(&playground, &["scheduler"]).matches("  Up").count() == 3);
+    block_until("three members", || {
+        insist(&playground, &["scheduler"]).matches("  Up").count() == 3
+    });
     browser.open(&format!("http://{}/", playground.status));
     let mut shows = |yes: &str, no: &str| {
         let text = "document.querySelector('header').innerText + stores.innerText";

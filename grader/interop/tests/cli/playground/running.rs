@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use interop::binary;
 use interop::process::{Process, Signal};
+use interop::wait::block_until;
 
 /// The time limit for changes that the cluster makes by itself.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
@@ -111,7 +112,7 @@ impl Playground {
     /// Waits until the first region has three voters. With only two, a single failure would stop
     /// it.
     pub fn wait_for_copies(&self) {
-        until("a region with three voters", || {
+        block_until("a region with three voters", || {
             let regions = self.says(&["region"]);
             let first = regions.lines().next().unwrap_or_default();
             first.matches(" on store ").count() == 3 && !first.contains(" learns")
@@ -168,13 +169,4 @@ pub fn tinykv() -> Command {
     let mut command = Command::new(binary::build_of("txn", "tinykv"));
     command.env("NO_COLOR", "1");
     command
-}
-
-/// Waits until a condition is true.
-pub fn until(what: &str, mut so: impl FnMut() -> bool) {
-    let deadline = Instant::now() + TIMEOUT;
-    while !so() {
-        assert!(Instant::now() < deadline, "there is still not: {what}");
-        std::thread::sleep(PAUSE);
-    }
 }

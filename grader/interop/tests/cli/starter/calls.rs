@@ -7,12 +7,13 @@ use std::process::Command;
 use interop::binary;
 use interop::process::{Process, Signal};
 use interop::refusal::refusal;
+use interop::wait::block_until;
 use proto::tikvpb::tikv_client::TikvClient;
 use tonic::transport::Endpoint;
 
 use super::has;
 use super::solving::said;
-use crate::cli::playground::running::{Playground, until};
+use crate::cli::playground::running::Playground;
 
 /// The calls that need stage 4C.
 const RECOVERY: [&str; 6] = [
@@ -91,7 +92,7 @@ pub fn without_stage_4d(playground: &Playground) {
     playground.says(&["txn", "put", "alice", "200"]);
     assert_eq!(playground.says(&["mvcc", "alice"]).lines().count(), 2);
     playground.says(&["gc", "--life-time", "0"]);
-    until("one version", || playground.says(&["mvcc", "alice"]).lines().count() == 1);
+    block_until("one version", || playground.says(&["mvcc", "alice"]).lines().count() == 1);
     assert_eq!(playground.says(&["txn", "get", "alice"]), "200\n");
     playground.says(&["txn", "delete", "alice"]);
     assert_eq!(playground.says(&["txn", "get", "alice"]), "(nothing)\n");
@@ -119,11 +120,11 @@ pub fn a_member_meets_a_newer_build(older: &Path) {
     let others = ["2", "3"].map(|id| Process::started(&mut member(&newer, id)));
     let mut old = Process::started(&mut member(older, "1"));
     assert_eq!([old.field("pre-vote"), others[0].field("pre-vote")], [Some("off"), Some("on")]);
-    until("the end of the older member", || {
+    block_until("the end of the older member", || {
         // Without 2C, a leader would never truncate. So let the others take over.
         if leader(&others[0]) == Some(1) {
             old.kill();
-            until("another leader", || leader(&others[0]).is_some_and(|id| id > 1));
+            block_until("another leader", || leader(&others[0]).is_some_and(|id| id > 1));
             old.start(&mut member(older, "1"));
         }
         let put = ["put", "key", "value", "--pd-addr", "127.35.0.2:20160"];
@@ -133,7 +134,7 @@ pub fn a_member_meets_a_newer_build(older: &Path) {
     has(&old.said(), &["error: ", "needs stage 2CA,"]);
 
     // The data of such a group is refused at the start.
-    until("a truncated log", || {
+    block_until("a truncated log", || {
         let truncated = |line: &str| line.contains(" truncated=") && !line.contains("truncated=5 ");
         others[0].said().lines().any(truncated)
     });

@@ -13,8 +13,9 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use interop::refusal::refusal;
+use interop::wait::block_until;
 
-use crate::cli::playground::running::{Playground, until};
+use crate::cli::playground::running::Playground;
 use crate::clients::languages;
 use solving::{Starter, said};
 
@@ -170,7 +171,7 @@ fn check_run(starter: &Starter, text: &str, parts: &[&str]) {
         "a folder is left in {}",
         runs.display()
     );
-    until("the end of all servers", || {
+    block_until("the end of all servers", || {
         let processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
         let mut lines = processes.filter_map(|p| std::fs::read(p.path().join("cmdline")).ok());
         !lines.any(|line| String::from_utf8_lossy(&line).contains(runs.to_str().unwrap()))

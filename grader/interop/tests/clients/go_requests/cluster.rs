@@ -3,6 +3,7 @@
 use futures_util::stream;
 use interop::pd::{Pd, endpoint};
 use interop::server::Server;
+use interop::wait::until;
 use multiraft::raftstore::keys::encode;
 use prost::bytes::Bytes;
 use proto::kvrpcpb::{
@@ -19,7 +20,6 @@ use tikv_client::{TimestampExt as _, TransactionClient};
 
 use super::lock;
 use crate::cluster::txn_cluster::cluster::Cluster;
-use crate::cluster::txn_cluster::until;
 
 /// One key for each region.
 const KEYS: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];

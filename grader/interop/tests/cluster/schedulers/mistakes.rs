@@ -5,9 +5,10 @@ use std::net::TcpStream;
 
 use interop::process::Signal;
 use interop::refusal::refusal;
+use interop::wait::block_until;
 
 use super::{ALL, Servers};
-use crate::cli::playground::running::{tinykv, until};
+use crate::cli::playground::running::tinykv;
 
 impl Servers {
     fn serving(members: &[usize]) -> Servers {
@@ -33,12 +34,12 @@ impl Servers {
     }
 
     fn expect_end(&mut self, n: usize, why: &str) {
-        until("the end of a second scheduler", || self.members[n].try_wait().is_some());
+        block_until("the end of a second scheduler", || self.members[n].try_wait().is_some());
         assert!(self.members[n].said().contains(why), "{}", self.members[n].said());
     }
 
     fn expect_text(&self, command: &str, code: i32, text: &str) {
-        until(text, || {
+        block_until(text, || {
             let output = self.ctl(&[command]);
             let said = [output.stdout, output.stderr].concat();
             output.status.code() == Some(code) && String::from_utf8_lossy(&said).contains(text)
@@ -89,7 +90,9 @@ fn a_store_keeps_to_its_scheduler_and_stops_a_second_one() {
     // Now the first one seems to be lost, but it comes back.
     servers.members[0].signal(Signal::STOP);
     servers.start(1, &[]);
-    until("the store's move", || servers.members[1].said().contains("timestamps are available"));
+    block_until("the store's move", || {
+        servers.members[1].said().contains("timestamps are available")
+    });
     servers.members[0].signal(Signal::CONT);
     servers.expect_end(0, "use another scheduler");
     servers.expect_service();
@@ -107,7 +110,7 @@ fn a_member_that_runs_without_a_vote_is_reported() {
     servers.expect_text("health", 3, &format!("{address} runs, but does not vote"));
     servers.expect_text("scheduler", 0, &format!("{address}  Inactive"));
     let gauge = format!("scheduler_member_active{{address=\"{address}\"}} 0");
-    until(&gauge, || servers.page(servers.leader(), "/metrics").contains(&gauge));
+    block_until(&gauge, || servers.page(servers.leader(), "/metrics").contains(&gauge));
     assert!(servers.page(2, "/metrics").contains("etcd_server_is_leader 0"));
     servers.members[1].kill();
     servers.expect_text("scheduler", 1, &format!("scheduler {address}  not leader"));
@@ -124,12 +127,14 @@ fn only_the_leader_collects_and_with_the_settings_that_keep_most() {
     servers.expect_text("health", 3, "--gc-life-time 30000ms`, but the group uses");
     servers.members[0].kill();
     servers.expect_service();
-    until("the longest life time", || servers.page(servers.leader(), "/gc").contains("86400000"));
+    block_until("the longest life time", || {
+        servers.page(servers.leader(), "/gc").contains("86400000")
+    });
     let runs = |servers: &Servers, n: usize| servers.members[n].said().matches("has run").count();
     assert_eq!(ALL.map(|n| runs(&servers, n)), [0; 3]);
 
     servers.start_with(0, &EAGER);
-    until("collections", || ALL.iter().any(|&n| runs(&servers, n) > 10));
+    block_until("collections", || ALL.iter().any(|&n| runs(&servers, n) > 10));
     for n in ALL.into_iter().filter(|&n| runs(&servers, n) > 0) {
         assert!(servers.members[n].said().contains("this member leads"), "a follower collects");
     }

@@ -3,11 +3,12 @@
 
 use std::time::{Duration, Instant};
 
+use interop::wait::until;
 use proto::kvrpcpb::{CleanupRequest, Mutation, Op, PrewriteRequest, PrewriteResponse};
 use tikv_client::{TimestampExt as _, TransactionClient};
 
 use super::cluster::Cluster;
-use super::{begin, kinds, read, until};
+use super::{begin, kinds, read};
 
 /// One key per region.
 const REGIONS: [&str; 4] = ["a", "f", "p", "z"];

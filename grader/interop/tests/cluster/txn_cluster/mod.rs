@@ -27,6 +27,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use cluster::{Cluster, STORES};
+use interop::wait::until;
 use proto::kvrpcpb::{CommitRequest, Mutation, MvccGetByKeyRequest, Op, PrewriteRequest};
 use tikv_client::{
     CheckLevel, Key, Result, Timestamp, TimestampExt as _, Transaction, TransactionClient,
@@ -174,19 +175,6 @@ async fn watch_the_sum(
         }
         sleep(Duration::from_millis(100)).await;
     }
-}
-
-/// Repeats an attempt until it succeeds.
-pub async fn until<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
-    let trying = async {
-        loop {
-            if let Some(done) = attempt().await {
-                return done;
-            }
-            sleep(Duration::from_millis(100)).await;
-        }
-    };
-    timeout(TIMEOUT, trying).await.unwrap_or_else(|_| panic!("still waiting: {what}"))
 }
 
 fn seconds() -> Duration {

@@ -1,10 +1,10 @@
 //! Tests scans of the official clients over region boundaries.
 
+use interop::wait::until;
 use proto::kvrpcpb::RawScanRequest;
 use tikv_client::{KvPair, RawClient, TransactionClient, TransactionOptions};
 
 use super::cluster::Cluster;
-use super::until;
 
 fn keys(pairs: impl IntoIterator<Item = KvPair>) -> String {
     let key = |pair: KvPair| String::from_utf8(pair.0.into()).expect("letters");

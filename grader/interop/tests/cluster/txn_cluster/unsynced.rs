@@ -8,6 +8,7 @@
 
 use std::time::Duration;
 
+use interop::wait::until;
 use proto::kvrpcpb::{CommitRequest, Context, GetRequest, Mutation, Op, PrewriteRequest};
 use proto::metapb::Peer;
 use proto::tikvpb::tikv_client::TikvClient;
@@ -16,7 +17,6 @@ use tokio::time::Instant;
 use tonic::transport::Channel;
 
 use super::cluster::{Cluster, STORES};
-use super::until;
 
 const KEY: &str = "unsynced";
 

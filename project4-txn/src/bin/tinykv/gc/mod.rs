@@ -58,11 +58,7 @@ pub struct GcFlags {
 
 /// Parses `0`, or a time with a unit.
 pub fn time(text: &str) -> Result<Duration, String> {
-    let units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
-    let millis = units.into_iter().find_map(|(unit, millis)| {
-        text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(millis)
-    });
-    let millis = millis.or((text == "0").then_some(0));
+    let millis = multiraft::process::parse_millis(text).or((text == "0").then_some(0));
     millis.map(Duration::from_millis).ok_or_else(|| "use a time such as 30s, 10m or 24h".into())
 }
 
