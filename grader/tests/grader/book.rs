@@ -76,7 +76,7 @@ const SUMMARY: &str = "docs/src/SUMMARY.md";
 fn command_line() -> String {
     let mut files = tree::rust_files(&root(), "grader/src").expect("the grader has sources");
     files.extend(tree::rust_files(&root(), "grader/class/src").expect("so has its class"));
-    files.push("grader/play/src/main.rs".into());
+    files.extend(tree::rust_files(&root(), "grader/play/src").expect("and its games"));
     let texts = files.iter().map(|file| read(file));
     texts.filter(|text| text.contains("use clap::")).collect::<Vec<_>>().join("\n")
 }

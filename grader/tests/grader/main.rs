@@ -38,6 +38,7 @@ mod progress;
 mod resetting;
 mod running;
 mod similar;
+mod structure;
 mod student;
 mod suites;
 mod toy;

@@ -169,7 +169,7 @@ impl<S: Service, D: Driven> Running<S, D> {
             Event::RunJob { id } => match self.jobs.run(id)? {
                 Ran::Log(id) => step(Step::LogWritten(id))?,
                 Ran::Kv => step(Step::KvWritten)?,
-                Ran::Job(job) => step(Step::Job(job, &engine_for_job(&self.kv, self.busy_jobs)))?,
+                Ran::Job(job) => step(Step::Job(*job, &engine_for_job(&self.kv, self.busy_jobs)))?,
                 Ran::Nothing => {}
             },
             Event::FailDisk { file, call, nth } => self.recorder.fail(&file, call, nth),

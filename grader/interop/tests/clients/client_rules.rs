@@ -16,7 +16,7 @@ use proto::pdpb::{
 use proto::tikvpb::tikv_client::TikvClient;
 use standalone::keys::TAIL_START;
 use tempfile::TempDir;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 
 async fn store(server: &Server) -> TikvClient<Channel> {
     TikvClient::new(connect(&server.addr).await)

@@ -21,7 +21,7 @@ use proto::pdpb::{
 };
 use standalone::pd::SAFE_POINT_KEY;
 use tonic::codegen::http::uri::PathAndQuery;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 use tonic_prost::ProstCodec;
 

@@ -19,7 +19,7 @@ use interop::group::Group;
 use interop::wait::until;
 use tikv_client::RawClient;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::cluster::tasks::{Crew, Recorder, TASKS, all_from, connect};
 

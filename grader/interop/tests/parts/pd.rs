@@ -21,7 +21,7 @@ use standalone::pd::{Answer, Cluster, Tso, WINDOW_MS};
 use tempfile::TempDir;
 use tikv_client::TransactionClient;
 use tonic::Code;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 
 /// Returns the timestamps of a batch as numbers, as a client computes them.
 fn versions(timestamp: &Timestamp, count: u32) -> std::ops::RangeInclusive<i64> {

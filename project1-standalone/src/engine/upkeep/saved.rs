@@ -18,7 +18,7 @@ use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
-use super::replace_file;
+use super::replace::replace_file;
 
 /// The number of a block, and its checksum.
 pub(super) type Entry = (u32, u32);

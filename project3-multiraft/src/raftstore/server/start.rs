@@ -276,7 +276,7 @@ impl StoreServer {
     /// Completes when the store has stopped by itself, usually because its disk failed.
     ///
     /// # Errors
-    /// The reason.
+    /// The failure that has ended the store.
     pub async fn ended(&mut self) -> Result<(), AnyError> {
         match (&mut self.ended).await {
             Ok(ended) => ended.map_err(|error| {

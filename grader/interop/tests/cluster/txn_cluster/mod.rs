@@ -45,9 +45,6 @@ const EACH: u64 = 1_000;
 /// died.
 const LIFE: Duration = Duration::from_secs(20);
 
-/// The time limit for changes that the cluster makes by itself.
-const TIMEOUT: Duration = Duration::from_secs(60);
-
 fn kinds() -> [TransactionOptions; 5] {
     [
         TransactionOptions::new_optimistic(),

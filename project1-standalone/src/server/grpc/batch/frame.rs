@@ -108,7 +108,7 @@ mod tests {
     use proto::tikvpb::batch_commands_request::{Request, request::Cmd};
 
     use super::*;
-    use crate::server::wire;
+    use crate::server::grpc::wire;
 
     /// Reads a frame that arrives in chunks of `chunk_len` bytes.
     fn split(frame: &[u8], chunk_len: usize, room: usize) -> Result<Vec<(u64, Command)>, Status> {
