@@ -28,7 +28,10 @@ async fn a_short_store_refuses_only_new_values() {
     ctl(&cluster, "put raw old");
     let oracle = TransactionClient::new(cluster.pd().to_vec()).await.unwrap();
     let now = async || oracle.current_timestamp().await.unwrap().version();
+    let pd = interop::pd::Pd::connect(&cluster.pd()[0]).await;
+    let context = Some(until("a leader", async || pd.leader(b"a").await).await.1);
     let prewrite = |op: Op, key: &'static str, start_version| PrewriteRequest {
+        context: context.clone(),
         mutations: vec![Mutation { op: op.into(), key: key.into(), ..Default::default() }],
         primary_lock: key.into(),
         start_version,
@@ -62,12 +65,23 @@ async fn a_short_store_refuses_only_new_values() {
         assert_eq!((&answer.region_error, why), (&None, is_refused.then_some(true)), "{answer:?}");
     }
     let (keys, commit_version) = (vec!["a".into()], now().await);
-    let commit = CommitRequest { keys, start_version: a, commit_version, ..Default::default() };
+    let commit = CommitRequest {
+        context: context.clone(),
+        keys,
+        start_version: a,
+        commit_version,
+        ..Default::default()
+    };
     assert_eq!(store.kv_commit(commit).await.unwrap().into_inner().error, None);
-    let rollback =
-        BatchRollbackRequest { keys: vec!["b".into()], start_version: b, ..Default::default() };
+    let rollback = BatchRollbackRequest {
+        context: context.clone(),
+        keys: vec!["b".into()],
+        start_version: b,
+        ..Default::default()
+    };
     assert_eq!(store.kv_batch_rollback(rollback).await.unwrap().into_inner().error, None);
-    let resolve = ResolveLockRequest { start_version: c, commit_version, ..Default::default() };
+    let resolve =
+        ResolveLockRequest { context, start_version: c, commit_version, ..Default::default() };
     assert_eq!(store.kv_resolve_lock(resolve).await.unwrap().into_inner().error, None);
 }
 
@@ -76,7 +90,10 @@ async fn a_short_store_gets_no_peers() {
     let mut cluster = Cluster::start(2, "", &[]);
     cluster.add_with(|store| store.args(["--reserve-mib", HUGE]));
     says(&cluster, "health", "left on its disk").await;
-    assert!(cluster.measured(2).unwrap()["multiraft_disk_short"] > 0.0);
+    until("the metric", async || {
+        (cluster.measured(2)?["multiraft_disk_short"] > 0.0).then_some(())
+    })
+    .await;
     cluster.add();
     let stores = until("three copies", async || {
         let status = cluster.status()?;
