@@ -65,20 +65,10 @@ async fn a_short_store_refuses_only_new_values() {
         assert_eq!((&answer.region_error, why), (&None, is_refused.then_some(true)), "{answer:?}");
     }
     let (keys, commit_version) = (vec!["a".into()], now().await);
-    let commit = CommitRequest {
-        context: context.clone(),
-        keys,
-        start_version: a,
-        commit_version,
-        ..Default::default()
-    };
+    let commit = CommitRequest { context: context.clone(), keys, start_version: a, commit_version };
     assert_eq!(store.kv_commit(commit).await.unwrap().into_inner().error, None);
-    let rollback = BatchRollbackRequest {
-        context: context.clone(),
-        keys: vec!["b".into()],
-        start_version: b,
-        ..Default::default()
-    };
+    let rollback =
+        BatchRollbackRequest { context: context.clone(), keys: vec!["b".into()], start_version: b };
     assert_eq!(store.kv_batch_rollback(rollback).await.unwrap().into_inner().error, None);
     let resolve =
         ResolveLockRequest { context, start_version: c, commit_version, ..Default::default() };
