@@ -92,7 +92,7 @@ impl Student {
         self.writes(&later, &[(ANSWER_VOTE, "println!(\"a request\"); self.vote = None;")]);
         has(&self.grades("--test two_leaders_although_messages_come_late", 1), &["play --explore"]);
         assert!(!self.grades("--test a_vote_survives_a_crash", 1).contains("--explore"));
-        has(&self.grades("play --explore", 1), &["> stage 2aa", "cargo grade play found-1.play"]);
+        has(&self.grades("play --explore", 1), &["> stage 2ac", "cargo grade play found-1.play"]);
         has(&self.grades("play found-1.play", 1), &["broke ", "vote", "output  a request"]);
         self.writes(&[], &[(COUNT_VOTE, "assert!(voter == self.config.id, \"my check\");")]);
         has(
