@@ -177,7 +177,9 @@ fn flags_override_the_file_and_wrong_times_are_refused() {
     let flags = GcFlags { gc_interval: time("30s").ok(), gc_life_time: None };
     let collector = Collector::new(&flags, &file).unwrap();
     assert_eq!((collector.interval.as_secs(), collector.life_time.as_secs()), (30, 7_200));
-    for wrong in ["0", "", "5", "-1s", "1d", "18446744073709551615h"] {
+    file.gc_life_time = Some("7d".into());
+    assert_eq!(Collector::new(&flags, &file).unwrap().life_time.as_secs(), 7 * 24 * 3_600);
+    for wrong in ["0", "", "5", "-1s", "1w", "18446744073709551615h"] {
         file.gc_life_time = Some(wrong.into());
         assert!(Collector::new(&flags, &file).err().unwrap().starts_with("`gc-life-time` is"));
     }
