@@ -17,7 +17,7 @@ fn main() -> ExitCode {
             adapters::store::Life::<adapters::store::calls::Calls, multiraft::membership::Node>::default,
         ),
         suite(multiraft_suite::stage3c::tests(), adapters::scheduler::Placement::default),
-        suite(multiraft_suite::stage3x::tests(), adapters::joint::Member::default),
+        suite(multiraft_suite::stage3x::tests(), adapters::member::Member::joint),
         suite(multiraft_suite::hook_tests(), adapters::hooks::Node::default),
     ])
 }

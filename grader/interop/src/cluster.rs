@@ -52,9 +52,7 @@ impl Program {
 /// The scheduler's status of a store.
 #[derive(Debug, Clone)]
 pub struct StoreStatus {
-    /// The store's id.
     pub id: u64,
-    /// The store's address.
     pub address: String,
     /// The number of peers on the store.
     pub regions: u64,

@@ -4,8 +4,8 @@ use crate::support::Course;
 
 const LIB: &str = "kv/src/lib.rs";
 
-/// Writes both holes of stage 1, in a form that differs from the reference.
-pub fn write_stage_1(course: &Course) {
+/// Writes the first hole of stage 1, in a form that differs from the reference.
+pub fn write_put(course: &Course) {
     course.replace(
         LIB,
         "pub struct Store {",
@@ -17,6 +17,11 @@ pub fn write_stage_1(course: &Course) {
         "self.pairs.insert(key.into(), value.into());",
     );
     course.replace(LIB, "crate::hole(\"1.put\", (self,))", "self.pairs.len()");
+}
+
+/// Writes both holes of stage 1.
+pub fn write_stage_1(course: &Course) {
+    write_put(course);
     course.replace(LIB, "crate::hole(\"1.get\", (self, key))", "self.pairs.get(key).cloned()");
 }
 

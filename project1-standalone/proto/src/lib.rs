@@ -56,11 +56,11 @@ pub use proto_messages::{
     deadlock, eraftpb, errorpb, kvrpcpb, metapb, mvccpb, raft_cmdpb, raft_serverpb,
 };
 
-/// Declares a package with its messages and the services that tonic generates. Lints about style
+/// Declares packages with their messages and the services that tonic generates. Lints about style
 /// are off, because we cannot change generated code.
 macro_rules! package {
-    ($(#[$doc:meta])* $name:ident) => {
-        package! { $(#[$doc])* $name in stringify!($name) }
+    ($($(#[$doc:meta])* $name:ident,)+) => {
+        $(package! { $(#[$doc])* $name in stringify!($name) })+
     };
     ($(#[$doc:meta])* $name:ident in $package:expr) => {
         $(#[$doc])*
@@ -75,32 +75,17 @@ macro_rules! package {
 
 package! {
     /// Requests from stores and clients to the scheduler (PD, the placement driver).
-    pdpb
-}
-
-package! {
+    pdpb,
     /// Messages between the members of a replicated scheduler. TiKV does not have this package.
-    schedulerpb
-}
-
-package! {
+    schedulerpb,
     /// Keyspaces: tenants that share one cluster.
-    keyspacepb
-}
-
-package! {
+    keyspacepb,
     /// PD's registry of further services, which is always empty.
-    meta_storagepb
-}
-
-package! {
+    meta_storagepb,
     /// The service of a store, and the messages that pack many calls into one stream.
-    tikvpb
-}
-
-package! {
+    tikvpb,
     /// The two etcd calls that Go clients of TiKV make on PD's port.
-    etcdserverpb
+    etcdserverpb,
 }
 
 package! {

@@ -53,7 +53,7 @@ pub use group_commit::{GROUP_BYTES, GROUP_WRITES, GroupCommit, QUEUE};
 pub use grpc::*;
 pub use holes::Holes;
 pub use log::{log_filter, start_log};
-pub use service::{MAX_REQUEST_LEN, TikvService};
+pub use service::{MAX_REQUEST_LEN, TikvService, status_of};
 pub use signal::interrupted;
 pub use standalone::{Config, Standalone, open};
 pub use stop::{Beats, Stop};

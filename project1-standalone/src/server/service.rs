@@ -89,11 +89,11 @@ type Answer<R> = Result<Response<R>, Status>;
 
 /// Converts the result of a handler to the answer for the client.
 fn answer<R: raw::Response>(result: Result<R>) -> Answer<R> {
-    respond(result).map(Response::new).map_err(|error| status(&error))
+    respond(result).map(Response::new).map_err(|error| status_of(&error))
 }
 
-/// Returns the gRPC status for an error that a response has no field for.
-fn status(error: &Error) -> Status {
+/// Returns the gRPC status for an error that a response has no field for, and logs a failure.
+pub fn status_of(error: &Error) -> Status {
     let text = error.to_string();
     match error {
         Error::AnswerTooLarge { .. } => Status::resource_exhausted(text),
@@ -131,6 +131,15 @@ fn no_pipelining() -> KeyError {
 }
 
 impl<S: Storage> TikvService<S> {
+    /// Runs a write to its end, even if the client disconnects.
+    async fn write<Q, R, F>(&self, request: Request<Q>, run: fn(RawApi<S>, Q) -> F) -> Answer<R>
+    where
+        R: raw::Response + Message + 'static,
+        F: Future<Output = Result<R>> + Send + 'static,
+    {
+        answer(Call::of(&request).to_the_end(run(self.raw.clone(), request.into_inner())).await)
+    }
+
     /// Runs scans on a separate thread. `answer` makes the response from their pairs.
     async fn scan<R: Message + 'static>(
         &self,
@@ -204,78 +213,44 @@ impl<S: Storage> Tikv for TikvService<S> {
         &self,
         request: Request<RawChecksumRequest>,
     ) -> Answer<RawChecksumResponse> {
-        let raw = self.raw.clone();
-        answer(
-            on_blocking_thread(async move { raw.raw_checksum(request.into_inner()).await })
-                .await
-                .flatten(),
-        )
+        let (raw, request) = (self.raw.clone(), request.into_inner());
+        answer(on_blocking_thread(async move { raw.raw_checksum(request).await }).await.flatten())
     }
 
     async fn raw_put(&self, request: Request<RawPutRequest>) -> Answer<RawPutResponse> {
-        let raw = self.raw.clone();
-        answer(
-            Call::of(&request)
-                .to_the_end(async move { raw.raw_put(request.into_inner()).await })
-                .await,
-        )
+        self.write(request, |raw, r| async move { raw.raw_put(r).await }).await
     }
 
     async fn raw_batch_put(
         &self,
         request: Request<RawBatchPutRequest>,
     ) -> Answer<RawBatchPutResponse> {
-        let raw = self.raw.clone();
-        answer(
-            Call::of(&request)
-                .to_the_end(async move { raw.raw_batch_put(request.into_inner()).await })
-                .await,
-        )
+        self.write(request, |raw, r| async move { raw.raw_batch_put(r).await }).await
     }
 
     async fn raw_delete(&self, request: Request<RawDeleteRequest>) -> Answer<RawDeleteResponse> {
-        let raw = self.raw.clone();
-        answer(
-            Call::of(&request)
-                .to_the_end(async move { raw.raw_delete(request.into_inner()).await })
-                .await,
-        )
+        self.write(request, |raw, r| async move { raw.raw_delete(r).await }).await
     }
 
     async fn raw_batch_delete(
         &self,
         request: Request<RawBatchDeleteRequest>,
     ) -> Answer<RawBatchDeleteResponse> {
-        let raw = self.raw.clone();
-        answer(
-            Call::of(&request)
-                .to_the_end(async move { raw.raw_batch_delete(request.into_inner()).await })
-                .await,
-        )
+        self.write(request, |raw, r| async move { raw.raw_batch_delete(r).await }).await
     }
 
     async fn raw_delete_range(
         &self,
         request: Request<RawDeleteRangeRequest>,
     ) -> Answer<RawDeleteRangeResponse> {
-        let raw = self.raw.clone();
-        answer(
-            Call::of(&request)
-                .to_the_end(async move { raw.raw_delete_range(request.into_inner()).await })
-                .await,
-        )
+        self.write(request, |raw, r| async move { raw.raw_delete_range(r).await }).await
     }
 
     async fn raw_compare_and_swap(
         &self,
         request: Request<RawCasRequest>,
     ) -> Answer<RawCasResponse> {
-        let raw = self.raw.clone();
-        answer(
-            Call::of(&request)
-                .to_the_end(async move { raw.raw_compare_and_swap(request.into_inner()).await })
-                .await,
-        )
+        self.write(request, |raw, r| async move { raw.raw_compare_and_swap(r).await }).await
     }
 
     async fn kv_flush(&self, _: Request<FlushRequest>) -> Answer<FlushResponse> {

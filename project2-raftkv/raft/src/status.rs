@@ -11,7 +11,6 @@ use crate::storage::Storage;
 /// A summary of a node's state.
 #[derive(Debug, Clone)]
 pub struct Status<'a> {
-    /// The node's id.
     pub id: u64,
     /// The role and the known leader.
     pub soft_state: SoftState,

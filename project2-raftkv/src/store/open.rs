@@ -1,6 +1,7 @@
 //! Opens a store: checks the identity of its disk, and restores its state.
 
 use std::collections::BTreeMap;
+use std::hash::Hasher as _;
 use std::sync::Arc;
 
 use prost::Message as _;
@@ -141,10 +142,9 @@ fn identify(kv: &Engine, log: &dyn LogStore, config: &Config) -> Result<u64> {
 pub fn group_id(members: &[u64]) -> u64 {
     let mut sorted = members.to_vec();
     sorted.sort_unstable();
-    let bytes = sorted.iter().flat_map(|store| store.to_be_bytes());
-    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-    })
+    let mut hash = fnv::FnvHasher::default();
+    sorted.iter().for_each(|store| hash.write(&store.to_be_bytes()));
+    hash.finish()
 }
 
 fn number(bytes: &[u8]) -> Result<u64> {
@@ -152,4 +152,9 @@ fn number(bytes: &[u8]) -> Result<u64> {
     let bytes =
         bytes.map_err(|_| Error::Corrupt("a disk's number is not eight bytes long".into()))?;
     Ok(u64::from_be_bytes(bytes))
+}
+
+#[test]
+fn the_group_id_is_the_one_on_existing_disks() {
+    assert_eq!(group_id(&[3, 1, 2]), 0x0c26_5423_6a2e_0585);
 }

@@ -49,11 +49,7 @@ pub enum Error {
 
     /// This node cannot take over leadership, either now or at all.
     #[error("node {id} cannot take over: {why}")]
-    CannotLead {
-        /// The node's id.
-        id: u64,
-        why: &'static str,
-    },
+    CannotLead { id: u64, why: &'static str },
 }
 
 impl Error {

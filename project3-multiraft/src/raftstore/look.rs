@@ -16,7 +16,6 @@ pub struct PeerReport {
     pub leader: Option<Peer>,
     /// True if the peer leads.
     pub leads: bool,
-    /// The peer's term.
     pub term: u64,
     /// The index of the last entry in the peer's log.
     pub last_index: u64,

@@ -1,7 +1,6 @@
 //! The connection between the suites and this crate: one test subject for each protocol.
 
 pub mod hooks;
-pub mod joint;
 pub mod member;
 pub mod scheduler;
 pub mod store;

@@ -40,7 +40,8 @@ use proto::tikvpb::batch_commands_response::response::Cmd as Answered;
 use proto::tikvpb::tikv_server::{Tikv, TikvServer};
 use proto::tikvpb::{BatchCommandsRequest, BatchCommandsResponse};
 use standalone::server::{
-    Call, Commands, GrpcService, MAX_REQUEST_LEN, Stop, TikvService, answer_commands, with_commands,
+    Call, Commands, GrpcService, MAX_REQUEST_LEN, Stop, TikvService, answer_commands, status_of,
+    with_commands,
 };
 use standalone::{Error, Storage};
 use tonic::codegen::BoxStream;
@@ -147,7 +148,7 @@ impl<S: Storage> TxnService<S> {
             Ok(()) => handler.await,
             Err(why) => Err(Error::Refused(why).into()),
         };
-        respond(result).map(Response::new).map_err(|error| status(&error))
+        respond(result).map(Response::new).map_err(|error| status_of(&error))
     }
 
     /// Works like `answer`, but runs the handler to its end even if the client disconnects.
@@ -163,22 +164,6 @@ impl<S: Storage> TxnService<S> {
     {
         let call = Call::of(&request);
         self.answer(part, call.to_the_end(handler(request.into_inner()))).await
-    }
-}
-
-/// Returns the gRPC status for an error that has no place in the response.
-fn status(error: &Error) -> Status {
-    let text = error.to_string();
-    match error {
-        Error::AnswerTooLarge { .. } => Status::resource_exhausted(text),
-        Error::Corrupt { .. } => {
-            tracing::error!(%error, "refused a call");
-            Status::data_loss(text)
-        }
-        _ => {
-            tracing::error!(%error, "refused a call");
-            Status::unavailable(text)
-        }
     }
 }
 

@@ -26,7 +26,7 @@ async fn served() -> (Server, TransactionClient) {
 }
 
 /// Returns the options for every kind of transaction that the client has.
-fn kinds() -> [TransactionOptions; 5] {
+pub fn kinds() -> [TransactionOptions; 5] {
     [
         TransactionOptions::new_optimistic(),
         TransactionOptions::new_pessimistic(),

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use interop::cluster::Cluster;
+use interop::wait::block_until;
 use tikv_client::RawClient;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::cluster::tasks::connect;
 use crate::hostile::grpc;
@@ -57,21 +58,10 @@ async fn put_many(client: &RawClient, pd: &[String], from: u32) {
     timeout(TIMEOUT, writers.join_all()).await.expect("two of three stores serve");
 }
 
-/// Waits until `missing` returns nothing. After the time limit, panics and lists the metrics that
-/// are still missing.
-async fn until(mut missing: impl FnMut() -> Vec<String>) {
-    let mut last = Vec::new();
-    let waiting = async {
-        loop {
-            last = tokio::task::block_in_place(&mut missing);
-            if last.is_empty() {
-                return;
-            }
-            sleep(Duration::from_millis(200)).await;
-        }
-    };
-    let moved = timeout(TIMEOUT, waiting).await.is_ok();
-    assert!(moved, "these metrics do not change: {last:#?}");
+/// Waits until `missing` returns nothing. A failed test shows its results.
+fn until(mut missing: impl FnMut() -> Vec<String>) {
+    let is_empty = || missing().iter().inspect(|name| println!("missing: {name}")).count() == 0;
+    tokio::task::block_in_place(|| block_until("all metrics have changed", is_empty));
 }
 
 /// Returns whether a gauge exists. Gauges that are back at 0 remain on the page.
@@ -89,8 +79,7 @@ async fn each_metric_moves() {
     until(|| match cluster.status() {
         Some(status) if status.regions > 1 && status.is_whole(3) => Vec::new(),
         other => vec![format!("{other:?}")],
-    })
-    .await;
+    });
     cluster.kill(2);
     put_many(&client, cluster.pd(), 1000).await;
     cluster.revive(2);
@@ -107,8 +96,7 @@ async fn each_metric_moves() {
             }
         }
         missing
-    })
-    .await;
+    });
     until(|| {
         let Some(all) = cluster.scheduler_measured() else { return vec!["/metrics".into()] };
         let counts = |name: &str| all.iter().any(|(key, n)| key.starts_with(name) && *n > 0.);
@@ -119,8 +107,7 @@ async fn each_metric_moves() {
             "pd_schedule_operators_count{",
         ];
         names.into_iter().filter(|name| !counts(name)).map(str::to_owned).collect()
-    })
-    .await;
+    });
 }
 
 /// A call is either not served, or it has its own label.

@@ -4,6 +4,8 @@
 //! parts have streams of their own ([`Rng::fork`]). So an additional draw in one part does not
 //! change the others.
 
+use std::hash::Hasher as _;
+
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
@@ -27,11 +29,9 @@ impl Rng {
     /// name, not on earlier draws.
     #[must_use]
     pub fn fork(seed: u64, name: &str) -> Self {
-        // FNV-1a. The only requirement is that two names give different hashes.
-        let hash = name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-            (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-        });
-        Rng(ChaCha8Rng::seed_from_u64(seed ^ hash))
+        let mut hash = fnv::FnvHasher::default();
+        hash.write(name.as_bytes());
+        Rng(ChaCha8Rng::seed_from_u64(seed ^ hash.finish()))
     }
 
     /// Returns a number in `0..bound`, or 0 if `bound` is 0.

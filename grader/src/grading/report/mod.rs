@@ -41,9 +41,7 @@ pub struct Report {
 /// The results of one stage.
 #[derive(Debug, Clone, Serialize)]
 pub struct StageReport {
-    /// The stage's id.
     pub id: String,
-    /// The stage's title.
     pub title: String,
     /// The points that the stage is worth.
     pub worth: u32,
@@ -62,13 +60,11 @@ pub struct StageReport {
 /// The result of one test.
 #[derive(Debug, Clone, Serialize)]
 pub struct TestReport {
-    /// The test's name.
     pub name: String,
     /// The rule that the test checks.
     pub rule: String,
     /// The chapter to read, with an anchor.
     pub reading: String,
-    /// The test's weight.
     pub weight: u32,
     /// The last hole that the test needs.
     pub after: String,

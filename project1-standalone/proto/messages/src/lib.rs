@@ -3,11 +3,11 @@
 //! Raft and the suites use this crate under the name `proto`. It has no features, so cargo compiles
 //! them once, whether a command builds the servers or not.
 
-/// Declares a package with the code that prost generates. Lints about style are off,
+/// Declares packages with the code that prost generates. Lints about style are off,
 /// because we cannot change generated code.
 macro_rules! package {
-    ($(#[$doc:meta])* $name:ident) => {
-        package! { $(#[$doc])* $name in stringify!($name) }
+    ($($(#[$doc:meta])* $name:ident,)+) => {
+        $(package! { $(#[$doc])* $name in stringify!($name) })+
     };
     ($(#[$doc:meta])* $name:ident in $package:expr) => {
         $(#[$doc])*
@@ -20,76 +20,37 @@ macro_rules! package {
 
 package! {
     /// The parts of a cluster: stores, and regions whose replicas (peers) are on the stores.
-    metapb
-}
-
-package! {
+    metapb,
     /// Region errors: the request went to the wrong place, or came at the wrong time.
-    errorpb
-}
-
-package! {
+    errorpb,
     /// Requests from clients to a store: the raw API, transactions, and tools.
     ///
     /// Every request starts with a [`Context`](kvrpcpb::Context). An answer can report a failure on
     /// three levels: a `region_error` (ask another store), a [`KeyError`](kvrpcpb::KeyError)
     /// (another transaction is in the way), or an `error` text (the request is invalid).
-    kvrpcpb
-}
-
-package! {
+    kvrpcpb,
     /// Raft itself: the messages between the replicas of one group, and their durable state.
-    eraftpb
-}
-
-package! {
+    eraftpb,
     /// Commands that are proposed to a region's Raft group: the content of log entries.
-    raft_cmdpb
-}
-
-package! {
+    raft_cmdpb,
     /// Messages between stores, and a store's own state on disk.
-    raft_serverpb
-}
-
-package! {
+    raft_serverpb,
     /// Requests from stores and clients to the scheduler (PD, the placement driver).
-    pdpb
-}
-
-package! {
+    pdpb,
     /// Messages between the members of a replicated scheduler. TiKV does not have this package.
-    schedulerpb
-}
-
-package! {
+    schedulerpb,
     /// Keyspaces: tenants that share one cluster.
-    keyspacepb
-}
-
-package! {
+    keyspacepb,
     /// PD's registry of further services, which is always empty.
-    meta_storagepb
-}
-
-package! {
+    meta_storagepb,
     /// Waits between pessimistic transactions, for deadlock detection.
-    deadlock
-}
-
-package! {
+    deadlock,
     /// The service of a store, and the messages that pack many calls into one stream.
-    tikvpb
-}
-
-package! {
+    tikvpb,
     /// The two etcd calls that Go clients of TiKV make on PD's port.
-    etcdserverpb
-}
-
-package! {
+    etcdserverpb,
     /// Keys and values in etcd.
-    mvccpb
+    mvccpb,
 }
 
 package! {

@@ -131,7 +131,6 @@ pub enum Input {
 /// An error of the storage as plain values.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorageError {
-    /// The error's text.
     pub text: String,
     /// The result of `Error::is_definite`.
     pub definite: bool,

@@ -47,15 +47,20 @@ pub fn done<E: Display>(result: Result<(), E>) -> Effect {
     Effect::Done(result.map_err(|error| error.to_string()))
 }
 
+/// Decodes a message, and reports the result of its delivery.
+pub fn step<E: Display>(bytes: ByteBuf, deliver: impl FnOnce(Message) -> Result<(), E>) -> Effect {
+    match Message::decode(Bytes::from(bytes.into_vec())) {
+        Ok(message) => done(deliver(message)),
+        Err(error) => Effect::Done(Err(error.to_string())),
+    }
+}
+
 /// Handles every input except `Start`. `taken` is the last Ready, until it is stored.
 pub fn handle(node: &mut RawNode<MemStorage>, taken: &mut Option<Ready>, input: Input) -> Effect {
     match input {
         Input::Start(..) => unreachable!("the caller starts the node"),
         Input::Tick => done(node.tick()),
-        Input::Step(bytes) => match Message::decode(Bytes::from(bytes.into_vec())) {
-            Ok(message) => done(node.step(message)),
-            Err(error) => Effect::Done(Err(error.to_string())),
-        },
+        Input::Step(bytes) => step(bytes, |message| node.step(message)),
         Input::Propose(data) => done(node.propose(Bytes::new(), data.into_vec().into())),
         Input::Campaign => done(node.campaign()),
         Input::ReadIndex(context) => done(node.read_index(context.into_vec().into())),

@@ -37,6 +37,8 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use crate::clients::txn_client::kinds;
+
 const TASKS: u64 = 16;
 const ACCOUNTS: u64 = 24;
 const EACH: u64 = 1_000;
@@ -44,16 +46,6 @@ const EACH: u64 = 1_000;
 /// The time limit for a transfer. After it, the client stops without any cleanup, as if it had
 /// died.
 const LIFE: Duration = Duration::from_secs(20);
-
-fn kinds() -> [TransactionOptions; 5] {
-    [
-        TransactionOptions::new_optimistic(),
-        TransactionOptions::new_pessimistic(),
-        TransactionOptions::new_optimistic().use_async_commit(),
-        TransactionOptions::new_pessimistic().use_async_commit(),
-        TransactionOptions::new_optimistic().use_async_commit().try_one_pc(),
-    ]
-}
 
 async fn begin(client: &TransactionClient, kind: &TransactionOptions) -> Result<Transaction> {
     client.begin_with_options(kind.clone().drop_check(CheckLevel::None)).await

@@ -246,7 +246,6 @@ pub enum Effect {
     },
     /// The store has answered a request.
     Reply {
-        /// The request's id.
         id: u64,
         /// The encoded response, or a status.
         result: Result<ByteBuf, Status>,

@@ -136,7 +136,6 @@ pub enum Event {
     /// A store gives work to another thread.
     Job {
         n: NodeId,
-        /// The store's life.
         life: u64,
         /// The id of the job.
         job: u64,
@@ -145,7 +144,6 @@ pub enum Event {
     /// The other thread does the work.
     Run {
         n: NodeId,
-        /// The store's life.
         life: u64,
         /// The id of the job.
         job: u64,

@@ -20,9 +20,7 @@ pub enum Input {
     Pin {
         /// The client that asks.
         from: u64,
-        /// The notice's name.
         name: String,
-        /// The notice's text.
         text: String,
         /// The second at which the notice expires.
         until: u64,
@@ -31,14 +29,12 @@ pub enum Input {
     Read {
         /// The client that asks.
         from: u64,
-        /// The notice's name.
         name: String,
     },
     /// Calls `Board::step` with `Request::Remove`.
     Remove {
         /// The client that asks.
         from: u64,
-        /// The notice's name.
         name: String,
     },
     /// Calls `Board::tick` with this second.
@@ -70,8 +66,5 @@ pub enum Content {
     /// The text of the removed notice, or `None` if there was no notice of that name.
     Removed(Option<String>),
     /// A notice has expired.
-    Expired {
-        /// The notice's name.
-        name: String,
-    },
+    Expired { name: String },
 }

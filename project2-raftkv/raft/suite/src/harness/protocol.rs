@@ -236,9 +236,7 @@ pub struct ReadyOut {
 /// The state of a node, as it reports it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
-    /// The node's role.
     pub role: Role,
-    /// The node's term.
     pub term: u64,
     /// The candidate that received the node's vote in this term, or 0.
     pub vote: u64,

@@ -31,9 +31,7 @@ pub enum File {
 /// A log entry. An entry without data is the one with which a leader begins its term.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// The entry's index.
     pub index: u64,
-    /// The entry's term.
     pub term: u64,
     /// The encoded command.
     #[serde(with = "serde_bytes")]
@@ -284,7 +282,6 @@ pub struct Round {
     pub told: Vec<(u32, ClientAnswer)>,
     /// True if the peer leads.
     pub leads: bool,
-    /// The peer's term.
     pub term: u64,
     /// The last index of the peer's log.
     pub last: u64,

@@ -115,7 +115,6 @@ pub enum Input {
     Look(Step, ByteBuf),
     /// Check one operator against a region.
     Advance {
-        /// The operator's steps.
         steps: Vec<Step>,
         /// The index of the current step.
         at: u64,

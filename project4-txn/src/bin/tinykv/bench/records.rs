@@ -1,5 +1,7 @@
 //! The keys and values of records, and the choice of the next record.
 
+use std::hash::Hasher as _;
+
 use rand::{Rng as _, RngExt as _};
 use rand_chacha::ChaCha8Rng;
 use rand_distr::{Distribution as _, Zipf};
@@ -16,9 +18,9 @@ pub(super) fn key(n: u64) -> Vec<u8> {
 
 /// Hashes a number with FNV-1a, as YCSB does.
 fn scramble(n: u64) -> u64 {
-    n.to_le_bytes().iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
-    })
+    let mut hash = fnv::FnvHasher::default();
+    hash.write(&n.to_le_bytes());
+    hash.finish()
 }
 
 /// Returns a random value, which cannot be compressed.

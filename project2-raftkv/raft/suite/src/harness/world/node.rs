@@ -58,7 +58,6 @@ pub struct Node<'l> {
     // `None` if the node is down.
     link: Option<Box<dyn Link<RaftNode>>>,
     config: Config,
-    /// The node's id.
     pub id: u64,
     /// The data that the node asked to store.
     pub disk: Disk,
