@@ -91,6 +91,7 @@ const OWN_FIELDS: &[(&str, &str)] = &[
     ("GetMembersResponse", "inactive_members"),
     ("GetMembersResponse", "overridden_settings"),
     ("StoreStats", "is_short_of_space"),
+    ("StoreStats", "reserve"),
 ];
 
 /// Our file with the calls for garbage collection that the official Rust client does not know yet.

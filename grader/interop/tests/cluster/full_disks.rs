@@ -84,7 +84,11 @@ async fn a_short_store_gets_no_peers() {
         (cluster.measured(2)?["multiraft_disk_short"] > 0.0).then_some(())
     })
     .await;
-    cluster.add();
+    // A store that is only near its reserve gets a warning, and still takes peers.
+    let free = cluster.measured(2).unwrap()["tikv_store_size_bytes{type=\"available\"}"];
+    let near = format!("{:.0}", 0.7 * free / f64::from(1 << 20));
+    cluster.add_with(|store| store.args(["--reserve-mib", &near]));
+    says(&cluster, "health", &format!("refuses new values below {near} MiB")).await;
     let stores = until("three copies", async || {
         let status = cluster.status()?;
         let peers: u64 = status.stores.iter().map(|store| store.regions).sum();

@@ -59,6 +59,8 @@ pub(super) struct Counts {
     pub(super) sending: usize,
     pub(super) is_stuck: bool,
     pub(super) is_short_of_space: bool,
+    /// The reserve of disk space, in bytes.
+    pub(super) reserve: u64,
     /// A region that is too large but has no key to split at.
     pub(super) unsplittable: Option<u64>,
     /// Once the store is stopping: the regions that still need it.
@@ -156,7 +158,7 @@ impl Driver {
         let snapshots = self.metrics.snapshots.with_label_values(&["sending"]);
         snapshots.set(i64::try_from(sending).unwrap_or(i64::MAX));
         let mut counts = Counts { waiting, sending, is_stuck, duties, ..Counts::default() };
-        counts.is_short_of_space = self.space.is_short;
+        (counts.is_short_of_space, counts.reserve) = (self.space.is_short, self.space.reserve);
         self.metrics.short.set(self.space.is_short.into());
         self.metrics.size.with_label_values(&["available"]).set(self.space.available.cast_signed());
         counts.unsplittable = self.store.unsplittable();

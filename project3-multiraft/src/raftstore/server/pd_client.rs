@@ -159,7 +159,7 @@ pub(super) async fn live(
         if silent_beats == BLOCKED_BEATS {
             tracing::error!("the store's loop is stuck, so other stores take over: check the disk");
         }
-        let Counts { regions, sending, is_stuck, is_short_of_space, unsplittable, .. } =
+        let Counts { regions, sending, is_stuck, is_short_of_space, reserve, unsplittable, .. } =
             *counts.borrow_and_update();
         let (capacity, available) = space(&data);
         let stats = StoreStats {
@@ -167,6 +167,7 @@ pub(super) async fn live(
             capacity,
             available,
             is_short_of_space,
+            reserve,
             used_size: used(&data),
             region_count: u32::try_from(regions).unwrap_or(u32::MAX),
             sending_snap_count: u32::try_from(sending).unwrap_or(u32::MAX),

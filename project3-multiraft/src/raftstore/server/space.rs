@@ -28,13 +28,16 @@ pub(super) struct Space {
     store: u64,
     kv: Engine,
     storage: Arc<RaftStorage<Inputs>>,
-    reserve: Option<u64>,
+    /// The operator's choice of a reserve, in bytes.
+    wanted: Option<u64>,
     /// The size of the free pages at the last count, and the time of the next count.
     counted: (u64, Instant),
     /// A count reads the whole file, so it has a thread.
     counting: Option<JoinHandle<(u64, Instant)>>,
     /// The bytes that the file system has left.
     pub(super) available: u64,
+    /// The reserve for the disk's current size, in bytes.
+    pub(super) reserve: u64,
     pub(super) is_short: bool,
 }
 
@@ -43,17 +46,18 @@ impl Space {
         store: u64,
         kv: Engine,
         storage: Arc<RaftStorage<Inputs>>,
-        reserve: Option<u64>,
+        wanted: Option<u64>,
     ) -> Self {
         let counted = (0, Instant::now());
         let mut space = Space {
             store,
             kv,
             storage,
-            reserve,
+            wanted,
             counted,
             counting: None,
             available: 0,
+            reserve: 0,
             is_short: false,
         };
         space.check();
@@ -63,8 +67,8 @@ impl Space {
     /// Measures the space, and tells the storage about a change. It does not wait for the disk.
     pub(super) fn check(&mut self) {
         let Some(Ok(disk)) = self.kv.path().map(fs4::statvfs) else { return };
-        let reserve = self.reserve.unwrap_or(RESERVE_BYTES.min(disk.total_space() / 4));
-        self.available = disk.available_space();
+        let reserve = self.wanted.unwrap_or(RESERVE_BYTES.min(disk.total_space() / 4));
+        (self.available, self.reserve) = (disk.available_space(), reserve);
         if let Some(thread) = self.counting.take_if(|thread| thread.is_finished()) {
             self.counted = thread.join().unwrap_or((0, Instant::now() + PAUSE));
         }

@@ -137,11 +137,20 @@ impl Session {
         Ok(say(format_args!("healthy: stores {up}, regions {}, copies {replicas}", regions.len()))?)
     }
 
-    /// Returns a line for each store with a region that cannot split. That is not a failure.
+    /// Returns a line for each store that is near its reserve of disk space, or has a region that
+    /// cannot split. Neither is a failure.
     async fn notes(&self, stores: &[Observed]) -> Result<Vec<String>, AnyError> {
         let mut lines = Vec::new();
         for seen in stores.iter().filter(|seen| seen.works()) {
-            let region = self.client.pd().stats(seen.store.id).await?.unsplittable_region;
+            let stats = self.client.pd().stats(seen.store.id).await?;
+            if !stats.is_short_of_space && stats.available / 2 < stats.reserve {
+                let (id, left, reserve) =
+                    (seen.store.id, stats.available >> 20, stats.reserve >> 20);
+                lines.push(format!(
+                    "warning: store {id} has {left} MiB left on its disk, and refuses new values below {reserve} MiB: delete data, or add space or a store"
+                ));
+            }
+            let region = stats.unsplittable_region;
             if region != 0 {
                 let limit = self.remedy(region).await?;
                 let why = "is too large, but all its data has one key or one prefix";
