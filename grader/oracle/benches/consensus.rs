@@ -2,8 +2,8 @@
 //!
 //! Three nodes run in memory. The leader gets a batch of proposals of 128 bytes. Then the driver
 //! handles Readys and delivers messages until all three nodes have applied the batch. Both cores
-//! have the same driver, written twice. It passes messages as values, completes disk writes at
-//! once, and sometimes compacts the logs.
+//! have the same driver. It passes messages as values, completes disk writes at once, and sometimes
+//! compacts the logs.
 //!
 //! For raft-rs, `batch_append` is on. That is not the default, but it makes raft-rs up to twice as
 //! fast with many proposals.
@@ -14,7 +14,12 @@
 //! Within a run, the cores take short turns, so that other load on the machine slows both alike.
 //! The table shows the median of each core's runs.
 
+use std::collections::VecDeque;
+use std::mem::take;
 use std::time::{Duration, Instant};
+
+use proto::eraftpb::Message;
+use raft::eraftpb::Message as TheirMessage;
 
 /// The numbers of proposals in a batch, one for each row of the table.
 const BATCHES: [usize; 3] = [1, 64, 1024];
@@ -30,179 +35,145 @@ const DATA: [u8; 128] = [7; 128];
 /// The number of batches between two compactions.
 const COMPACT_EVERY: usize = 64;
 
-/// Our core.
-mod ours {
-    use std::collections::VecDeque;
-    use std::mem::take;
+/// Three nodes of either core. Node 1 leads.
+struct Group<N, M> {
+    nodes: [N; 3],
+    network: VecDeque<M>,
+    applied: [u64; 3],
+    batches: usize,
+}
 
-    use proto::eraftpb::Message;
-    use raftcore::{Config, MemStorage, RawNode};
+/// The calls that differ between the cores. `M` is the type of their messages.
+trait Core<M>: Sized {
+    /// Creates the nodes, and starts the first one's campaign.
+    fn start() -> [Self; 3];
+    fn offer(&mut self, data: Vec<u8>);
+    fn compact(&mut self, applied: u64);
+    fn deliver(nodes: &mut [Self; 3], message: M);
+    /// Handles all Readys, and raises `applied` to the last committed entry.
+    fn handle_readys(&mut self, network: &mut VecDeque<M>, applied: &mut u64);
+}
 
-    use super::{COMPACT_EVERY, DATA};
-
-    pub struct Group {
-        nodes: Vec<RawNode<MemStorage>>,
-        network: VecDeque<Message>,
-        applied: [u64; 3],
-        batches: usize,
+impl<N: Core<M>, M> Group<N, M> {
+    fn new() -> Self {
+        let network = VecDeque::new();
+        let mut group = Group { nodes: N::start(), network, applied: [0; 3], batches: 0 };
+        group.settle();
+        group
     }
 
-    impl Group {
-        pub fn new() -> Self {
-            let node = |id| RawNode::new(Config::new(id), MemStorage::new(&[1, 2, 3]));
-            let nodes = (1..=3).map(|id| node(id).expect("it starts")).collect();
-            let mut group = Group { nodes, network: VecDeque::new(), applied: [0; 3], batches: 0 };
-            group.nodes[0].campaign().expect("it campaigns");
-            group.settle();
-            group
+    fn replicate(&mut self, batch: usize) {
+        let due = self.applied.map(|applied| applied + batch as u64);
+        (0..batch).for_each(|_| self.nodes[0].offer(DATA.to_vec()));
+        self.settle();
+        assert_eq!(self.applied, due);
+        self.batches += 1;
+        if self.batches.is_multiple_of(COMPACT_EVERY) {
+            self.nodes.iter_mut().zip(due).for_each(|(node, applied)| node.compact(applied));
         }
+    }
 
-        pub fn replicate(&mut self, batch: usize) {
-            let due = self.applied.map(|applied| applied + batch as u64);
-            for _ in 0..batch {
-                let data = DATA.to_vec().into();
-                self.nodes[0].propose(bytes::Bytes::new(), data).expect("it leads");
+    fn settle(&mut self) {
+        loop {
+            for (node, applied) in self.nodes.iter_mut().zip(&mut self.applied) {
+                node.handle_readys(&mut self.network, applied);
             }
-            self.settle();
-            assert_eq!(self.applied, due);
-            self.batches += 1;
-            if self.batches.is_multiple_of(COMPACT_EVERY) {
-                for (node, applied) in self.nodes.iter_mut().zip(self.applied) {
-                    node.mut_store().compact(applied).expect("it is applied");
-                }
+            if self.network.is_empty() {
+                return;
             }
-        }
-
-        fn settle(&mut self) {
-            loop {
-                for i in 0..self.nodes.len() {
-                    while self.nodes[i].has_ready() {
-                        self.handle_ready(i);
-                    }
-                }
-                if self.network.is_empty() {
-                    return;
-                }
-                while let Some(m) = self.network.pop_front() {
-                    let to = usize::try_from(m.to).expect("three nodes");
-                    self.nodes[to - 1].step(m).expect("it is well-formed");
-                }
-            }
-        }
-
-        fn handle_ready(&mut self, i: usize) {
-            let node = &mut self.nodes[i];
-            let mut ready = node.ready().expect("memory does not fail");
-            self.network.extend(take(&mut ready.messages));
-            node.mut_store().append(take(&mut ready.entries)).expect("they follow");
-            if let Some(hard_state) = ready.hard_state {
-                node.mut_store().set_hard_state(hard_state);
-            }
-            if let Some(last) = ready.committed_entries.last() {
-                self.applied[i] = last.index;
-            }
-            let after = take(&mut ready.persisted_messages);
-            node.advance(ready).expect("memory does not fail");
-            self.network.extend(after);
+            self.network.drain(..).for_each(|message| N::deliver(&mut self.nodes, message));
         }
     }
 }
 
-/// raft-rs.
-mod theirs {
-    use std::collections::VecDeque;
+fn receiver<N>(nodes: &mut [N; 3], id: u64) -> &mut N {
+    &mut nodes[usize::try_from(id - 1).expect("three nodes")]
+}
 
-    use raft::eraftpb::{ConfState, Message};
-    use raft::storage::MemStorage;
-    use raft::{Config, RawNode};
+type Ours = raftcore::RawNode<raftcore::MemStorage>;
 
-    use super::{COMPACT_EVERY, DATA};
-
-    pub struct Group {
-        nodes: Vec<RawNode<MemStorage>>,
-        network: VecDeque<Message>,
-        applied: [u64; 3],
-        batches: usize,
+impl Core<Message> for Ours {
+    fn start() -> [Self; 3] {
+        let node = |id| Self::new(raftcore::Config::new(id), raftcore::MemStorage::new(&[1, 2, 3]));
+        let mut nodes = [1, 2, 3].map(|id| node(id).expect("it starts"));
+        nodes[0].campaign().expect("it campaigns");
+        nodes
     }
 
-    impl Group {
-        pub fn new() -> Self {
-            let logger = slog::Logger::root(slog::Discard, slog::o!());
-            let node = |id| {
-                let members = ConfState::from((vec![1, 2, 3], vec![]));
-                let storage = MemStorage::new_with_conf_state(members);
-                let config = Config {
-                    id,
-                    election_tick: 10,
-                    heartbeat_tick: 1,
-                    max_size_per_msg: 1 << 20,
-                    ..Config::default()
-                };
-                let mut node = RawNode::new(&config, storage, &logger).expect("it starts");
-                node.set_batch_append(true);
-                node
-            };
-            let nodes = (1..=3).map(node).collect();
-            let mut group = Group { nodes, network: VecDeque::new(), applied: [0; 3], batches: 0 };
-            group.nodes[0].campaign().expect("it campaigns");
-            group.settle();
-            group
-        }
+    fn offer(&mut self, data: Vec<u8>) {
+        self.propose(bytes::Bytes::new(), data.into()).expect("it leads");
+    }
 
-        pub fn replicate(&mut self, batch: usize) {
-            let due = self.applied.map(|applied| applied + batch as u64);
-            for _ in 0..batch {
-                self.nodes[0].propose(Vec::new(), DATA.to_vec()).expect("it leads");
-            }
-            self.settle();
-            assert_eq!(self.applied, due);
-            self.batches += 1;
-            if self.batches.is_multiple_of(COMPACT_EVERY) {
-                for (node, applied) in self.nodes.iter_mut().zip(self.applied) {
-                    node.mut_store().wl().compact(applied).expect("it is applied");
-                }
-            }
-        }
+    fn compact(&mut self, applied: u64) {
+        self.mut_store().compact(applied).expect("it is applied");
+    }
 
-        fn settle(&mut self) {
-            loop {
-                for i in 0..self.nodes.len() {
-                    while self.nodes[i].has_ready() {
-                        self.handle_ready(i);
-                    }
-                }
-                if self.network.is_empty() {
-                    return;
-                }
-                while let Some(m) = self.network.pop_front() {
-                    let to = usize::try_from(m.to).expect("three nodes");
-                    self.nodes[to - 1].step(m).expect("it is well-formed");
-                }
-            }
-        }
+    fn deliver(nodes: &mut [Self; 3], message: Message) {
+        receiver(nodes, message.to).step(message).expect("it is well-formed");
+    }
 
-        fn handle_ready(&mut self, i: usize) {
-            let node = &mut self.nodes[i];
-            let mut ready = node.ready();
-            self.network.extend(ready.take_messages());
-            node.store().wl().append(ready.entries()).expect("they follow");
+    fn handle_readys(&mut self, network: &mut VecDeque<Message>, applied: &mut u64) {
+        while self.has_ready() {
+            let mut ready = self.ready().expect("memory does not fail");
+            network.extend(take(&mut ready.messages));
+            self.mut_store().append(take(&mut ready.entries)).expect("they follow");
+            if let Some(hard_state) = ready.hard_state {
+                self.mut_store().set_hard_state(hard_state);
+            }
+            *applied = ready.committed_entries.last().map_or(*applied, |last| last.index);
+            let after = take(&mut ready.persisted_messages);
+            self.advance(ready).expect("memory does not fail");
+            network.extend(after);
+        }
+    }
+}
+
+type Theirs = raft::RawNode<raft::storage::MemStorage>;
+
+impl Core<TheirMessage> for Theirs {
+    fn start() -> [Self; 3] {
+        let logger = slog::Logger::root(slog::Discard, slog::o!());
+        let mut nodes = [1, 2, 3].map(|id| {
+            let storage = raft::storage::MemStorage::new_with_conf_state((vec![1, 2, 3], vec![]));
+            let mut config = raft::Config::new(id);
+            (config.election_tick, config.heartbeat_tick, config.batch_append) = (10, 1, true);
+            config.max_size_per_msg = 1 << 20;
+            Self::new(&config, storage, &logger).expect("it starts")
+        });
+        nodes[0].campaign().expect("it campaigns");
+        nodes
+    }
+
+    fn offer(&mut self, data: Vec<u8>) {
+        self.propose(Vec::new(), data).expect("it leads");
+    }
+
+    fn compact(&mut self, applied: u64) {
+        self.mut_store().wl().compact(applied).expect("it is applied");
+    }
+
+    fn deliver(nodes: &mut [Self; 3], message: TheirMessage) {
+        receiver(nodes, message.to).step(message).expect("it is well-formed");
+    }
+
+    fn handle_readys(&mut self, network: &mut VecDeque<TheirMessage>, applied: &mut u64) {
+        while self.has_ready() {
+            let mut ready = self.ready();
+            network.extend(ready.take_messages());
+            self.store().wl().append(ready.entries()).expect("they follow");
             if let Some(hard_state) = ready.hs() {
-                node.store().wl().set_hardstate(hard_state.clone());
+                self.store().wl().set_hardstate(hard_state.clone());
             }
-            if let Some(last) = ready.committed_entries().last() {
-                self.applied[i] = last.index;
-            }
+            *applied = ready.committed_entries().last().map_or(*applied, |last| last.index);
             let after = ready.take_persisted_messages();
-            let mut light = node.advance(ready);
-            self.network.extend(after);
+            let mut light = self.advance(ready);
+            network.extend(after);
             if let Some(commit) = light.commit_index() {
-                node.store().wl().mut_hard_state().set_commit(commit);
+                self.store().wl().mut_hard_state().set_commit(commit);
             }
-            self.network.extend(light.take_messages());
-            if let Some(last) = light.committed_entries().last() {
-                self.applied[i] = last.index;
-            }
-            node.advance_apply();
+            network.extend(light.take_messages());
+            *applied = light.committed_entries().last().map_or(*applied, |last| last.index);
+            self.advance_apply();
         }
     }
 }
@@ -218,7 +189,7 @@ fn turn(batch: usize, mut replicate: impl FnMut(usize)) -> Duration {
 
 /// Returns the median time per proposal of our core, and that of raft-rs.
 fn compare(batch: usize) -> (Duration, Duration) {
-    let (mut our_group, mut their_group) = (ours::Group::new(), theirs::Group::new());
+    let (mut our_group, mut their_group) = (Group::<Ours, _>::new(), Group::<Theirs, _>::new());
     let mut run = || {
         let (mut ours, mut theirs) = (Duration::ZERO, Duration::ZERO);
         for _ in 0..PER_RUN / PER_TURN {
