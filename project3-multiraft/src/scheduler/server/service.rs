@@ -40,11 +40,11 @@ use tokio::sync::mpsc;
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::driver::{Driver, ORDERS, Order};
+use super::driver::{Driver, ORDERS, Order, Times};
 use crate::raftstore::raw_splits::RAW_ONLY;
 use crate::raftstore::server::record::STAMP;
 use crate::scheduler::replicated::Needs;
-use crate::scheduler::saved;
+use crate::scheduler::{Cluster, saved};
 
 /// The number of times that a client's splits are ordered, a second apart, unless the client asks
 /// for fewer.
@@ -74,6 +74,16 @@ impl Service {
     /// The limit is that of `with_etcd`.
     pub fn into_server(self) -> impl GrpcService {
         with_etcd(self)
+    }
+
+    /// Returns [`Driver::answer`] as a response.
+    async fn answer<R>(&self, call: impl FnOnce(&mut Cluster, Times) -> R) -> Answered<R> {
+        self.driver.answer(call).await.map(Response::new)
+    }
+
+    /// Returns [`Driver::inform`] as a response.
+    async fn inform<R>(&self, call: impl FnOnce(&mut Cluster, Times) -> R) -> Answered<R> {
+        self.driver.inform(call).await.map(Response::new)
     }
 }
 
@@ -247,78 +257,68 @@ impl Pd for Service {
     }
 
     async fn bootstrap(&self, request: Request<BootstrapRequest>) -> Answered<BootstrapResponse> {
-        let request = request.into_inner();
-        self.driver.inform(|c, times| c.bootstrap(request, times.uptime)).await.map(Response::new)
+        self.inform(|c, times| c.bootstrap(request.into_inner(), times.uptime)).await
     }
 
     async fn is_bootstrapped(
         &self,
         request: Request<IsBootstrappedRequest>,
     ) -> Answered<IsBootstrappedResponse> {
-        self.driver.answer(|c, _| c.is_bootstrapped(request.get_ref())).await.map(Response::new)
+        self.answer(|c, _| c.is_bootstrapped(request.get_ref())).await
     }
 
     async fn alloc_id(&self, request: Request<AllocIdRequest>) -> Answered<AllocIdResponse> {
         self.driver.wait_for_ids().await?;
-        self.driver.answer(|c, _| c.alloc_id(request.get_ref())).await.map(Response::new)
+        self.answer(|c, _| c.alloc_id(request.get_ref())).await
     }
 
     async fn get_store(&self, request: Request<GetStoreRequest>) -> Answered<GetStoreResponse> {
-        self.driver.answer(|c, _| c.get_store(request.get_ref())).await.map(Response::new)
+        self.answer(|c, _| c.get_store(request.get_ref())).await
     }
 
     async fn put_store(&self, request: Request<PutStoreRequest>) -> Answered<PutStoreResponse> {
         // Stores of older releases do not name their previous stamp.
         let previous = number(request.metadata(), STAMP).map_or(i64::MAX, u64::cast_signed);
         let request = request.into_inner();
-        let put =
-            self.driver.inform(|c, times| c.put_store_after(previous, request, times.uptime)).await;
-        put.map(Response::new)
+        self.inform(|c, times| c.put_store_after(previous, request, times.uptime)).await
     }
 
     async fn get_all_stores(
         &self,
         request: Request<GetAllStoresRequest>,
     ) -> Answered<GetAllStoresResponse> {
-        self.driver.answer(|c, _| c.get_all_stores(request.get_ref())).await.map(Response::new)
+        self.answer(|c, _| c.get_all_stores(request.get_ref())).await
     }
 
     async fn store_heartbeat(
         &self,
         request: Request<StoreHeartbeatRequest>,
     ) -> Answered<StoreHeartbeatResponse> {
-        let request = request.into_inner();
-        self.driver
-            .inform(|c, times| c.store_heartbeat(request, times.uptime))
-            .await
-            .map(Response::new)
+        self.inform(|c, times| c.store_heartbeat(request.into_inner(), times.uptime)).await
     }
 
     async fn sync_max_ts(&self, request: Request<SyncMaxTsRequest>) -> Answered<SyncMaxTsResponse> {
         let request = request.get_ref();
-        let answer =
-            self.driver.inform(|c, times| c.sync_max_ts(request, times.uptime, times.wall)).await;
-        answer.map(Response::new)
+        self.inform(|c, times| c.sync_max_ts(request, times.uptime, times.wall)).await
     }
 
     async fn get_cluster_config(
         &self,
         request: Request<GetClusterConfigRequest>,
     ) -> Answered<GetClusterConfigResponse> {
-        self.driver.answer(|c, _| c.get_cluster_config(request.get_ref())).await.map(Response::new)
+        self.answer(|c, _| c.get_cluster_config(request.get_ref())).await
     }
 
     async fn put_cluster_config(
         &self,
         request: Request<PutClusterConfigRequest>,
     ) -> Answered<PutClusterConfigResponse> {
-        self.driver.answer(|c, _| c.put_cluster_config(request.get_ref())).await.map(Response::new)
+        self.answer(|c, _| c.put_cluster_config(request.get_ref())).await
     }
 
     async fn ask_split(&self, request: Request<AskSplitRequest>) -> Answered<AskSplitResponse> {
         self.driver.wait_for_ids().await?;
-        let request = request.into_inner();
-        self.driver.answer(|c, _| c.ask_split(request)).await.map(Response::new)
+        self.answer(|c, _| c.ask_split(request.into_inner())).await
     }
 
     async fn ask_batch_split(
@@ -326,92 +326,70 @@ impl Pd for Service {
         request: Request<AskBatchSplitRequest>,
     ) -> Answered<AskBatchSplitResponse> {
         self.driver.wait_for_ids().await?;
-        self.driver.answer(|c, _| c.ask_batch_split(request.get_ref())).await.map(Response::new)
+        self.answer(|c, _| c.ask_batch_split(request.get_ref())).await
     }
 
     async fn report_split(
         &self,
         request: Request<ReportSplitRequest>,
     ) -> Answered<ReportSplitResponse> {
-        let request = request.into_inner();
-        self.driver.inform(|c, _| c.report_split(request)).await.map(Response::new)
+        self.inform(|c, _| c.report_split(request.into_inner())).await
     }
 
     async fn report_batch_split(
         &self,
         request: Request<ReportBatchSplitRequest>,
     ) -> Answered<ReportBatchSplitResponse> {
-        let request = request.into_inner();
-        self.driver.inform(|c, _| c.report_batch_split(request)).await.map(Response::new)
+        self.inform(|c, _| c.report_batch_split(request.into_inner())).await
     }
 
     async fn scatter_region(
         &self,
         request: Request<ScatterRegionRequest>,
     ) -> Answered<ScatterRegionResponse> {
-        let request = request.into_inner();
-        self.driver
-            .answer(|c, times| c.scatter_region(&request, times.uptime))
-            .await
-            .map(Response::new)
+        self.answer(|c, times| c.scatter_region(request.get_ref(), times.uptime)).await
     }
 
     async fn get_operator(
         &self,
         request: Request<GetOperatorRequest>,
     ) -> Answered<GetOperatorResponse> {
-        self.driver.answer(|c, _| c.get_operator(request.get_ref())).await.map(Response::new)
+        self.answer(|c, _| c.get_operator(request.get_ref())).await
     }
 
     async fn get_gc_state(
         &self,
         request: Request<GetGcStateRequest>,
     ) -> Answered<GetGcStateResponse> {
-        let request = request.into_inner();
-        let answer =
-            self.driver.answer(|c, times| c.get_gc_state(&request, times.wall / 1000)).await;
-        answer.map(Response::new)
+        self.answer(|c, times| c.get_gc_state(request.get_ref(), times.wall / 1000)).await
     }
 
     async fn advance_txn_safe_point(
         &self,
         request: Request<AdvanceTxnSafePointRequest>,
     ) -> Answered<AdvanceTxnSafePointResponse> {
-        let request = request.into_inner();
-        let answer = self
-            .driver
-            .answer(|c, times| c.advance_txn_safe_point(&request, times.wall / 1000))
-            .await;
-        answer.map(Response::new)
+        self.answer(|c, times| c.advance_txn_safe_point(request.get_ref(), times.wall / 1000)).await
     }
 
     async fn advance_gc_safe_point(
         &self,
         request: Request<AdvanceGcSafePointRequest>,
     ) -> Answered<AdvanceGcSafePointResponse> {
-        self.driver
-            .answer(|c, _| c.advance_gc_safe_point(request.get_ref()))
-            .await
-            .map(Response::new)
+        self.answer(|c, _| c.advance_gc_safe_point(request.get_ref())).await
     }
 
     async fn get_gc_safe_point(
         &self,
         request: Request<GetGcSafePointRequest>,
     ) -> Answered<GetGcSafePointResponse> {
-        self.driver.answer(|c, _| c.get_gc_safe_point(request.get_ref())).await.map(Response::new)
+        self.answer(|c, _| c.get_gc_safe_point(request.get_ref())).await
     }
 
     async fn update_gc_safe_point(
         &self,
         request: Request<UpdateGcSafePointRequest>,
     ) -> Answered<UpdateGcSafePointResponse> {
-        let request = request.into_inner();
-        let answer = self
-            .driver
-            .answer(|c, times| c.update_gc_safe_point(&request, times.wall / 1000))
-            .await;
-        answer.map(Response::new)
+        self.answer(|c, times| c.update_gc_safe_point(request.get_ref(), times.wall / 1000)).await
     }
 
     async fn update_service_gc_safe_point(
@@ -419,10 +397,6 @@ impl Pd for Service {
         request: Request<UpdateServiceGcSafePointRequest>,
     ) -> Answered<UpdateServiceGcSafePointResponse> {
         let request = request.into_inner();
-        let answer = self
-            .driver
-            .answer(|c, times| c.update_service_gc_safe_point(&request, times.wall / 1000))
-            .await;
-        answer.map(Response::new)
+        self.answer(|c, times| c.update_service_gc_safe_point(&request, times.wall / 1000)).await
     }
 }
