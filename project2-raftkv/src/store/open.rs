@@ -143,7 +143,7 @@ pub fn group_id(members: &[u64]) -> u64 {
     let mut sorted = members.to_vec();
     sorted.sort_unstable();
     let mut hash = fnv::FnvHasher::default();
-    sorted.iter().for_each(|store| hash.write(&store.to_be_bytes()));
+    hash.write(&sorted.into_iter().flat_map(u64::to_be_bytes).collect::<Vec<_>>());
     hash.finish()
 }
 
