@@ -36,6 +36,16 @@ pub fn build_with(package: &str, name: &'static str, features: &[&str]) -> PathB
     built.entry(name).or_insert_with(|| cargo_build(package, name, features)).clone()
 }
 
+/// Builds `tinykv` with TLS. It shares the compiled dependencies, but gets another folder, because
+/// other tests are running the plain program.
+pub fn tinykv_with_tls() -> PathBuf {
+    let (mut cargo, target) = (cargo(), folder("target_directory").expect("cargo names it"));
+    // Before 1.91, cargo has no separate folder for builds, and compiles everything again.
+    cargo.envs(folder("build_directory").map(|build| ("CARGO_BUILD_BUILD_DIR", build)));
+    cargo.env("CARGO_TARGET_DIR", target.join("tls"));
+    run_build(cargo, "txn", "tinykv", &["tls"])
+}
+
 /// Runs `tinykv ctl` with the addresses of a scheduler and, unless empty, of its status pages.
 pub fn ctl(pd: &str, status: &str, words: &[&str]) -> std::process::Output {
     let mut ctl = Command::new(build_of("txn", "tinykv"));
@@ -48,7 +58,10 @@ fn cargo_build(package: &str, name: &str, features: &[&str]) -> PathBuf {
     if features.is_empty() && std::env::var_os(FRESH).is_some() {
         return finished(name);
     }
-    let mut cargo = cargo();
+    run_build(cargo(), package, name, features)
+}
+
+fn run_build(mut cargo: Command, package: &str, name: &str, features: &[&str]) -> PathBuf {
     cargo.args(["build", "--bin", name, "--message-format", "json-render-diagnostics"]);
     // Name no package. Then cargo selects the same ones as for a plain `cargo test`, and most
     // dependencies are already compiled with the right features.
@@ -70,22 +83,25 @@ fn cargo_build(package: &str, name: &str, features: &[&str]) -> PathBuf {
 /// binaries in `TARGET/PROFILE`. The folder of test programs, such as this one, depends on the
 /// version of cargo.
 fn finished(name: &str) -> PathBuf {
-    let mut cargo = cargo();
-    cargo.args(["metadata", "--no-deps", "--format-version", "1"]);
-    let output = cargo.output().expect("cargo runs: it has started this program");
-    assert!(output.status.success(), "cargo does not describe the workspace: see its text above");
-    let metadata: serde_json::Value =
-        serde_json::from_slice(&output.stdout).expect("cargo writes JSON");
-    let target = metadata["target_directory"].as_str().expect("cargo names its target folder");
+    let target = folder("target_directory").expect("cargo names its target folder");
     let profile = if cfg!(debug_assertions) { "debug" } else { "release" };
-    let path =
-        Path::new(target).join(profile).join(name).with_extension(std::env::consts::EXE_EXTENSION);
+    let path = target.join(profile).join(name).with_extension(std::env::consts::EXE_EXTENSION);
     assert!(
         path.is_file(),
         "{FRESH} is set, but {} does not exist. Build the whole workspace first, or unset {FRESH}.",
         path.display()
     );
     path
+}
+
+/// Returns a folder from cargo's description of the workspace.
+fn folder(key: &str) -> Option<PathBuf> {
+    let output = cargo().args(["metadata", "--no-deps", "--format-version", "1"]).output();
+    let output = output.expect("cargo runs: it has started this program");
+    assert!(output.status.success(), "cargo does not describe the workspace: see its text above");
+    let metadata: serde_json::Value =
+        serde_json::from_slice(&output.stdout).expect("cargo writes JSON");
+    metadata[key].as_str().map(PathBuf::from)
 }
 
 fn cargo() -> Command {

@@ -1,5 +1,6 @@
 //! A certificate near its end shows in the log, in `health`, in the metrics and on the dashboard.
 
+use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use interop::browser::{Browser, chromium};
@@ -7,8 +8,6 @@ use interop::cluster::metrics;
 use interop::process::Process;
 use interop::wait::block_until;
 
-use super::playground::running::tinykv;
-use super::settings::server;
 use crate::clients::tls::Authority;
 
 #[test]
@@ -18,23 +17,24 @@ fn only_a_certificate_near_its_end_is_reported() {
         p.not_after = (SystemTime::now() + Duration::from_secs(300_000)).into();
     });
     authority.sign_with("far", |p| p.not_after = rcgen::date_time_ymd(5000, 1, 1));
-    let dir = authority.path("");
-    let tls = |name| {
-        ["--cacert=ca.pem".into(), format!("--cert={name}.pem"), format!("--key={name}.key")]
+    let program = interop::binary::tinykv_with_tls();
+    let tinykv = |words: &str, name: &str| {
+        let mut command = Command::new(&program);
+        let tls = format!("{words} --cacert=ca.pem --cert={name}.pem --key={name}.key");
+        command.current_dir(authority.path("")).env("NO_COLOR", "1").args(tls.split(' '));
+        command
     };
-    let file = "data = 'pd'\naddr = '127.0.0.1:0'\nmax-replicas = 1";
-    let mut scheduler = Process::default();
-    if !scheduler.try_start(server(&dir, "scheduler", file).args(tls("near"))) {
-        assert!(scheduler.said().contains("without TLS"));
-        return interop::skip::skip("tinykv has no TLS: test the workspace with TINYKV_BINARIES");
-    }
+    let server = |words: &str, name| {
+        Process::started(
+            tinykv(words, name).args(["--addr=127.0.0.1:0", "--status-addr=127.0.0.1:0"]),
+        )
+    };
+    let scheduler = server("scheduler --data=pd --max-replicas=1", "near");
     let pd = scheduler.field("addr").unwrap();
-    let [near, far] = ["near", "far"].map(|name| {
-        let file = format!("data = '{name}'\naddr = '127.0.0.1:0'\nscheduler = '{pd}'");
-        Process::started(server(&dir, "store", &file).args(tls(name)))
-    });
-    let mut ctl = tinykv();
-    ctl.current_dir(&dir).args(["ctl", "--pd", pd]).args(tls("far")).arg("health");
+    let [near, far] =
+        ["near", "far"].map(|name| server(&format!("store --data={name} --scheduler={pd}"), name));
+    let mut ctl = tinykv(&format!("ctl --pd={pd}"), "far");
+    ctl.arg("health");
     block_until("a healthy cluster", || ctl.output().unwrap().status.success());
     let health = String::from_utf8(ctl.output().unwrap().stdout).unwrap();
     // The authority ends before the far certificate.

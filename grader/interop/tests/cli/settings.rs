@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use super::playground::running::{free_ports, tinykv};
 
 /// Returns the command of a server that runs in `dir` with this file of settings.
-pub(super) fn server(dir: &Path, kind: &str, file: &str) -> Command {
+fn server(dir: &Path, kind: &str, file: &str) -> Command {
     std::fs::write(dir.join("settings"), file).unwrap();
     let mut command = tinykv();
     command.current_dir(dir).args([kind, "--config", "settings", "--status-addr", "127.0.0.1:0"]);
