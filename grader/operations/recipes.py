@@ -275,7 +275,8 @@ def the_manuals_configuration_and_metrics_exist(cluster):
     for _ in range(2):
         cluster.stores.append(Server(cluster, "store"))
         cluster.stores[-1].start()
-    names = re.findall(r"`((?:tikv|pd|multiraft)_\w+)`", MANUAL)
+    # The test of certificates checks the metric that needs TLS.
+    names = re.findall(r"`((?:tikv|pd|multiraft)_\w+)`(?! \| with TLS)", MANUAL)
 
     def metrics():
         return "".join(page(server.status, "/metrics") for server in cluster.members())
