@@ -57,10 +57,6 @@ impl StoreInfo {
         self.store.id
     }
 
-    pub(crate) fn is_short_of_space(&self) -> bool {
-        self.stats.as_ref().is_some_and(|stats| stats.is_short_of_space)
-    }
-
     /// Returns true if the store was removed for good.
     pub fn is_tombstone(&self) -> bool {
         self.store.state() == StoreState::Tombstone
