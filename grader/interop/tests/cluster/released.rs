@@ -8,7 +8,7 @@ use flate2::read::GzDecoder;
 use interop::server::Server;
 use tar::Archive;
 use tempfile::TempDir;
-use tikv_client::{KvPair, RawClient, TransactionClient, TransactionOptions};
+use tikv_client::{KvPair, RawClient, Snapshot, TransactionClient, TransactionOptions};
 
 fn unpack(name: &str) -> TempDir {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name);
@@ -35,10 +35,21 @@ fn text(bytes: Vec<u8>) -> String {
     String::from_utf8(bytes).expect("the fixtures are text")
 }
 
-async fn has_the_accounts(server: &Server) {
-    let client = TransactionClient::new(vec![server.pd_addr.clone()]).await.expect("it connects");
+async fn snapshot(server: &Server) -> Snapshot {
+    let client = TransactionClient::new(vec![&server.pd_addr]).await.expect("it connects");
     let now = client.current_timestamp().await.expect("the scheduler serves");
-    let mut snapshot = client.snapshot(now, TransactionOptions::new_optimistic());
+    client.snapshot(now, TransactionOptions::new_optimistic())
+}
+
+async fn has_the_long_values(server: &Server) {
+    let client = RawClient::new(vec![&server.pd_addr]).await.expect("it connects");
+    assert_eq!(client.get("longraw".to_owned()).await.unwrap(), Some(vec![b'y'; 1000]));
+    let long = snapshot(server).await.get("long".to_owned()).await.unwrap();
+    assert_eq!(long, Some(vec![b'x'; 1000]));
+}
+
+async fn has_the_accounts(server: &Server) {
+    let mut snapshot = snapshot(server).await;
     for n in 1..=40 {
         let found = snapshot.get(format!("acct{n}")).await.expect("it serves").map(text);
         let expected = match n {
@@ -62,13 +73,18 @@ async fn a_standalone_server_of_b1f549f() {
 }
 
 #[tokio::test]
-async fn clusters_of_b1f549f() {
-    for name in ["b1f549f/cluster-stopped.tar.gz", "b1f549f/cluster-killed.tar.gz"] {
-        let data = unpack(name);
+async fn clusters_with_one_scheduler() {
+    let stopped = ["b1f549f", "41ba338", "2695d07"].map(|commit| (commit, "stopped"));
+    for (commit, end) in stopped.into_iter().chain([("b1f549f", "killed"), ("41ba338", "killed")]) {
+        println!("the {end} cluster of {commit}");
+        let data = unpack(&format!("{commit}/cluster-{end}.tar.gz"));
         for _ in 0..2 {
             let server = Server::cluster_on(&data);
             has_the_raw_keys(&server).await;
             has_the_accounts(&server).await;
+            if commit == "41ba338" {
+                has_the_long_values(&server).await;
+            }
             server.kill();
         }
     }
