@@ -363,3 +363,6 @@ impl Drop for MemoryLocks {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -5,4 +5,3 @@ mod clients;
 mod cluster;
 mod hostile;
 mod limits;
-mod parts;

@@ -218,3 +218,6 @@ fn size(batch: &[Modify]) -> usize {
     };
     batch.iter().map(one).sum()
 }
+
+#[cfg(test)]
+mod tests;

@@ -307,3 +307,6 @@ commands! {
     Flush => kv_flush,
     BufferBatchGet => kv_buffer_batch_get,
 }
+
+#[cfg(test)]
+mod tests;

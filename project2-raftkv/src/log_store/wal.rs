@@ -202,3 +202,6 @@ impl RedbLog {
         Ok(self.engine.write(&writes, Durability::Immediate)?)
     }
 }
+
+#[cfg(test)]
+mod tests;

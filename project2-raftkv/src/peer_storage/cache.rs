@@ -93,3 +93,6 @@ impl EntryCache {
         self.bytes = 0;
     }
 }
+
+#[cfg(test)]
+mod tests;

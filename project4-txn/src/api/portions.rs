@@ -69,3 +69,6 @@ impl<S: Storage> TxnApi<S> {
         }
     }
 }
+
+#[cfg(all(test, feature = "server"))]
+mod tests;

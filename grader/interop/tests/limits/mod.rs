@@ -5,14 +5,10 @@
 
 #[cfg(target_os = "linux")]
 mod answers;
-mod client;
-mod entries;
 mod frames;
 mod heartbeats;
-mod log_reads;
 #[cfg(target_os = "linux")]
 mod memory;
-mod regions;
 mod values;
 
 /// The time limit for an answer that should arrive at once.

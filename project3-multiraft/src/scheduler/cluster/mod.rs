@@ -225,3 +225,6 @@ fn named(region: &metapb::Region) -> String {
     let epoch = region.region_epoch.unwrap_or_default();
     format!("region {} at {}:{}", region.id, epoch.version, epoch.conf_ver)
 }
+
+#[cfg(test)]
+mod tests;

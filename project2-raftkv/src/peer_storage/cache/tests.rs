@@ -8,10 +8,11 @@ use proto::eraftpb::{Entry, HardState};
 use proto::metapb::Region;
 use proto::raft_serverpb::RaftLocalState;
 use raftcore::Storage as _;
-use raftkv::Result;
-use raftkv::log_store::{LogBatch, LogStore};
-use raftkv::peer_storage::{INIT_INDEX, INIT_TERM, create_from_split};
-use raftkv::store::limits::ENTRY_CACHE_BYTES;
+
+use crate::Result;
+use crate::log_store::{LogBatch, LogStore};
+use crate::peer_storage::{INIT_INDEX, INIT_TERM, create_from_split};
+use crate::store::limits::ENTRY_CACHE_BYTES;
 
 /// A log that counts how often entries are read from it. It contains no entries.
 #[derive(Default)]

@@ -3,6 +3,8 @@
 //! These tests need no cluster. [`Logged`] keeps its data in memory and checks each batch with the
 //! same function as a leader.
 
+mod client;
+
 use std::sync::{Arc, Mutex};
 
 use proto::kvrpcpb::{
@@ -16,9 +18,10 @@ use standalone::engine::{CF_WRITE, Direction};
 use standalone::latches::Latches;
 use standalone::storage::{MAX_BATCH_LEN, MemReader, MemStorage};
 use standalone::{Modify, Result, Storage, StorageReader as _};
-use txn::mvcc::{Lock, LockKind, MvccReader, MvccTxn, Record, Write, WriteKind, key};
-use txn::server::TokioTimer;
-use txn::{Concurrency, Error, TimeStamp, TxnApi};
+
+use crate::mvcc::{Lock, LockKind, MvccReader, MvccTxn, Record, Write, WriteKind, key};
+use crate::server::TokioTimer;
+use crate::{Concurrency, Error, TimeStamp, TxnApi};
 
 /// The transaction in most of these tests.
 const START: TimeStamp = TimeStamp::new(10);
@@ -26,7 +29,7 @@ const COMMIT: TimeStamp = TimeStamp::new(20);
 
 /// A storage that refuses the same batches as a region's leader.
 #[derive(Default)]
-pub struct Logged {
+struct Logged {
     data: MemStorage,
     /// The first key of each log entry.
     entries: Mutex<Vec<Vec<u8>>>,
@@ -61,13 +64,13 @@ impl Storage for Logged {
 }
 
 /// A store and its storage.
-pub struct Store {
-    pub api: TxnApi<Logged>,
+struct Store {
+    api: TxnApi<Logged>,
     logged: Arc<Logged>,
 }
 
 impl Store {
-    pub fn new() -> Store {
+    fn new() -> Store {
         let logged = Arc::new(Logged::default());
         let (latches, concurrency) = (Latches::new(), Concurrency::new());
         let api = TxnApi::new(logged.clone(), latches, concurrency, Arc::new(TokioTimer));
@@ -91,7 +94,7 @@ impl Store {
     }
 
     /// Returns the number of locked keys.
-    pub async fn locks(&self) -> usize {
+    async fn locks(&self) -> usize {
         let request = ScanLockRequest { max_version: u64::MAX, ..Default::default() };
         self.api.kv_scan_lock(request).await.unwrap().locks.len()
     }
@@ -107,7 +110,7 @@ impl Store {
     }
 
     /// Returns the number of log entries so far. Checks that there is more than one.
-    pub fn entries(&self) -> usize {
+    fn entries(&self) -> usize {
         let entries = self.logged.entries.lock().unwrap().len();
         assert!(entries > 1, "this test needs data for more than one entry");
         entries

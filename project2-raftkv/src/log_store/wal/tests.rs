@@ -1,7 +1,7 @@
 //! Compares the journaled log with a simple model, over random changes and restarts.
 //!
 //! ```text
-//! LOG_CASES=1000 cargo test -p interop --test main -- log_store --nocapture
+//! LOG_CASES=1000 cargo test -p raftkv --lib wal::tests --nocapture
 //! ```
 
 use std::collections::BTreeMap;
@@ -11,10 +11,10 @@ use std::path::Path;
 use prost::Message as _;
 use proto::eraftpb::{Entry, HardState};
 use proto::raft_serverpb::RaftLocalState;
-use raftkv::log_store::{LogBatch, LogOp, LogStore, RedbLog, WalLog};
+use sim::rng::Rng;
 use standalone::engine::{CF_DEFAULT, Engine, Options};
 
-use crate::hostile::Noise;
+use crate::log_store::{LogBatch, LogOp, LogStore, RedbLog, WalLog};
 
 /// The length of the journal. It is small, so that it is often full, and some batches do not fit.
 const JOURNAL_BYTES: usize = 64 << 10;
@@ -35,34 +35,34 @@ impl Model {
     }
 
     /// Makes a random change to this model and returns the change.
-    fn change(&mut self, region: u64, noise: &mut Noise) -> LogOp {
+    fn change(&mut self, region: u64, rng: &mut Rng) -> LogOp {
         let last = self.last();
-        match noise.draw(20) {
+        match rng.below(20) {
             0 => {
-                *self = Model { compacted: last + noise.draw(5) as u64, ..Model::default() };
+                *self = Model { compacted: last + rng.below(5) as u64, ..Model::default() };
                 LogOp::Clear { region }
             }
             1..=3 if last > self.compacted => {
-                self.compacted += 1 + below(noise, last - self.compacted);
+                self.compacted += 1 + below(rng, last - self.compacted);
                 self.entries = self.entries.split_off(&(self.compacted + 1));
                 LogOp::Compact { region, index: self.compacted }
             }
             4..=7 => {
                 let hard_state =
-                    Some(HardState { term: noise.draw(9) as u64, ..HardState::default() });
+                    Some(HardState { term: rng.below(9) as u64, ..HardState::default() });
                 self.state = Some(RaftLocalState { hard_state, last_index: last });
                 LogOp::State { region, state: self.state.expect("it was just set") }
             }
             _ => {
                 // Some entries replace old ones.
-                let kept = below(noise, 1 + (last - self.compacted).min(4));
+                let kept = below(rng, 1 + (last - self.compacted).min(4));
                 let first = last + 1 - kept;
-                let size = [10, 1000, 30_000][noise.draw(3)];
-                let count = 1 + noise.draw(8) as u64;
+                let size = [10, 1000, 30_000][rng.below(3)];
+                let count = 1 + rng.below(8) as u64;
                 let entry = |index| Entry {
                     index,
-                    term: noise.draw(1000) as u64,
-                    data: vec![7; noise.draw(size)].into(),
+                    term: rng.below(1000) as u64,
+                    data: vec![7; rng.below(size)].into(),
                     ..Entry::default()
                 };
                 let entries: Vec<Entry> = (first..first + count).map(entry).collect();
@@ -85,8 +85,8 @@ impl Model {
 }
 
 /// Returns a random number below `limit`.
-fn below(noise: &mut Noise, limit: u64) -> u64 {
-    noise.draw(usize::try_from(limit).expect("logs are short here")) as u64
+fn below(rng: &mut Rng, limit: u64) -> u64 {
+    rng.below(usize::try_from(limit).expect("logs are short here")) as u64
 }
 
 fn open(dir: &Path) -> WalLog {
@@ -103,17 +103,17 @@ fn open(dir: &Path) -> WalLog {
 fn the_journaled_log_has_all_written_entries() {
     let cases = std::env::var("LOG_CASES").map_or(20, |text| text.parse().expect("a number"));
     for seed in 0..cases {
-        let (mut noise, dir) = (Noise(seed), tempfile::tempdir().expect("there is room"));
+        let (mut rng, dir) = (Rng::new(seed), tempfile::tempdir().expect("there is room"));
         let (mut log, mut models) = (open(dir.path()), BTreeMap::<u64, Model>::new());
         for step in 0..100 {
-            let mut batch = LogBatch { ops: Vec::new(), sync: noise.draw(4) == 0 };
-            for _ in 0..noise.draw(6) {
-                let region = 1 + noise.draw(REGIONS) as u64;
+            let mut batch = LogBatch { ops: Vec::new(), sync: rng.below(4) == 0 };
+            for _ in 0..rng.below(6) {
+                let region = 1 + rng.below(REGIONS) as u64;
                 let model = models.entry(region).or_default();
-                batch.ops.push(model.change(region, &mut noise));
+                batch.ops.push(model.change(region, &mut rng));
             }
             log.commit(&batch).expect("the disk works");
-            if noise.draw(20) == 0 {
+            if rng.below(20) == 0 {
                 drop(log);
                 log = open(dir.path());
             }
@@ -124,9 +124,9 @@ fn the_journaled_log_has_all_written_entries() {
                 if held == 0 {
                     continue;
                 }
-                let low = model.compacted + 1 + below(&mut noise, held);
-                let high = low + 1 + below(&mut noise, model.last() + 1 - low);
-                let max_size = [0, 500, 20_000, u64::MAX][noise.draw(4)];
+                let low = model.compacted + 1 + below(&mut rng, held);
+                let high = low + 1 + below(&mut rng, model.last() + 1 - low);
+                let max_size = [0, 500, 20_000, u64::MAX][rng.below(4)];
                 let found = log.entries(region, low, high, max_size).expect("the disk works");
                 assert!(found == model.read(low, high, max_size), "{at}: entries {low}..{high}");
             }

@@ -1,7 +1,6 @@
 //! The receiver is a client that asks the scheduler for regions. It has gRPC's default limit of 4
 //! MiB per message.
 
-use multiraft::scheduler::{Cluster, Config};
 use prost::Message as _;
 use proto::metapb::{Peer, Region, RegionEpoch, Store};
 use proto::pdpb::{
@@ -10,6 +9,8 @@ use proto::pdpb::{
 };
 use standalone::keys::TAIL_START;
 use standalone::raw::CLIENT_MESSAGE_LEN;
+
+use crate::scheduler::{Cluster, Config};
 
 /// Returns the boundary between region `n` - 1 and region `n`. It is as long as an encoded key of 8
 /// KiB.

@@ -6,9 +6,9 @@ use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
-use txn::mvcc::key::encode;
-use txn::mvcc::{Lock, LockKind, Reading};
-use txn::{Concurrency, Error, TimeStamp};
+use crate::mvcc::key::encode;
+use crate::mvcc::{Lock, LockKind, Reading};
+use crate::{Concurrency, Error, TimeStamp};
 
 const KEY: &[u8] = b"key";
 

@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 
 use proto::metapb::{Peer, Region};
 use standalone::raw::{MAX_KEY_LEN, MAX_VALUE_LEN};
-use txn::TimeStamp;
-use txn::client::{Answer, Client, Config, Effect, Outcome, Request, Response};
 
-use super::entries::Store;
+use super::Store;
+use crate::TimeStamp;
+use crate::client::{Answer, Client, Config, Effect, Outcome, Request, Response};
 
 /// Answers the client's requests from one store with one region, until the client sends no more.
 /// Returns the last outcome and the number of requests to the store.

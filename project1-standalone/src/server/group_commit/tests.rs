@@ -4,14 +4,15 @@ use std::future::Future;
 use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex};
 
+use futures_util::FutureExt as _;
 use futures_util::future::join_all;
-use futures_util::poll;
 use proto::kvrpcpb::Context;
-use standalone::engine::{CF_DEFAULT, CF_LOCK};
-use standalone::server::GroupCommit;
-use standalone::storage::{MemReader, MemStorage};
-use standalone::{Error, Modify, Result, Storage, StorageReader as _};
 use tokio::sync::Semaphore;
+
+use crate::engine::{CF_DEFAULT, CF_LOCK};
+use crate::server::GroupCommit;
+use crate::storage::{MemReader, MemStorage};
+use crate::{Error, Modify, Result, Storage, StorageReader as _};
 
 /// A storage in memory. Its writes wait for permission, and fail if `fail` returns an error.
 #[derive(Clone)]
@@ -68,13 +69,13 @@ fn put(key: &str, value: &str) -> Vec<Modify> {
 type Writing<'s> = Pin<Box<dyn Future<Output = Result<()>> + Send + 's>>;
 
 /// Returns a write that is in the queue: the first poll puts it there.
-async fn queued<'s>(
+fn queued<'s>(
     storage: &'s GroupCommit<Gated>,
     context: &'s Context,
     batch: Vec<Modify>,
 ) -> Writing<'s> {
     let mut writing: Writing = Box::pin(storage.write(context, batch));
-    assert!(poll!(writing.as_mut()).is_pending());
+    assert!(writing.as_mut().now_or_never().is_none());
     writing
 }
 
@@ -100,7 +101,7 @@ async fn waiting_writes_are_committed_together_in_arrival_order() {
     let context = Context::default();
     let mut writes = Vec::new();
     for n in 0..63 {
-        writes.push(queued(&storage, &context, put("k", &n.to_string())).await);
+        writes.push(queued(&storage, &context, put("k", &n.to_string())));
     }
     gated.permits.add_permits(2);
     assert!(join_all(writes).await.iter().all(Result::is_ok));
@@ -112,10 +113,10 @@ async fn waiting_writes_are_committed_together_in_arrival_order() {
 async fn no_write_is_answered_before_the_commit() {
     let (gated, storage) = busy(|_| Ok(())).await;
     let context = Context::default();
-    let mut write = queued(&storage, &context, put("k", "v")).await;
+    let mut write = queued(&storage, &context, put("k", "v"));
     gated.permits.add_permits(1);
     gated.entered().await;
-    assert!(poll!(write.as_mut()).is_pending(), "its commit is not complete");
+    assert!(write.as_mut().now_or_never().is_none(), "its commit is not complete");
     gated.permits.add_permits(1);
     write.await.unwrap();
 }
@@ -128,10 +129,10 @@ async fn a_definite_refusal_affects_only_one_write() {
     };
     let (gated, storage) = busy(refuse_locks).await;
     let context = Context::default();
-    let good = queued(&storage, &context, put("before", "v")).await;
+    let good = queued(&storage, &context, put("before", "v"));
     let bad = vec![Modify::Delete { cf: CF_LOCK, key: b"k".into() }];
-    let bad = queued(&storage, &context, bad).await;
-    let other = queued(&storage, &context, put("after", "v")).await;
+    let bad = queued(&storage, &context, bad);
+    let other = queued(&storage, &context, put("after", "v"));
     gated.permits.add_permits(5);
     assert!(good.await.is_ok());
     assert!(matches!(bad.await, Err(Error::Refused(_))));
@@ -148,8 +149,8 @@ async fn an_unknown_outcome_affects_the_whole_group() {
     };
     let (gated, storage) = busy(break_down).await;
     let context = Context::default();
-    let one = queued(&storage, &context, put("one", "v")).await;
-    let two = queued(&storage, &context, put("two", "v")).await;
+    let one = queued(&storage, &context, put("one", "v"));
+    let two = queued(&storage, &context, put("two", "v"));
     gated.permits.add_permits(2);
     for write in [one, two] {
         let error = write.await.unwrap_err();
@@ -164,7 +165,7 @@ async fn different_contexts_are_not_merged() {
     let (old, new) = (Context::default(), Context { term: 7, ..Default::default() });
     let mut writes = Vec::new();
     for context in [&old, &old, &new, &old] {
-        writes.push(queued(&storage, context, put("k", "v")).await);
+        writes.push(queued(&storage, context, put("k", "v")));
     }
     gated.permits.add_permits(4);
     assert!(join_all(writes).await.iter().all(Result::is_ok));
@@ -177,7 +178,7 @@ async fn a_group_has_a_limit_in_bytes() {
     let (context, large) = (Context::default(), "x".repeat(3 << 20));
     let mut writes = Vec::new();
     for n in 0..3 {
-        writes.push(queued(&storage, &context, put(&n.to_string(), &large)).await);
+        writes.push(queued(&storage, &context, put(&n.to_string(), &large)));
     }
     gated.permits.add_permits(4);
     assert!(join_all(writes).await.iter().all(Result::is_ok));
@@ -190,8 +191,8 @@ async fn a_full_queue_makes_the_caller_wait() {
     let context = Context::default();
     let mut writes = Vec::new();
     // One more than the capacity of the queue.
-    for n in 0..=standalone::server::QUEUE {
-        writes.push(queued(&storage, &context, put(&n.to_string(), "v")).await);
+    for n in 0..=crate::server::QUEUE {
+        writes.push(queued(&storage, &context, put(&n.to_string(), "v")));
     }
     gated.permits.add_permits(Semaphore::MAX_PERMITS / 2);
     assert!(join_all(writes).await.iter().all(Result::is_ok));
@@ -201,7 +202,7 @@ async fn a_full_queue_makes_the_caller_wait() {
 async fn an_abandoned_write_is_still_committed() {
     let (gated, storage) = busy(|_| Ok(())).await;
     let context = Context::default();
-    drop(queued(&storage, &context, put("k", "v")).await);
+    drop(queued(&storage, &context, put("k", "v")));
     gated.permits.add_permits(2);
     storage.close().await;
     assert_eq!(get(&storage, "k").await, Some(b"v".to_vec()));
@@ -211,9 +212,9 @@ async fn an_abandoned_write_is_still_committed() {
 async fn closing_commits_queued_writes_and_refuses_new_ones() {
     let (gated, storage) = busy(|_| Ok(())).await;
     let context = Context::default();
-    let write = queued(&storage, &context, put("k", "v")).await;
+    let write = queued(&storage, &context, put("k", "v"));
     let mut closing = pin!(storage.close());
-    assert!(poll!(closing.as_mut()).is_pending());
+    assert!(closing.as_mut().now_or_never().is_none());
     gated.permits.add_permits(2);
     closing.await;
     write.await.unwrap();

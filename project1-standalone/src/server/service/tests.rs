@@ -3,18 +3,19 @@
 
 use std::sync::Arc;
 
-use futures_util::poll;
+use futures_util::FutureExt as _;
 use proto::kvrpcpb::{Context, RawCasRequest, RawGetRequest, RawPutRequest};
 use proto::tikvpb::tikv_server::Tikv as _;
-use standalone::latches::Latches;
-use standalone::raw::RawApi;
-use standalone::server::{SystemClock, TikvService, TimeLimit};
-use standalone::storage::{MemReader, MemStorage};
-use standalone::{Error, Modify, Result, Storage};
 use tokio::sync::Semaphore;
 use tonic::body::Body;
 use tonic::codegen::{Service as _, http};
 use tonic::{Code, Request, Status};
+
+use crate::latches::Latches;
+use crate::raw::RawApi;
+use crate::server::{SystemClock, TikvService, TimeLimit};
+use crate::storage::{MemReader, MemStorage};
+use crate::{Error, Modify, Result, Storage};
 
 /// A storage in memory. Its writes report that they have started, and wait for permission to
 /// finish.
@@ -97,12 +98,12 @@ async fn a_client_that_hangs_up_does_not_let_go_of_its_latch() {
     };
 
     let mut first = service.raw_compare_and_swap(swap("a"));
-    assert!(poll!(first.as_mut()).is_pending());
+    assert!(first.as_mut().now_or_never().is_none());
     storage.entered.pass().await;
     drop(first);
 
     let mut second = service.raw_compare_and_swap(swap("b"));
-    assert!(poll!(second.as_mut()).is_pending());
+    assert!(second.as_mut().now_or_never().is_none());
     // There are two permits, so a write of the second client would not block.
     storage.permits.open();
     storage.permits.open();
