@@ -10,6 +10,8 @@ use tar::Archive;
 use tempfile::TempDir;
 use tikv_client::{KvPair, RawClient, Snapshot, TransactionClient, TransactionOptions};
 
+const FORMAT_2: [&str; 2] = ["2695d07", "adadcee1"];
+
 fn unpack(name: &str) -> TempDir {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name);
     let archive = File::open(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
@@ -74,7 +76,7 @@ async fn a_standalone_server_of_b1f549f() {
 
 #[tokio::test]
 async fn clusters_with_one_scheduler() {
-    let stopped = ["b1f549f", "41ba338", "2695d07"].map(|commit| (commit, "stopped"));
+    let stopped = ["b1f549f", "41ba338", "2695d07", "adadcee1"].map(|commit| (commit, "stopped"));
     for (commit, end) in stopped.into_iter().chain([("b1f549f", "killed"), ("41ba338", "killed")]) {
         println!("the {end} cluster of {commit}");
         let data = unpack(&format!("{commit}/cluster-{end}.tar.gz"));
@@ -91,12 +93,12 @@ async fn clusters_with_one_scheduler() {
 }
 
 #[tokio::test]
-async fn three_schedulers_of_2695d07() {
-    let data = unpack("2695d07/cluster-killed.tar.gz");
+async fn clusters_with_three_schedulers() {
     // The members' addresses are part of the data. The system never picks such low ports itself.
     let flags = ["--schedulers", "3", "--pd-addr", "127.0.0.1:30479"];
-    for _ in 0..2 {
-        let mut server = Server::cluster_with(&flags, &data);
+    let samples = FORMAT_2.map(|commit| unpack(&format!("{commit}/cluster-killed.tar.gz")));
+    for data in samples.iter().chain(&samples) {
+        let mut server = Server::cluster_with(&flags, data);
         server.pd_addr = flags[3].into();
         has_the_raw_keys(&server).await;
         has_the_accounts(&server).await;
@@ -105,10 +107,10 @@ async fn three_schedulers_of_2695d07() {
 }
 
 #[tokio::test]
-async fn a_cluster_of_raw_keys_of_2695d07() {
-    let data = unpack("2695d07/cluster-raw.tar.gz");
-    for _ in 0..2 {
-        let server = Server::cluster_with(&["--raw-only"], &data);
+async fn clusters_of_raw_keys() {
+    let samples = FORMAT_2.map(|commit| unpack(&format!("{commit}/cluster-raw.tar.gz")));
+    for data in samples.iter().chain(&samples) {
+        let server = Server::cluster_with(&["--raw-only"], data);
         has_the_raw_keys(&server).await;
         server.kill();
     }
