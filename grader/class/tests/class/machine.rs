@@ -133,8 +133,7 @@ fn the_container_command_works_as_printed_next_to_a_busy_neighbour() {
     use std::process::{Command, Stdio};
     let Some(_alone) = can_make_rooms() else { return };
     if !rustix::process::geteuid().is_root() {
-        eprintln!("skipped: only root can become another user");
-        return;
+        return crate::skip::skip("only root can become another user");
     }
     let class = Class::new();
     class.hand_in("../class/submissions/ann", &class.with_get("// mine"));

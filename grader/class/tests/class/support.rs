@@ -167,8 +167,7 @@ pub fn can_make_rooms() -> Option<MutexGuard<'static, ()>> {
         Command::new("bwrap").args(["--ro-bind", "/", "/", "--unshare-all", "true"]).status();
     match works {
         Ok(status) if status.success() => return Some(alone),
-        // No package helps if the kernel refuses the sandbox.
-        Ok(_) => eprintln!("skipped: bubblewrap does not work on this machine"),
+        Ok(_) => crate::skip::skip("the kernel refuses bubblewrap; see docs/src/sandbox.md"),
         Err(_) => crate::skip::skip("there is no bwrap (Debian: apt-get install bubblewrap)"),
     }
     None

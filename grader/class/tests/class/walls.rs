@@ -117,8 +117,7 @@ fn a_workshop_below_tmp_is_isolated_too() {
 #[test]
 fn another_user_is_a_sandbox_only_without_a_network() {
     if !rustix::process::geteuid().is_root() {
-        eprintln!("skipped: only root can become another user");
-        return;
+        return crate::skip::skip("only root can become another user");
     }
     let (home, sandbox, secret) = sandbox(Kind::Uid, SWEPT);
     let ours = [home.path().to_owned(), "/usr".into(), "/".into(), "/etc".into()];
