@@ -61,7 +61,7 @@ async fn region_end(cluster: &Cluster, key: &[u8]) -> Option<Vec<u8>> {
 
 /// Makes one attempt. Returns `None` if it failed.
 async fn attempt(cluster: &Cluster, operation: Operation, key: &[u8]) -> Option<()> {
-    let (mut store, context) = cluster.leader(key).await?;
+    let (mut store, context) = cluster.shared_leader(key).await?;
     let (context, key) = (Some(context), key.to_vec().into());
     let (region_error, error) = match operation {
         Operation::Put => {
@@ -143,7 +143,7 @@ fn report(cluster: &Cluster, step: &str, took: Duration, longest: &AtomicU64) {
 }
 
 async fn measure(megabytes: u64) {
-    let cluster = Arc::new(Cluster::start(STORES).await);
+    let cluster = Arc::new(Cluster::of(STORES, "error").await);
     let longest = Arc::new(AtomicU64::new(0));
     let probe = tokio::spawn(probe(cluster.clone(), longest.clone()));
     println!("\n{megabytes} MB; waits in ms, sizes in MB");
@@ -160,7 +160,7 @@ async fn measure(megabytes: u64) {
     let began = Instant::now();
     let each: u64 = numbers("SCALE_REGIONS", "1")[0];
     for part in 1..megabytes * each {
-        cluster.split(&[[key_at(part, megabytes * each), b"0".to_vec()].concat()]).await;
+        cluster.split_raw(&[[key_at(part, megabytes * each), b"0".to_vec()].concat()]).await;
     }
     report(&cluster, "split", began.elapsed(), &longest);
     sleep(REST).await;

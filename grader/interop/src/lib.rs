@@ -1,4 +1,4 @@
-//! Tests our servers with the official TiKV clients, to show that they speak the same protocol.
+//! Tests our servers as real processes, and shows that they speak the official clients' protocol.
 //!
 //! The `.proto` files of this course are our own, so only a test can keep them in step with TiKV's.
 //! A wrong field number causes no error: the other side skips the field as unknown, and a key

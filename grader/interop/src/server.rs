@@ -74,8 +74,12 @@ impl Server {
     }
 
     fn tinykv(flags: &[&str], data: Option<&TempDir>) -> Server {
-        let args = [&["playground"], flags, &storage(data)].concat();
-        ready(Self::run(binary::build_of("txn", "tinykv"), &args))
+        Self::playground_of(binary::build_of("txn", "tinykv"), &[flags, &storage(data)].concat())
+    }
+
+    /// Starts the playground of this build of `tinykv`, with these flags.
+    pub fn playground_of(program: PathBuf, flags: &[&str]) -> Server {
+        ready(Self::run(program, &[&["playground"], flags].concat()))
     }
 
     fn run(program: PathBuf, args: &[&str]) -> Result<Server, (ExitStatus, String)> {
@@ -90,6 +94,11 @@ impl Server {
     /// Returns the server's process, for its log and its use of memory.
     pub fn process(&self) -> &Process {
         &self.process
+    }
+
+    /// Returns the server's process, for its further output and its end.
+    pub fn process_mut(&mut self) -> &mut Process {
+        &mut self.process
     }
 
     /// Kills the server with SIGKILL: no handler runs, nothing is flushed.

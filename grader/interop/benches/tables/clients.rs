@@ -64,7 +64,7 @@ fn turn_of(output: &[u8]) -> Turn {
 pub async fn run() {
     let Some(program) = go_build(".", "load") else { return };
     let Some(etcd) = Etcd::start().await else { return };
-    let (cluster, members) = (Cluster::start(3).await, etcd.addresses.join(","));
+    let (cluster, members) = (Cluster::of(3, "error").await, etcd.addresses.join(","));
     let systems = [["tinykv", &cluster.pd_addr], ["etcd", &members]];
     for system in systems {
         load(&program, system, "fill", &[]);

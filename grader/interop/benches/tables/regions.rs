@@ -80,7 +80,7 @@ impl Client {
         }
         // Do not ask for the first key. A region's boundary is an encoded key, which is greater
         // than the raw key.
-        let found = self.cluster.leader(&key_in(region, b"k")).await?;
+        let found = self.cluster.shared_leader(&key_in(region, b"k")).await?;
         self.leaders.lock().unwrap().insert(region, found.clone());
         Some(found)
     }
@@ -133,7 +133,7 @@ async fn counted<P: Calls>(clients: &[P], point: &mut Point, syncs: impl Fn() ->
 
 async fn puts(regions: &[usize], rounds: usize) {
     let disk = TempDir::new().expect("a temporary directory can be created");
-    let cluster = Arc::new(Cluster::start(STORES).await);
+    let cluster = Arc::new(Cluster::of(STORES, "error").await);
     let etcd = Etcd::start().await;
     let signal_stores =
         |signal| (0..STORES).for_each(|store| cluster.processes().store(store).signal(signal));
@@ -145,7 +145,7 @@ async fn puts(regions: &[usize], rounds: usize) {
     let mut cut = 1;
     for &regions in regions {
         let keys: Vec<Vec<u8>> = (cut..regions).map(first_key).collect();
-        cluster.split(&keys).await;
+        cluster.split_raw(&keys).await;
         cut = cut.max(regions);
         // The scheduler may now move leaders.
         sleep(Duration::from_secs(2)).await;
@@ -184,7 +184,7 @@ async fn puts(regions: &[usize], rounds: usize) {
 }
 
 async fn idle(regions: usize) {
-    let cluster = Cluster::start(1).await;
+    let cluster = Cluster::of(1, "error").await;
     sleep(Duration::from_secs(3)).await;
     let memory = || cluster.processes().store(0).resident();
     let cpu = || cluster.processes().store(0).cpu_seconds();
@@ -193,7 +193,7 @@ async fn idle(regions: usize) {
         return;
     };
     let began = Instant::now();
-    cluster.split(&(1..=regions).map(first_key).collect::<Vec<_>>()).await;
+    cluster.split_raw(&(1..=regions).map(first_key).collect::<Vec<_>>()).await;
     let cut = began.elapsed();
     sleep(UNTIL_ASLEEP).await;
     let Some((after, worked)) = memory().zip(cpu()) else { return };

@@ -147,7 +147,7 @@ fn print(clients: usize, rows: &[(&str, Vec<Turn>)], base: &str, syncs: Vec<u64>
 const HEAD: &str = "clients  who               per s      p50      p99   ratio  conflicts/s   one fdatasync: p50    p99";
 
 async fn bank(plan: &Plan, disk: &TempDir) {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::of(3, "error").await;
     let etcd = Etcd::start().await;
     if let Some(etcd) = &etcd {
         EtcdBank(etcd.connections[0].clone()).open().await;

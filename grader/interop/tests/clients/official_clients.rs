@@ -9,7 +9,7 @@
 //! Further tests here need the Go client: its program injects faults of clients, and its kvproto is
 //! newer than the Rust client's.
 //!
-//! `.ci/run` runs the tests in a step of their own. `OFFICIAL_CLIENTS_SECONDS=20` makes them shorter:
+//! `.ci/run clients` runs the tests. `OFFICIAL_CLIENTS_SECONDS=20` makes them shorter:
 //!
 //! ```text
 //! cargo test -p interop --test main -- official_clients --ignored --nocapture
@@ -107,7 +107,7 @@ async fn split(cluster: &Cluster, range: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes minutes and downloads the clients; .ci/run has a step for it"]
+#[ignore = "takes minutes and downloads the clients; see .ci/run clients"]
 async fn official_clients_work_through_a_rolling_restart() {
     let commands = prepare();
     if commands.is_empty() {
@@ -120,7 +120,7 @@ async fn official_clients_work_through_a_rolling_restart() {
     }
 
     let (began, seconds) = (Instant::now(), seconds());
-    let start = |(name, command)| Program::start(name, command, seconds, cluster.pd_addr());
+    let start = |(name, command)| Program::start(name, command, seconds, &cluster.pd_addr);
     let mut programs: Vec<Program> = commands.into_iter().map(start).collect();
     // The cluster is healthy during the first and the last part of the programs' run.
     let tenth = Duration::from_secs(seconds) / 10;
@@ -151,12 +151,12 @@ async fn official_clients_work_through_a_rolling_restart() {
 
 /// The program loses answers, kills clients that hold locks, and checks the sum of each snapshot.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes a minute and downloads the client; .ci/run has a step for it"]
+#[ignore = "takes a minute and downloads the client; see .ci/run clients"]
 async fn the_go_client_keeps_its_promises_through_faults_of_clients() {
     let Some(mut command) = go_program() else { return };
     let cluster = Cluster::start().await;
     command.arg("-faults");
-    let mut program = Program::start("Go", command, seconds() / 5, cluster.pd_addr());
+    let mut program = Program::start("Go", command, seconds() / 5, &cluster.pd_addr);
     // The program has its own limits, which explain more. This one is for a program that hangs.
     let status = program.ended(Instant::now() + 10 * TIMEOUT).await;
     drop(cluster);
@@ -166,14 +166,14 @@ async fn the_go_client_keeps_its_promises_through_faults_of_clients() {
 }
 
 #[test]
-#[ignore = "downloads the client; .ci/run has a step for it"]
+#[ignore = "downloads the client; see .ci/run clients"]
 fn the_go_program_passes_go_vet() {
     go_says(&["vet", "./..."]);
 }
 
 /// This covers the fields, messages and calls that the Rust client does not know yet.
 #[test]
-#[ignore = "downloads the client; .ci/run has a step for it"]
+#[ignore = "downloads the client; see .ci/run clients"]
 fn our_proto_files_agree_with_those_of_the_go_client() {
     let module = ["list", "-m", "-f", "{{.Dir}}", "github.com/pingcap/kvproto"];
     let Some(kvproto) = go_says(&module) else { return };

@@ -111,7 +111,7 @@ fn a_store_shows_its_state_and_has_no_buttons() {
     assert!(status.contains("\"stores\""), "{status}");
     // The scheduler knows the address of a store's pages, and the playground prints it at its
     // start.
-    let page = playground.store_pages();
+    let page = playground.store_pages.clone();
     let (status, html) = http(&page, &format!("GET / HTTP/1.1\r\nHost: {page}"));
     assert!(
         status.contains("200") && html.contains("name=\"token\" content=\"\""),

@@ -112,7 +112,11 @@ fn random_commands_and_restarts_lose_nothing() {
             let output = playground.ctl(&line.split(' ').collect::<Vec<_>>());
             println!("seed {seed}: {line}: {output:?}");
             assert!(matches!(output.status.code(), Some(0 | 1)));
-            assert_eq!(playground.process.try_wait(), None, "the playground has ended");
+            assert_eq!(
+                playground.server.process_mut().try_wait(),
+                None,
+                "the playground has ended"
+            );
         }
         if rng.chance(50) {
             assert!(playground.interrupt());
@@ -164,6 +168,6 @@ fn a_page_without_current_data_says_so() {
     shows("no current data: not leader", "alive|s ago");
     playground.says(&["start-scheduler", members[1]]);
     shows("3 of 3", "no current data|unknown");
-    playground.process.signal(Signal::STOP);
+    playground.server.process().signal(Signal::STOP);
     shows("no current data: the server does not answer", "alive|s ago");
 }

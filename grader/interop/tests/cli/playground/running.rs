@@ -5,25 +5,24 @@ use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use interop::binary;
-use interop::process::{Process, Signal};
+use interop::process::Signal;
+use interop::server::Server;
 use interop::wait::block_until;
 
 /// The time limit for changes that the cluster makes by itself.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// The time between two checks.
-pub const PAUSE: Duration = Duration::from_millis(200);
-
 /// A playground with three stores.
 pub struct Playground {
     program: PathBuf,
-    pub process: Process,
+    pub server: Server,
     pub pd: String,
     pub status: String,
-    store_pages: String,
+    /// The address of the first store's pages.
+    pub store_pages: String,
 }
 
 impl Playground {
@@ -44,21 +43,21 @@ impl Playground {
 
     /// Starts the playground of this build of `tinykv`. The commands use that build, too.
     pub fn start_program(program: PathBuf, flags: &[&str]) -> Playground {
-        let mut command = Command::new(&program);
-        command.arg("playground").args(flags);
-        for flag in ["--pd-addr", "--addr", "--status-addr"] {
-            if !flags.contains(&flag) {
-                command.args([flag, "127.0.0.1:0"]);
-            }
-        }
-        let mut process = Process::started(&mut command);
-        let mut lines = std::iter::from_fn(|| process.read_line());
+        let status = ["--status-addr", "127.0.0.1:0"];
+        let status = if flags.contains(&status[0]) { &[][..] } else { &status };
+        let mut server = Server::playground_of(program.clone(), &[flags, status].concat());
+        let mut lines = std::iter::from_fn(|| server.process_mut().read_line());
         // Example: "store 1 at 127.0.0.1:20160:  http://127.0.0.1:20180/".
         let store = lines.find(|line| line.starts_with("store ")).expect("it names its stores");
         let pages = store.rsplit("http://").next().expect("a URL").trim_end_matches('/');
-        let field = |name| process.field(name).expect("the first line has it").to_owned();
-        let (pd, status) = (field("pd-addr"), field("status-addr"));
-        Playground { pd, status, store_pages: pages.to_owned(), program, process }
+        let status = server.process().field("status-addr").expect("it prints it").to_owned();
+        Playground {
+            pd: server.pd_addr.clone(),
+            status,
+            store_pages: pages.into(),
+            program,
+            server,
+        }
     }
 
     /// Returns this command of `tinykv`, for this playground.
@@ -119,11 +118,6 @@ impl Playground {
         });
     }
 
-    /// Returns the address of the first store's pages.
-    pub fn store_pages(&self) -> String {
-        self.store_pages.clone()
-    }
-
     /// Sends a request to the status pages. Returns the first line of the response and its body.
     pub fn http(&self, head: &str) -> (String, String) {
         http(&self.status, head)
@@ -131,15 +125,13 @@ impl Playground {
 
     /// Sends ctrl-c, and returns whether the playground ended successfully.
     pub fn interrupt(mut self) -> bool {
-        self.process.signal(Signal::INT);
-        let deadline = Instant::now() + TIMEOUT;
-        while Instant::now() < deadline {
-            if let Some(status) = self.process.try_wait() {
-                return status.success();
-            }
-            std::thread::sleep(PAUSE);
-        }
-        false
+        let (process, mut status) = (self.server.process_mut(), None);
+        process.signal(Signal::INT);
+        block_until("the end of the playground", || {
+            status = process.try_wait();
+            status.is_some()
+        });
+        status.is_some_and(|status| status.success())
     }
 }
 

@@ -68,7 +68,7 @@ pub fn without_project_4(playground: &Playground) {
     has(&playground.http(&get("/gc")).1, &["\"interval_ms\":0", "needs stages 4A to 4C"]);
     let numbers = get("/dashboard/numbers");
     has(
-        &crate::cli::playground::running::http(&playground.store_pages(), &numbers).1,
+        &crate::cli::playground::running::http(&playground.store_pages.clone(), &numbers).1,
         &["old_locks"],
     );
 }

@@ -1,8 +1,8 @@
 //! Runs the servers that a student has: one starter, solved step by step, without extra credit.
 //!
 //! All other tests run the reference, which has no holes. The test takes minutes, because it builds
-//! the servers at each step. `.ci/run` runs the steps after 2B, 3C and 4C. `.ci/platforms try` sets
-//! `STARTER_STEPS=all`, which adds the others.
+//! the servers at each step. `.ci/run walks` runs the steps after 2B, 3C and 4C.
+//! `.ci/platforms try` sets `STARTER_STEPS=all`, which adds the others.
 
 mod calls;
 mod solving;
@@ -22,7 +22,7 @@ use solving::{Starter, said};
 const NO_EXTRAS: &str = "PreVote off, CheckQuorum off, leases off";
 
 #[test]
-#[ignore = "builds a starter several times; .ci/run has a step for it"]
+#[ignore = "builds a starter several times; see .ci/run walks"]
 fn a_starter_runs_its_servers_without_extra_credit() {
     let all = std::env::var_os("STARTER_STEPS").is_some_and(|steps| steps == "all");
     let starter = Starter::new();

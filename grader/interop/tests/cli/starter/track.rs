@@ -19,7 +19,7 @@ const PEERS: &str = "fn peers(&self) -> Vec<u64> {";
 struct Student(Starter);
 
 #[test]
-#[ignore = "builds a starter several times; .ci/run has a step for it"]
+#[ignore = "builds a starter several times; see .ci/run walks"]
 fn the_track_leads_from_the_handout_to_project_4() {
     let student = Student(Starter::of(&track::reference(&reference()).unwrap()));
     student.checks_all_crates();

@@ -27,7 +27,7 @@ const KEYS: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_answers_the_go_clients_calls_about_several_regions() {
     let cluster = Cluster::start().await;
-    let (pd, client) = (Pd::connect(cluster.pd_addr()).await, cluster.client().await);
+    let (pd, client) = (Pd::connect(&cluster.pd_addr).await, cluster.client().await);
     the_scheduler_splits_at_the_given_keys(&pd).await;
     a_query_finds_what_single_lookups_find(&pd).await;
     a_store_of_another_cluster_is_refused(&pd).await;

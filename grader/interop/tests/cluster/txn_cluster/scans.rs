@@ -18,7 +18,7 @@ fn range(from: &str, to: &str) -> std::ops::Range<String> {
 /// Writes one key per letter, with region boundaries at d, m and t. A scan must return the right
 /// keys or an error, but never keys from the middle of its range.
 pub async fn over_boundaries(cluster: &Cluster, client: &TransactionClient) {
-    let raw = RawClient::new(vec![cluster.pd_addr().to_owned()]).await.unwrap();
+    let raw = RawClient::new(vec![cluster.pd_addr.clone()]).await.unwrap();
     let mut txn = client.begin_optimistic().await.unwrap();
     for letter in 'a'..='z' {
         until("a raw put", async || raw.put(letter.to_string(), "v").await.ok()).await;
