@@ -12,13 +12,16 @@ permissions:
 concurrency:
   group: pages
 
+env:
+  RUSTUP_TOOLCHAIN: "1.95"
+
 jobs:
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v7
-      - run: rustup update stable && rustup default stable
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - uses: Swatinem/rust-cache@v2
       - run: cargo install mdbook --version 0.5.2 --locked
       # Only the published book has the live page, so only it gets the link.

@@ -1,44 +1,101 @@
-# For a hosted CI. Linux runs all of it; macOS and Windows run what a student runs, and are best effort.
+# Linux runs every part of .ci/run. macOS and Windows run what a student runs.
 # Untested: actionlint accepts this file, but it has never run on GitHub.
 name: ci
 on:
   push:
   pull_request:
 
+permissions:
+  contents: read
+
+env:
+  RUSTUP_TOOLCHAIN: "1.95"
+
 jobs:
   linux:
-    runs-on: ubuntu-latest
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [lint, readme, tests, check, starter, ladder, walks, track, clients, windows, book, archives, promise]
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
-      - run: rustup update stable && rustup default stable
+        with:
+          fetch-depth: 0 # `promise` takes the releases from git
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - uses: Swatinem/rust-cache@v2
-      - run: rustup component add clippy rustfmt
+        with:
+          key: ${{ matrix.part }}
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/tinykv-*
+          key: tools-${{ matrix.part }}-${{ hashFiles('.ci/run', '.ci/platforms') }}
       - uses: actions/setup-go@v7
         with:
           go-version-file: grader/interop/clients/rivals/go.mod
           cache-dependency-path: grader/interop/clients/*/go.sum
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11" # TiKV's Python client has no wheel for another version
       - name: Install micromamba
         run: |
           "$CONDA/bin/conda" create --yes --override-channels --channel conda-forge --prefix "$RUNNER_TEMP/mamba" micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin
-      # This script installs its Debian packages with sudo.
-      - run: bash .ci/run
+      # Ubuntu 24.04 forbids user namespaces for unknown programs, and so stops bubblewrap.
+      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      # Some tests of the sandbox become another user, which only root can do.
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" bash .ci/run ${{ matrix.part }}
+      - name: Give the files back, for the caches
+        if: always()
+        run: sudo chown -R "$USER" "$HOME"
 
   student:
     strategy:
       fail-fast: false
       matrix:
-        os: [macos-latest, windows-latest]
+        os: [macos-15, windows-2025]
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 60
+    timeout-minutes: 90
+    defaults:
+      run:
+        shell: bash
     steps:
       - uses: actions/checkout@v7
-      - run: rustup update stable && rustup default stable
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component rustfmt
       - uses: Swatinem/rust-cache@v2
       - run: cargo grade
       - run: cargo grade try
+      - run: cargo grade play docs/scripts/figure-8.play
+      - name: Start the playground, and write a key
+        run: |
+          cargo tinykv --version
+          cargo playground --memory >playground.log 2>&1 &
+          for _ in $(seq 60); do grep -q '^ready ' playground.log || sleep 1; done
+          cat playground.log
+          cargo tinykv ctl put colour blue
+          cargo tinykv ctl get colour | grep blue
+          taskkill //F //IM tinykv.exe || pkill tinykv
+      - name: Make a starter, whose grader names the first task
+        run: |
+          cargo grade handout ../starter
+          cd ../starter
+          cargo grade >first.log || [ $? -eq 1 ]
+          grep 'cargo grade hint' first.log
       # These machines have no Chromium on the PATH. With CI=true, its tests would fail.
       - run: cargo test
         env:
           CI: "false"
+
+  # New lints and warnings show up here before they reach a student.
+  newest-rust:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    continue-on-error: true
+    env:
+      RUSTUP_TOOLCHAIN: stable
+    steps:
+      - uses: actions/checkout@v7
+      - run: rustup toolchain install stable --profile minimal --component clippy,rustfmt
+      - uses: Swatinem/rust-cache@v2
+      - run: bash .ci/run lint.format lint.clippy lint.rustdoc readme.grade starter

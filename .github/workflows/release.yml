@@ -7,6 +7,9 @@ on:
 permissions:
   contents: write
 
+env:
+  RUSTUP_TOOLCHAIN: "1.95"
+
 jobs:
   archives:
     runs-on: ubuntu-24.04
@@ -15,7 +18,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # `cargo install --git` cannot read a shallow clone
-      - run: rustup update stable && rustup default stable
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: rustup target add wasm32-unknown-unknown
       - run: cargo install mdbook --version 0.5.2 --locked
       - run: grader/release/make.py "$RUNNER_TEMP/release"

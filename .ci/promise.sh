@@ -1,0 +1,130 @@
+# shellcheck shell=bash
+# The steps of `.ci/run promise`: what worked with a release still works. The table of releases in
+# CONTRIBUTING.md names the commits, and git has their files. PROMISE_GRADE=all grades the upgraded
+# starter of every release, and not only that of the newest.
+
+releases() { sed -nE 's/^\| [0-9.]+ \|.*\| .([0-9a-f]{7,}). \| [0-9]+ \|$/\1/p' CONTRIBUTING.md | grep .; }
+
+# All trees share one target folder, so the dependencies are built once. Cargo takes their packages
+# for the same ones, and compares only the times of files. So each build begins here.
+enter() { # enter FOLDER
+    cd "$1" || return
+    build_in "$target/promise/target"
+    find . -type f -exec touch {} +
+}
+
+release_tree() { # release_tree COMMIT: prints the folder with its files
+    local tree=$logs/trees/$1
+    if [ ! -d "$tree" ]; then
+        git cat-file -e "$1" || fail "this clone lacks the release $1; run git fetch --unshallow"
+        mkdir -p "$tree"
+        git archive "$1" | tar -x -C "$tree"
+    fi
+    echo "$tree"
+}
+
+todays_tree() { # Prints a folder with a copy of today's files, committed or not.
+    local tree=$logs/trees/today
+    if [ ! -d "$tree" ]; then
+        mkdir -p "$tree"
+        git ls-files -z --cached --others --exclude-standard | tar -c --null -T - --ignore-failed-read | tar -x -C "$tree"
+    fi
+    echo "$tree"
+}
+
+solved_files() { # solved_files TREE: prints the paths of the files with solutions, without the track's
+    (cd "$1" && grep -rlE --include='*.rs' '^ *// BEGIN SOLUTION' project* | grep -v /own-raft/)
+}
+
+each_release() { # each_release FUNCTION: calls it with each commit, also after a failure
+    local commits commit broken=()
+    commits=$(releases)
+    for commit in $commits; do
+        echo "--- $commit"
+        set +e
+        (set -e; "$1" "$commit")
+        # shellcheck disable=SC2181 # in a condition, bash would ignore `set -e`
+        [ $? -eq 0 ] || broken+=("$commit")
+        set -e
+    done
+    [ ${#broken[@]} -eq 0 ] || fail "the promise is broken for ${broken[*]}"
+}
+
+setup.semver-checks() {
+    # It runs for seconds, so more optimization would cost more than it saves.
+    [ -x "$cache/semver-checks-$SEMVER_CHECKS/bin/cargo-semver-checks" ] || CARGO_PROFILE_RELEASE_OPT_LEVEL=1 \
+        cargo install --locked --root "$cache/semver-checks-$SEMVER_CHECKS" "cargo-semver-checks@$SEMVER_CHECKS"
+}
+
+setup.starter() {
+    local today
+    today=$(todays_tree)
+    enter "$today"
+    cargo grade handout "$logs/starter"
+}
+
+# By itself, cargo-semver-checks would build each crate apart, with the newest dependencies.
+describe() ( # describe TREE FOLDER: writes rustdoc's description of each library, as JSON
+    enter "$1"
+    # Stable Rust writes JSON only with this variable. If cargo had it, it would rebuild everything.
+    printf '#!/bin/sh\nRUSTC_BOOTSTRAP=1 exec rustdoc "$@"\n' >"$logs/rustdoc"
+    chmod +x "$logs/rustdoc"
+    rm -rf "$CARGO_TARGET_DIR/doc"
+    RUSTDOC=$logs/rustdoc \
+        RUSTDOCFLAGS='-Z unstable-options --output-format json --document-private-items --document-hidden-items --cap-lints allow' \
+        cargo doc --quiet --locked --workspace --all-features --no-deps --lib
+    mkdir "$2"
+    mv "$CARGO_TARGET_DIR"/doc/*.json "$2"
+)
+
+promise.api() {
+    local last old today crate broken=()
+    last=$(releases | tail -n 1)
+    old=$(release_tree "$last")
+    today=$(todays_tree)
+    describe "$old" "$logs/api-old"
+    describe "$today" "$logs/api-new"
+    cd "$logs/api-old" || return
+    for crate in *.json; do
+        echo "--- ${crate%.json}"
+        "$cache/semver-checks-$SEMVER_CHECKS/bin/cargo-semver-checks" semver-checks --release-type minor \
+            --baseline-rustdoc "$crate" --current-rustdoc "$logs/api-new/$crate" || broken+=("${crate%.json}")
+    done
+    [ ${#broken[@]} -eq 0 ] || fail "these crates break programs that used $last: ${broken[*]}"
+}
+
+promise.upgrades() { each_release upgrade; }
+upgrade() { # Solves the starter of a release, and upgrades it with that release's own grader.
+    local tree student=$logs/student-$1 file last
+    last=$(releases | tail -n 1)
+    tree=$(release_tree "$1")
+    enter "$tree"
+    cargo fetch --locked --quiet
+    cargo --quiet grade handout "$student"
+    for file in $(solved_files "$tree"); do
+        # Lines that only the starter has, such as its guides, stay. A student's file has no markers.
+        diff --changed-group-format='%>' --old-group-format='%<' --new-group-format='%>' \
+            "$student/$file" "$file" | grep -vE '^ *// (BEGIN|END) SOLUTION' >"$logs/solved" || [ -s "$logs/solved" ]
+        cp "$logs/solved" "$student/$file"
+    done
+    enter "$student"
+    cargo --quiet grade upgrade "$logs/starter" | tail -n 5
+    # The first command of the new grader completes the upgrade.
+    cargo --quiet grade list 0 >/dev/null
+    if grep -rn 'crate::hole(' project*; then fail 'the upgraded starter has open holes'; fi
+    cargo check --quiet --locked --all-targets
+    if [ "$1" = "$last" ] || [ "${PROMISE_GRADE:-}" = all ]; then cargo --quiet grade --no-fail-fast; fi
+}
+
+promise.checkpoints() { each_release checkpoint; }
+checkpoint() { # `class` compiles the solved files of an older checkpoint with today's other files.
+    local tree mixed=$logs/checkpoint-$1 file
+    tree=$(release_tree "$1")
+    cp -r "$logs/starter" "$mixed"
+    for file in $(solved_files "$tree"); do
+        # A file that has moved has no holes today.
+        [ ! -f "$mixed/$file" ] || cp "$tree/$file" "$mixed/$file"
+    done
+    enter "$mixed"
+    cargo check --quiet --locked --all-targets
+}
