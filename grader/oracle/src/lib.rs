@@ -1,4 +1,4 @@
-//! Runs the Raft suite against raft-rs.
+//! Runs the suites on raft-rs. The other ungraded simulations are in `tests`, and need no raft-rs.
 //!
 //! The suite must test the paper and not our design. To prove that, we need a Raft that we did not
 //! write. raft-rs has run in TiKV for years. [`Oracle`] answers the suite with a `RawNode` of the

@@ -372,6 +372,7 @@ fn everything_that_the_book_names_exists() {
     let names = Names::collect();
     let mut all = pages();
     all.extend(["README.md", "CHANGELOG.md", "CONTRIBUTING.md"].map(str::to_owned));
+    all.push("grader/README.md".into());
     let complaints: Vec<String> =
         all.iter().flat_map(|page| names.complaints(page, &read(page))).collect();
     assert!(
