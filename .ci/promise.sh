@@ -50,6 +50,9 @@ each_release() { # each_release FUNCTION: calls it with each commit, also after 
     [ ${#broken[@]} -eq 0 ] || fail "the promise is broken for ${broken[*]}"
 }
 
+# Old solutions use deprecated names, so a warning is no failure.
+type_check() { cargo check --quiet --locked --all-targets --keep-going --message-format short "$@" 2>&1 | sed '/: warning: /d'; }
+
 setup.semver-checks() {
     # It runs for seconds, so more optimization would cost more than it saves.
     [ -x "$cache/semver-checks-$SEMVER_CHECKS/bin/cargo-semver-checks" ] || CARGO_PROFILE_RELEASE_OPT_LEVEL=1 \
@@ -93,6 +96,17 @@ promise.api() {
     [ ${#broken[@]} -eq 0 ] || fail "these crates break programs that used $last: ${broken[*]}"
 }
 
+solve() { # solve STARTER REFERENCE: prints the starter's file as a student leaves it, without markers
+    # A difference is a solution, or a text that only the starter has, such as a guide.
+    { diff --old-group-format='%<' --new-group-format='%>' \
+        --changed-group-format=$'@starter\n%<@reference\n%>@end\n' "$1" "$2" || [ $? -eq 1 ]; } |
+        awk '/^@(starter|reference)$/ { side = $0; next }
+            /^@end$/ { printf "%s", text[is_solution ? "@reference" : "@starter"]; split("", text); side = is_solution = ""; next }
+            /^ *\/\/ (BEGIN|END) SOLUTION/ { is_solution = side != ""; next }
+            side { text[side] = text[side] $0 "\n"; is_solution = is_solution || /crate::hole[(]/; next }
+            { print }'
+}
+
 promise.upgrades() { each_release upgrade; }
 upgrade() { # Solves the starter of a release, and upgrades it with that release's own grader.
     local tree student=$logs/student-$1 file last
@@ -102,9 +116,7 @@ upgrade() { # Solves the starter of a release, and upgrades it with that release
     cargo fetch --locked --quiet
     cargo --quiet grade handout "$student"
     for file in $(solved_files "$tree"); do
-        # Lines that only the starter has, such as its guides, stay. A student's file has no markers.
-        diff --changed-group-format='%>' --old-group-format='%<' --new-group-format='%>' \
-            "$student/$file" "$file" | grep -vE '^ *// (BEGIN|END) SOLUTION' >"$logs/solved" || [ -s "$logs/solved" ]
+        solve "$student/$file" "$file" >"$logs/solved"
         cp "$logs/solved" "$student/$file"
     done
     enter "$student"
@@ -112,13 +124,14 @@ upgrade() { # Solves the starter of a release, and upgrades it with that release
     # The first command of the new grader completes the upgrade.
     cargo --quiet grade list 0 >/dev/null
     if grep -rn 'crate::hole(' project*; then fail 'the upgraded starter has open holes'; fi
-    cargo check --quiet --locked --all-targets
+    type_check
     if [ "$1" = "$last" ] || [ "${PROMISE_GRADE:-}" = all ]; then cargo --quiet grade --no-fail-fast; fi
 }
 
 promise.checkpoints() { each_release checkpoint; }
 checkpoint() { # `class` compiles the solved files of an older checkpoint with today's other files.
     local tree mixed=$logs/checkpoint-$1 file
+    case $1 in b1f549f | 41ba338) echo 'skipped: a checkpoint from before 0.1.12 needs an upgrade' && return ;; esac
     tree=$(release_tree "$1")
     cp -r "$logs/starter" "$mixed"
     for file in $(solved_files "$tree"); do
@@ -126,5 +139,5 @@ checkpoint() { # `class` compiles the solved files of an older checkpoint with t
         [ ! -f "$mixed/$file" ] || cp "$tree/$file" "$mixed/$file"
     done
     enter "$mixed"
-    cargo check --quiet --locked --all-targets
+    type_check
 }
