@@ -11,6 +11,9 @@
 //! are exceptions: etcd and gRPC define those packages, and the test compares with encoded bytes of
 //! the originals.
 //!
+//! The Rust code is in the folders `generated`. After changing a `.proto` file, renew it with
+//! `UPDATE_GENERATED=1 cargo test -p proto-generator`.
+//!
 //! There is one module per package, from the inside out:
 //!
 //! | module | content | first used in |
@@ -68,7 +71,7 @@ macro_rules! package {
         pub mod $name {
             pub use proto_messages::$name::*;
             #[cfg(feature = "services")]
-            include!(concat!(env!("OUT_DIR"), "/", $package, ".rs"));
+            include!(concat!("generated/", $package, ".rs"));
         }
     };
 }

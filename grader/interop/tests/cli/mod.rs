@@ -1,5 +1,6 @@
 //! The programs as people type them: `tinykv`, its help, and the servers of a starter.
 
+mod builds;
 mod certificates;
 pub(crate) mod help;
 pub(crate) mod playground;

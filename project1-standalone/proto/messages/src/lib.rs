@@ -13,7 +13,7 @@ macro_rules! package {
         $(#[$doc])*
         #[allow(missing_docs, deprecated, clippy::all, clippy::pedantic)]
         pub mod $name {
-            include!(concat!(env!("OUT_DIR"), "/", $package, ".rs"));
+            include!(concat!("generated/", $package, ".rs"));
         }
     };
 }
@@ -59,5 +59,5 @@ package! {
 }
 
 /// All messages and services as an encoded `google.protobuf.FileDescriptorSet`, without comments.
-/// It serves gRPC reflection, and tests that check every field.
-pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
+/// Servers estimate a request's memory with it, and tests check every field.
+pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("generated/descriptors.bin");
