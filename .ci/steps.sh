@@ -138,6 +138,25 @@ check.demo() {
     cargo grade view --no-open | grep -F demo.html
 }
 
+# A started course is committed and formatted, and has the grader's builds but no project's.
+starter.start() {
+    local mine=$logs/started
+    printf '[user]\nname = Student\nemail = student@example.org\n' >"$logs/gitconfig"
+    export GIT_CONFIG_GLOBAL=$logs/gitconfig
+    unset CARGO_TARGET_DIR CARGO_BUILD_BUILD_DIR
+    cargo grade start "$mine"
+    cd "$mine" || return
+    if find target -name '*standalone*' -o -name '*raftcore*' | grep .; then fail 'it has builds of the solutions'; fi
+    cargo grade list 1 2>&1 >/dev/null | tee "$logs/started.log"
+    # The small program `grade` is linked again.
+    if grep -v 'Compiling grader ' "$logs/started.log" | grep -E 'Compiling|warning'; then fail 'it builds these again'; fi
+    cargo fmt --all --check
+    git rev-parse HEAD
+    if git status --porcelain | grep .; then fail 'these files are not committed'; fi
+    if git grep -lF "$OLDPWD"; then fail 'these files have the path of the clone'; fi
+    rm -rf "$mine"
+}
+
 # Checks that the starter is reproducible, builds without warnings, and passes no test.
 starter.handout() {
     local build dir one two ours

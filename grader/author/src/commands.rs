@@ -9,9 +9,11 @@ use grader::cli::author::{Check, Handout, Similar, Sweep, Tool, Viva, Zoo};
 use grader::cli::{App, say, success};
 use grader::grading::grade::Options;
 use grader::model::course::Course;
+use grader::model::workspace::Workspace;
 use grader::model::{track, tree};
 use grader::student::list::{self, count};
 
+use super::start;
 use crate::handout::Scope;
 use crate::{check, gallery, handout, ladder, similar, sweep, viva, zoo};
 
@@ -81,7 +83,12 @@ fn handout(args: Handout, app: &App) -> Result<ExitCode> {
     } else {
         format!("The starter is in {}: {files} files, none with a solution", dir.display())
     };
-    say(&format!("{what}.\nNext: cd into that folder and run cargo grade.\n"));
+    say(&format!("{what}.\n"));
+    if app.starts_course() {
+        let (clone, starter) = (Workspace::find(&app.here)?, Workspace::find(&dir)?);
+        say(&app.during("copying the builds", || start::prepare(&clone, &starter))?);
+    }
+    say("Next: cd into that folder and run cargo grade.\n");
     let missing = scope.missing(&course)?;
     if !missing.is_empty() {
         say(&format!(

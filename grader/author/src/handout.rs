@@ -55,10 +55,6 @@ You are on the track \"Raft from a blank file\": you design Raft yourself, in
 `project2-raftkv/own-raft`. Leave the holes in `project2-raftkv/raft` alone. `docs/src/own-raft.md`
 replaces chapters 2AA to 2AC, and the first half of 2C.";
 
-/// Gives the editor's checks a target folder of their own. Cargo locks that folder during a build,
-/// so every `cargo grade` would wait for them.
-const EDITOR: &str = "{\n  \"rust-analyzer.cargo.targetDir\": true\n}\n";
-
 /// The stages whose guides every starter shows.
 const GUIDED: [&str; 3] = ["0", "1", "2AA"];
 
@@ -197,6 +193,7 @@ fn make(workspace: &Workspace, course: &Course, scope: &Scope, guided: bool) -> 
         }
     }
     leave_out_ungraded_projects(&mut files, folders.values().map(String::as_str))?;
+    leave_out_unused_dependencies(&mut files)?;
     let course = keep_stages(&mut files, course, &scope.graded(course)?)?;
     trim_summary(&mut files)?;
     files.insert("README.md".into(), readme(&course, is_on_track).into());
@@ -216,8 +213,7 @@ fn make(workspace: &Workspace, course: &Course, scope: &Scope, guided: bool) -> 
     files.values_mut().for_each(|content| *content = grader::model::given::plain(content));
     let base = Base::of(&course.version, &files, &sources);
     files.insert(BASE.into(), base.json().into());
-    // This file belongs to the student, so it is not in the record, and no upgrade replaces it.
-    files.insert(".vscode/settings.json".into(), EDITOR.into());
+    files.extend(grader::generate::editor_files());
     Ok(files)
 }
 
@@ -251,6 +247,31 @@ fn leave_out_ungraded_projects<'a>(
     let manifest = manifest::without_profiles(&manifest, &packages)?;
     files.insert("Cargo.toml".into(), manifest.into());
     Ok(())
+}
+
+/// Removes the workspace's dependencies that no member of the starter inherits. Cargo warns of them.
+fn leave_out_unused_dependencies(files: &mut Files) -> Result<()> {
+    let root = tree::text(files, "Cargo.toml")?;
+    let mut inherited = BTreeSet::new();
+    for member in manifest::members(root)? {
+        let member: DocumentMut = tree::text(files, &format!("{member}/Cargo.toml"))?.parse()?;
+        collect_inherited(member.as_item(), &mut inherited);
+    }
+    let mut root: DocumentMut = root.parse()?;
+    let workspace = root["workspace"].as_table_mut();
+    if let Some(all) = workspace.and_then(|table| table.get_mut("dependencies")?.as_table_mut()) {
+        all.retain(|name, _| inherited.contains(name));
+    }
+    files.insert("Cargo.toml".into(), root.to_string().into());
+    Ok(())
+}
+
+/// Adds the name of each entry with `workspace = true`, at any depth.
+fn collect_inherited(table: &Item, names: &mut BTreeSet<String>) {
+    for (name, entry) in table.as_table_like().iter().flat_map(|table| table.iter()) {
+        names.extend(entry.get("workspace").map(|_| name.to_owned()));
+        collect_inherited(entry, names);
+    }
 }
 
 /// Removes pages that are not in the starter from the book's summary, and then any part that has no

@@ -4,8 +4,8 @@
 //! `cargo grade` builds it at the first use of such a command. [`grader::cli::author`] defines the
 //! options, and [`commands`] runs them.
 //!
-//! - **Publish the course.** [`handout`] makes a starter from the reference. [`gallery`] draws the
-//!   book's pictures of failures.
+//! - **Publish the course.** [`handout`] makes a starter from the reference, and [`start`] prepares
+//!   one for a single student. [`gallery`] draws the book's pictures of failures.
 //! - **Test the course.** [`check`] finds disagreements between the course file, the sources and
 //!   the book, whose headings [`anchors`] reads. [`ladder`] checks that the holes can be filled in
 //!   order, [`zoo`] that the suites catch mistakes, and [`sweep`] that they accept correct code.
@@ -21,6 +21,7 @@ pub mod gallery;
 pub mod handout;
 pub mod ladder;
 pub mod similar;
+mod start;
 mod storms;
 pub mod sweep;
 pub mod viva;

@@ -15,6 +15,7 @@ use crate::generate::submission;
 use crate::grading::determinism::Earlier;
 use crate::grading::focus::{self, Focused};
 use crate::grading::grade::{self, Options, Programs};
+use crate::grading::passes::Repeat;
 use crate::grading::report::{Standing, explain, json, table};
 use crate::grading::{
     cargo_build, debugger, demo, failures, lint, one_run, process, replay, watch,
@@ -78,6 +79,7 @@ impl Grade {
             // A misspelled command arrives here as a stage.
             app.workspace.course()?.select_or_suggest(&self.stages, &super::commands())?;
         }
+        let repeat = Repeat::of(self.stages.is_empty() && self.json.is_none() && !self.verbose);
         let options = Options {
             stages: self.stages,
             test: self.test,
@@ -110,7 +112,7 @@ impl Grade {
             }
         };
         let progress = app.progress();
-        let focused = focus::grade(&workspace, &course, &options, &progress)?;
+        let focused = focus::grade(&workspace, &course, &options, repeat, &progress)?;
         drop(progress);
         say(&tell(app, &workspace, &course, &focused)?);
         let mut graded = focused.graded;
@@ -151,7 +153,7 @@ impl Grade {
 fn tell(app: &App, workspace: &Workspace, course: &Course, focused: &Focused) -> Result<String> {
     let graded = &focused.graded;
     let (paint, report) = (app.paint(), &graded.report);
-    let mut text = table::render(report, paint);
+    let mut text = table::with_unchanged(report, &focused.unchanged, paint);
     let left_out: Vec<&str> = report
         .stages
         .iter()

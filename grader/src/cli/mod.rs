@@ -59,6 +59,14 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// Begin the course: make your starter from this clone, with its first git commit
+    Start {
+        /// The folder for the starter; it must be new or empty
+        dir: PathBuf,
+        /// Name the helpers and the steps above the holes of all stages, not only up to 2AA
+        #[arg(long)]
+        guided: bool,
+    },
     List(student::List),
     Explain(grading::Explain),
     Hint(student::Hint),
@@ -168,8 +176,15 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
     if cli.own_raft {
         workspace = track::reference(&workspace)?;
     }
-    let app =
-        App { workspace, here, home, plain: cli.plain, guided: false, checkpoints: Vec::new() };
+    let app = App {
+        workspace,
+        here,
+        home,
+        plain: cli.plain,
+        guided: false,
+        starts: false,
+        checkpoints: Vec::new(),
+    };
     if let Some(version) = upgrade::finish(&app.workspace)? {
         say(&format!("The interrupted upgrade to course {version} is now complete.\n"));
     }
@@ -177,6 +192,11 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
     upgrade::carried::record(&app.workspace)?;
     match cli.command {
         None => cli.grade.run(&app),
+        Some(Command::Start { dir, guided }) => {
+            let (stages, assistant) = (Vec::new(), author::Assistant::default());
+            let options = author::Handout { dir, until: None, stages, checkpoint: None, assistant };
+            run_tool(Tool::Handout(options), &App { guided, starts: true, ..app })
+        }
         Some(Command::List(list)) => list.run(&app),
         Some(Command::Explain(explain)) => explain.run(&app),
         Some(Command::Hint(hint)) => hint.run(&app),
@@ -228,6 +248,7 @@ pub struct App {
     home: PathBuf,
     plain: bool,
     guided: bool,
+    starts: bool,
     checkpoints: Vec<String>,
 }
 
@@ -240,6 +261,11 @@ impl App {
     /// Returns true for `handout --guided`.
     pub fn is_guided(&self) -> bool {
         self.guided
+    }
+
+    /// Returns true if the starter is for this user's own work: `start`, and not `handout`.
+    pub fn starts_course(&self) -> bool {
+        self.starts
     }
 
     /// The colours for standard output.
@@ -263,6 +289,7 @@ impl App {
 
     /// Builds the program of another package of the workspace, runs it, and returns its exit code.
     fn run_package(&self, package: &str, arguments: &[OsString]) -> Result<ExitCode> {
+        crate::grading::watch::release_own_program(&self.workspace);
         // The flag may have come before the command, or with another one.
         let flag = OsString::from("--own-raft");
         let lacks_flag = self.home != self.workspace.root && !arguments.contains(&flag);

@@ -9,3 +9,13 @@ pub mod packages;
 pub mod submission;
 
 pub use crate::model::{cut, markers};
+
+/// Returns the settings of a starter's editor. They belong to the student, so they are not in the
+/// starter's record, and an upgrade only adds those that are missing.
+pub fn editor_files() -> crate::model::tree::Files {
+    // Cargo locks the target folder during a build, so `cargo grade` would wait for the editor's
+    // checks. And after a save, a check of all crates would take most of the processor.
+    let vscode = "{\n  \"rust-analyzer.cargo.targetDir\": true,\n  \"rust-analyzer.check.workspace\": false\n}\n";
+    let files = [(".ignore", include_str!("templates/ignore")), (".vscode/settings.json", vscode)];
+    files.map(|(path, text)| (path.to_owned(), crate::model::given::plain(text.as_bytes()))).into()
+}

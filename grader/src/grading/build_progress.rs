@@ -2,7 +2,8 @@
 //!
 //! Cargo announces a package on standard error, and reports each result on standard output. It does
 //! not announce the package's later parts, such as its tests. So a package is named only until its
-//! first result. If no package is known to be compiling, the line says just "building".
+//! first result. If no package is known to be compiling, the line has only the count of
+//! cargo's steps: "building 12/97".
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -38,6 +39,13 @@ impl<'a> BuildProgress<'a> {
     pub(crate) fn status(&self, line: &str) -> bool {
         let mut state = self.lock();
         let (verb, what) = line.trim().split_once(' ').unwrap_or_default();
+        // Cargo's bar: `Building [==>   ] 12/97: redb, sim`.
+        if verb == "Building" {
+            let steps = what.split_whitespace().find(|word| word.contains('/'));
+            let steps = steps.unwrap_or_default().trim_end_matches(':');
+            self.progress.rename(format!("building {steps}").trim_end());
+            return true;
+        }
         let waiting = match verb {
             "Blocking" => Some(what),
             "Downloading" | "Downloaded" => Some("downloading crates"),

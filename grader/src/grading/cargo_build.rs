@@ -4,11 +4,12 @@
 //! Graded programs are built without default features. Those features are the servers, gRPC and the
 //! command lines, which take longer to compile than all graded code.
 //!
-//! One call builds everything that the selected stages need. So cargo unifies the features once and
-//! schedules all the work. With `--keep-going`, a package that does not compile only affects the
-//! stages that depend on it. Those stages fail with the compiler's text, first error first.
+//! One call can build several packages. With `--keep-going`, a package that does not compile only
+//! affects the stages that depend on it. Those stages fail with the compiler's text, first error
+//! first. [`freshness`] checks that the programs come from the sources on the disk.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -19,6 +20,7 @@ use anyhow::{Context, Result, bail};
 use serde::Deserialize;
 
 use crate::grading::build_progress::BuildProgress;
+use crate::grading::freshness;
 use crate::grading::process::{self, ProcessTree};
 use crate::grading::report::progress::Progress;
 use crate::model::build_folders::BuildFolders;
@@ -172,7 +174,8 @@ pub fn build(
     if workspace.shared_target.is_some() {
         workspace.build_folders().set(&mut command);
     }
-    build_with(command, wanted, colours, None, progress)
+    select(&mut command, wanted);
+    run_current(workspace, command, colours, progress)
 }
 
 /// Builds with the given command instead of cargo, for example one that runs in a sandbox. A build
@@ -184,6 +187,12 @@ pub fn build_with(
     backstop: Option<Duration>,
     progress: &Progress,
 ) -> Result<Built> {
+    select(&mut command, wanted);
+    add_options(&mut command, colours);
+    run(&mut command, backstop, progress, &mut |_| {})
+}
+
+fn select(command: &mut Command, wanted: &Wanted) {
     command.args(["build", "--no-default-features"]);
     for package in &wanted.debug {
         command.args(["--config", &format!("profile.dev.package.{package}.debug=true")]);
@@ -198,7 +207,6 @@ pub fn build_with(
     for (package, binary) in &wanted.judges {
         command.args(["--package", package, "--bin", binary]);
     }
-    run(command, colours, backstop, progress)
 }
 
 /// Builds these server programs. The profile `test` does not optimize them, which saves minutes.
@@ -219,30 +227,73 @@ pub(crate) fn servers(
     }
     command.args(["build", "--profile", "test"]);
     command.args(names.iter().flat_map(|name| ["--bin", name]));
-    run(command, colours, None, progress)
+    run_current(workspace, command, colours, progress)
 }
 
-/// Runs a `cargo build` and collects its messages.
-fn run(
-    mut command: Command,
-    colours: bool,
-    backstop: Option<Duration>,
-    progress: &Progress,
-) -> Result<Built> {
-    let building = BuildProgress::start(progress);
+fn add_options(command: &mut Command, colours: bool) {
     command.args(["--keep-going", "--color", "never", "--message-format"]);
     command.arg(if colours { "json-diagnostic-rendered-ansi" } else { "json" });
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+}
+
+/// Builds programs that have the code on the disk, and that no other workspace can replace.
+fn run_current(
+    workspace: &Workspace,
+    mut command: Command,
+    colours: bool,
+    progress: &Progress,
+) -> Result<Built> {
+    add_options(&mut command, colours);
+    // Only cargo's progress bar says how much is left.
+    command.env("CARGO_TERM_PROGRESS_WHEN", "always").env("CARGO_TERM_PROGRESS_WIDTH", "80");
+    let mut built =
+        freshness::repeat(|build| run(&mut command, None, progress, &mut |line| build.read(line)))?;
+    if workspace.shared_target.is_none() {
+        let programs = built.tests.values_mut().chain(built.binaries.values_mut());
+        for program in programs.filter(|program| !program.starts_with(&workspace.root)) {
+            *program = own_link(workspace, program).unwrap_or_else(|| program.clone());
+        }
+    }
+    Ok(built)
+}
+
+/// Returns a hard link to a program in a shared target folder. Another workspace's build may replace
+/// the program while our tests run, but the link keeps ours.
+fn own_link(workspace: &Workspace, program: &Path) -> Option<PathBuf> {
+    let owner = crc32fast::hash(workspace.root.as_os_str().as_encoded_bytes());
+    let folder = workspace.scratch().join(format!("programs/{owner:08x}"));
+    let (new, link) =
+        (folder.join(std::process::id().to_string()), folder.join(program.file_name()?));
+    // Another grader may be using the link, so it must never be missing.
+    let made = fs::create_dir_all(&folder)
+        .and_then(|()| fs::hard_link(program, &new))
+        .and_then(|()| fs::rename(&new, &link));
+    let _ = fs::remove_file(new);
+    made.ok().map(|()| link)
+}
+
+/// Takes each line of cargo's JSON messages.
+type Observer<'a> = &'a mut (dyn FnMut(&[u8]) + Send);
+
+/// Runs a `cargo build` and collects its messages.
+fn run(
+    command: &mut Command,
+    backstop: Option<Duration>,
+    progress: &Progress,
+    observe: Observer<'_>,
+) -> Result<Built> {
+    let building = BuildProgress::start(progress);
     let no_cargo = "cargo cannot be started; is it on the PATH?";
     let (mut built, told, ended) = thread::scope(|scope| {
         let read = |child: &mut Child| {
             let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
-            let built =
-                scope.spawn(|| stdout.map(|s| read_messages(s, &building)).unwrap_or_default());
+            let observe = { observe };
+            let built = scope
+                .spawn(|| stdout.map(|s| read_messages(s, &building, observe)).unwrap_or_default());
             (built, scope.spawn(|| stderr.map(|s| follow(s, &building)).unwrap_or_default()))
         };
         let ((built, told), ended) = if let Some(backstop) = backstop {
-            let mut tree = ProcessTree::spawn(&mut command).context(no_cargo)?;
+            let mut tree = ProcessTree::spawn(command).context(no_cargo)?;
             let end = Instant::now() + backstop;
             let is_over = || Instant::now() >= end || progress.is_cancelled();
             (read(&mut tree.child), process::wait_until(&mut tree.child, is_over))
@@ -279,9 +330,10 @@ pub fn rustc_version(root: &Path) -> String {
     output.map(|o| String::from_utf8_lossy(&o.stdout).trim().to_owned()).unwrap_or_default()
 }
 
-fn read_messages(stdout: impl Read, building: &BuildProgress<'_>) -> Built {
+fn read_messages(stdout: impl Read, building: &BuildProgress<'_>, observe: Observer<'_>) -> Built {
     let mut built = Built::default();
     for line in BufReader::new(stdout).split(b'\n').map_while(Result::ok) {
+        observe(&line);
         // Lines that are not JSON come from a build script or a macro.
         let Ok(message) = serde_json::from_slice::<Message>(&line) else { continue };
         match message {
@@ -322,9 +374,12 @@ fn read_messages(stdout: impl Read, building: &BuildProgress<'_>) -> Built {
 fn follow(stderr: impl Read, building: &BuildProgress<'_>) -> String {
     const KEPT: usize = 60;
     let mut told = Vec::new();
-    for line in BufReader::new(stderr).split(b'\n').map_while(Result::ok) {
-        let line = String::from_utf8_lossy(&line).into_owned();
-        if !building.status(&line) {
+    // Cargo ends its progress bar with a carriage return.
+    let mut bytes = BufReader::new(stderr).bytes().map_while(Result::ok).peekable();
+    while bytes.peek().is_some() {
+        let line = Vec::from_iter(bytes.by_ref().take_while(|byte| !b"\r\n".contains(byte)));
+        let line = String::from_utf8_lossy(&line).replace("\x1b[K", "");
+        if !line.trim().is_empty() && !building.status(&line) {
             told.push(line);
             if told.len() > KEPT {
                 told.remove(0);

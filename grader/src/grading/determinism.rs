@@ -31,9 +31,9 @@ pub(crate) fn compare_runs(
 ) -> Option<String> {
     let mut storms = BTreeMap::new();
     for stage in &report.stages {
+        let Some(programs) = programs.get(&stage.id) else { continue };
         let passed = stage.tests.iter().filter(|test| test.outcome.status == Status::Pass);
         for test in passed.filter(|test| test.name.contains("::storm::")) {
-            let programs = programs.get(&stage.id)?;
             storms.insert(&programs.test, programs.job(&test.name, vec![1]));
         }
     }

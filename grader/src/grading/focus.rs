@@ -11,12 +11,13 @@
 //!
 //! If a stage is slow, its explanation also appears on standard error as soon as it is certain.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result};
 
 use crate::grading::determinism::{self, Earlier};
-use crate::grading::grade::{self, Graded, Options, Programs};
+use crate::grading::grade::{self, Graded, Options, Programs, Run};
+use crate::grading::passes::{Passes, Repeat};
 use crate::grading::report::explain::Context;
 use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;
@@ -35,6 +36,8 @@ use crate::student::upgrade::carried::Carried;
 pub struct Focused {
     /// The result of the selected stages.
     pub graded: Graded,
+    /// The ids of the stages that count as passed without a run.
+    pub unchanged: BTreeSet<String>,
     /// The report of the stage to explain, if it is not the first stage that did not pass.
     other: Option<Report>,
     /// The warning about passed tests that do not repeat.
@@ -46,6 +49,7 @@ pub fn grade(
     workspace: &Workspace,
     course: &Course,
     options: &Options,
+    repeat: Repeat,
     progress: &Progress,
 ) -> Result<Focused> {
     let early = |report, programs: &Programs| {
@@ -56,7 +60,8 @@ pub fn grade(
     };
     let early = (!progress.is_silent()).then_some(&early as _);
     let earlier = Earlier::load(workspace);
-    let (graded, programs) = grade::with_programs(workspace, course, options, progress, early)?;
+    let Run { graded, programs, unchanged } =
+        grade::with_programs(workspace, course, options, progress, repeat, early)?;
     let other = match graded.report.first_open().and_then(|open| programs.get(&open.id)) {
         Some(open) => other_stage(workspace, course, &graded.report, open, options, progress)?,
         None => None,
@@ -65,7 +70,10 @@ pub fn grade(
     let warning = earlier
         .compare(workspace, course, report)
         .or_else(|| determinism::compare_runs(workspace, course, report, &programs, &runner));
-    Ok(Focused { graded, other, warning })
+    if warning.is_some() {
+        Passes::load(workspace).forget();
+    }
+    Ok(Focused { graded, unchanged, other, warning })
 }
 
 /// Explains the first failure of an unfinished run. `hint` and `list` know of it afterwards, even

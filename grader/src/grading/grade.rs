@@ -1,5 +1,4 @@
-//! `cargo grade`: builds the programs, runs the stages one after the other, and reports the
-//! results.
+//! `cargo grade`: builds and runs the stages one after the other, and reports the results.
 //!
 //! Stages run in course order. By default, the run stops after the first stage that does not pass,
 //! because later stages depend on it. So a beginner sees one task, not one for each empty stage.
@@ -18,17 +17,20 @@ use anyhow::Result;
 use serde::Deserialize;
 use sim_base::harness::former_names;
 
-use crate::grading::cargo_build::{self, Built, Wanted};
+use crate::grading::builds::Builds;
+use crate::grading::cargo_build::{Built, Wanted};
 use crate::grading::failures;
 use crate::grading::focus;
 use crate::grading::limits;
 use crate::grading::milestones;
+use crate::grading::passes::{Passes, Repeat};
 use crate::grading::process;
 use crate::grading::report::progress::Progress;
 use crate::grading::report::{Report, StageReport, TestReport};
 use crate::grading::results::Results;
 use crate::grading::run::{Job, Runner};
 use crate::grading::stage::StageRun;
+use crate::grading::verdict::Status;
 use crate::model::course::{Course, Stage, Test};
 use crate::model::holes::Holes;
 use crate::model::suggest::did_you_mean;
@@ -130,7 +132,7 @@ pub fn grade(
     options: &Options,
     progress: &Progress,
 ) -> Result<Graded> {
-    with_programs(workspace, course, options, progress, None).map(|(graded, _)| graded)
+    with_programs(workspace, course, options, progress, Repeat::All, None).map(|run| run.graded)
 }
 
 /// Grades like `cargo grade`, and returns the test that it explains.
@@ -142,25 +144,34 @@ pub fn first_failure(
     course: &Course,
     options: &Options,
 ) -> Result<Option<TestReport>> {
-    Ok(focus::grade(workspace, course, options, &Progress::silent())?.first_failure().cloned())
+    let focused = focus::grade(workspace, course, options, Repeat::All, &Progress::silent())?;
+    Ok(focused.first_failure().cloned())
 }
 
 /// Takes the report of an unfinished run, and the programs of the stage whose failure is certain.
 pub(crate) type EarlyReport<'a> = &'a (dyn Fn(Report, &Programs) + Sync);
 
-/// Like [`grade`], but also returns the programs of each stage that ran, by its id.
+/// The result of a run, with details for [`focus`].
+pub(crate) struct Run {
+    pub graded: Graded,
+    /// The programs of each stage that ran, by its id.
+    pub programs: BTreeMap<String, Programs>,
+    /// The ids of the stages that count as passed without a run.
+    pub unchanged: BTreeSet<String>,
+}
+
+/// Like [`grade`], but can leave out unchanged stages, and report a failure early.
 pub(crate) fn with_programs(
     workspace: &Workspace,
     course: &Course,
     options: &Options,
     progress: &Progress,
+    repeat: Repeat,
     early: Option<EarlyReport<'_>>,
-) -> Result<(Graded, BTreeMap<String, Programs>)> {
+) -> Result<Run> {
     let selected = select_tests(&course.select(&options.stages)?, options)?;
     let stages: Vec<&Stage> = selected.iter().map(|(stage, _)| *stage).collect();
     let folders = workspace.student_folders(course)?;
-    let wanted = wanted(&stages, options.judge);
-    let built = cargo_build::build(workspace, &wanted, options.colours, progress)?;
     let runner = runner(course, options)?;
 
     let mut report = Report {
@@ -169,52 +180,61 @@ pub(crate) fn with_programs(
         judge: options.judge,
         seed: options.seed,
         partial: options.test.is_some() || options.hole.is_some(),
-        warnings: built.warnings.len(),
+        warnings: 0,
         stages: Vec::new(),
     };
     let (holes, scratch) = (Holes::find(workspace, course)?, &workspace.scratch());
     let carried = Carried::read(workspace)?.still_valid(course, &holes);
-    let mut used = BTreeMap::new();
-    let mut stopped = false;
-    for (stage, tests) in &selected {
+    let (holes, done, warnings) = (&holes, BTreeMap::new(), Vec::new());
+    let mut builds = Builds { workspace, course, holes, options, progress, done, warnings };
+    let mut passes = Passes::load(workspace);
+    // A scratch copy has other code than the student's.
+    let is_usual = !report.partial
+        && !options.judge
+        && options.seed.is_none()
+        && workspace.shared_target.is_none();
+    let (mut used, mut unchanged) = (BTreeMap::new(), BTreeSet::new());
+    for (at, (stage, tests)) in selected.iter().enumerate() {
         let mut found = stage_report(stage, tests, &carried);
-        if !stopped {
-            let folder = workspace.root.join(&folders[&stage.package]);
-            match Programs::of(stage, &folder, &built, options.judge) {
-                Ok(programs) => {
-                    let tell = early.filter(|_| !report.stages.iter().any(StageReport::holds_up));
-                    let tell = tell.map(|early| {
-                        |mut found| {
-                            if milestones::mark_unwritten(
-                                workspace,
-                                (course, stage),
-                                &holes,
-                                &mut found,
-                            ) {
-                                return;
-                            }
-                            let mut report = report.clone();
-                            report.stages.push(found);
-                            early(report, &programs);
-                        }
-                    });
-                    let (early, seed) = (tell.as_ref().map(|tell| tell as _), options.seed);
-                    StageRun {
-                        programs: &programs,
-                        runner: &runner,
-                        seed,
-                        progress,
-                        early,
-                        scratch,
-                    }
-                    .run(&mut found, tests);
-                    milestones::mark_unwritten(workspace, (course, stage), &holes, &mut found);
-                    used.insert(stage.id.clone(), programs);
-                }
-                Err(text) => found.build_error = Some(text),
-            }
-            stopped = !options.no_fail_fast && found.holds_up();
+        let is_first_open = !report.stages.iter().any(StageReport::holds_up);
+        if !is_first_open && !options.no_fail_fast {
+            report.stages.push(found);
+            continue;
         }
+        let built = builds.reach(&stages[at..])?;
+        report.warnings = builds.warnings.len();
+        let folder = workspace.root.join(&folders[&stage.package]);
+        let programs = match Programs::of(stage, &folder, &built, options.judge) {
+            Ok(programs) => programs,
+            Err(text) => {
+                report.stages.push(StageReport { build_error: Some(text), ..found });
+                continue;
+            }
+        };
+        let stamp = is_usual.then(|| passes.stamp(stage, &programs.test, &runner)).flatten();
+        if repeat == Repeat::Changed && stamp.is_some_and(|stamp| passes.has(stage, stamp)) {
+            found.tests.iter_mut().for_each(|test| test.outcome.status = Status::Pass);
+            unchanged.insert(stage.id.clone());
+            report.stages.push(found);
+            continue;
+        }
+        let tell = early.filter(|_| is_first_open).map(|early| {
+            |mut found| {
+                if !milestones::mark_unwritten(workspace, (course, stage), holes, &mut found) {
+                    let mut report = report.clone();
+                    report.stages.push(found);
+                    early(report, &programs);
+                }
+            }
+        });
+        let (early, seed) = (tell.as_ref().map(|tell| tell as _), options.seed);
+        StageRun { programs: &programs, runner: &runner, seed, progress, early, scratch }
+            .run(&mut found, tests);
+        milestones::mark_unwritten(workspace, (course, stage), holes, &mut found);
+        if let Some(stamp) = stamp.filter(|_| !progress.is_cancelled()) {
+            passes.note(&found, stamp);
+        }
+        used.insert(stage.id.clone(), programs);
         report.stages.push(found);
     }
     // The sources of a suite describe its tests. For tests without such a source, ask the program.
@@ -224,8 +244,11 @@ pub(crate) fn with_programs(
     let speaker = asked.and_then(|stage| used.get(&stage.id)).map(Programs::speaker);
     let docs = speaker.and_then(|program| long_forms(program).ok()).unwrap_or_default();
     record(workspace, course, &report)?;
-    let warnings = built.warnings.into_iter().map(|warning| warning.brief).collect();
-    Ok((Graded { report, docs, warnings }, used))
+    Ok(Run {
+        graded: Graded { report, docs, warnings: builds.warnings },
+        programs: used,
+        unchanged,
+    })
 }
 
 /// Saves a report for `list` and `hint`.

@@ -4,6 +4,10 @@
 //! [`verdict`] interprets its output. [`run`] runs many at once, [`grade`] combines them into
 //! stages, and [`results`] stores them. [`watch`] repeats this after each change.
 //!
+//! A student waits only for their own work: [`builds`] compiles a project when the run reaches it,
+//! and [`passes`] remembers the stages that need not run again. [`freshness`] guards both against
+//! files with old times.
+//!
 //! [`focus`] chooses the failure to explain, and [`failures`] remembers it for the hints.
 //! [`determinism`] compares runs, and [`lint`] finds likely causes when they differ. [`last_call`]
 //! finds an endless loop, and [`milestones`] the unwritten parts of a student's own Raft.
@@ -13,18 +17,21 @@
 //! show it as a page. [`demo`] plays a famous failure.
 
 mod build_progress;
+mod builds;
 pub mod cargo_build;
 pub mod debugger;
 pub mod demo;
 pub(crate) mod determinism;
 pub(crate) mod failures;
 pub(crate) mod focus;
+mod freshness;
 pub mod grade;
 mod last_call;
 pub mod limits;
 pub mod lint;
 mod milestones;
 pub(crate) mod one_run;
+pub(crate) mod passes;
 pub mod process;
 pub mod replay;
 pub mod report;

@@ -156,6 +156,13 @@ impl Results {
         self.milestone.as_ref() == Some(&hole.id)
     }
 
+    /// Returns true if a run has built this package, with or without errors.
+    pub(crate) fn has_built(&self, course: &Course, package: &str) -> bool {
+        let stages = course.stages.iter().filter(|stage| stage.package == package);
+        let mut tests = stages.flat_map(|stage| &stage.tests);
+        self.broken.contains_key(package) || tests.any(|test| self.tests.contains_key(&test.name))
+    }
+
     /// Returns true if the test did not pass in its last run.
     pub fn is_red(&self, test: &str) -> bool {
         self.tests.get(test).is_some_and(|found| !found.green)

@@ -1,16 +1,19 @@
 //! `cargo grade --watch`: grades again whenever a source file changes.
 //!
 //! There are three kinds of events: a file changes, the student types a key, or the input ends. All
-//! of them arrive in one channel. Saving a file causes several events, and some editors write a
-//! temporary file first. So the loop waits until no event has arrived for 300 ms. Only the stages
+//! of them arrive in one channel. An editor may save several files, or one file in several
+//! steps. So the loop waits until no event has arrived for 300 ms. Only the stages
 //! that depend on the changed files run again. A change during a run ends that run, because its
 //! result would be out of date, and a test may hang.
+//!
+//! Changes are found by polling, because some file systems send no events: a Windows drive under
+//! WSL, a network drive, or a folder that a container has mounted.
 //!
 //! Input is read line by line: type `h`, `n` or `q`, then press Enter. This works in every terminal
 //! and in a pipe. The terminal never enters raw mode, so an interrupt cannot leave it in that
 //! state.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::fs;
 use std::io::{BufRead, Write, stdin};
 use std::path::{Path, PathBuf};
@@ -18,17 +21,18 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
-use notify::{RecursiveMode, Watcher};
+use anyhow::Result;
 
 use crate::grading::focus::{self, Focused};
 use crate::grading::grade::Options;
+use crate::grading::passes::Repeat;
 use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;
 use crate::grading::report::table;
 use crate::model::course::Course;
 use crate::model::holes::Holes;
-use crate::model::workspace::Workspace;
+use crate::model::tree;
+use crate::model::workspace::{COURSE, Workspace};
 use crate::student::hint;
 
 /// The debounce interval: a change counts as complete after this long without events.
@@ -42,11 +46,11 @@ enum Event {
 /// Grades and waits for changes until the student quits.
 ///
 /// # Errors
-/// The course cannot be read at the start, or the system cannot watch files.
+/// The course cannot be read at the start.
 pub fn watch(workspace: &Workspace, options: &Options, plain: bool) -> Result<()> {
     release_own_program(workspace);
     let (sender, events) = channel();
-    let _watcher = watcher(workspace, sender.clone())?;
+    poll(workspace, sender.clone())?;
     keys(sender);
     let paint = Paint::detect(plain);
     let mut asked = options.stages.clone();
@@ -56,7 +60,6 @@ pub fn watch(workspace: &Workspace, options: &Options, plain: bool) -> Result<()
     let mut graded = round(workspace, &course, options, &asked, plain, &mut events);
     loop {
         match events.next() {
-            Event::Changed(paths) if !paths.iter().any(|path| is_relevant(path)) => {}
             Event::Changed(paths) => {
                 // If the course cannot be read, it is being edited. Keep the old one.
                 if let Ok(fresh) = workspace.course() {
@@ -107,30 +110,32 @@ pub(crate) fn release_own_program(workspace: &Workspace) {
     let _ = fs::rename(&program, &renamed).and_then(|()| fs::copy(&renamed, &program));
 }
 
-fn watcher(workspace: &Workspace, sender: Sender<Event>) -> Result<impl Watcher> {
-    let mut watcher = notify::recommended_watcher(move |event: notify::Result<notify::Event>| {
-        if let Ok(event) = event
-            && (event.kind.is_modify() || event.kind.is_create() || event.kind.is_remove())
-        {
-            let _ = sender.send(Event::Changed(event.paths));
-        }
-    })
-    .context("this system cannot watch files; run `cargo grade` after each change instead")?;
-    // Do not watch the root: `target` changes all the time.
-    for folder in workspace.packages()?.values() {
-        for part in ["src", "tests"] {
-            let folder = workspace.root.join(folder).join(part);
-            if folder.is_dir() {
-                watcher
-                    .watch(&folder, RecursiveMode::Recursive)
-                    .with_context(|| format!("cannot watch {}", folder.display()))?;
+/// Compares the files of the packages again and again, and sends the paths of those that differ.
+fn poll(workspace: &Workspace, sender: Sender<Event>) -> Result<()> {
+    let (root, packages) = (workspace.root.clone(), workspace.packages()?);
+    let look = move || {
+        let folders = packages.values().flat_map(|p| ["src", "tests"].map(|f| format!("{p}/{f}")));
+        // A folder may vanish while it is listed. The next look sees its final state.
+        let sources = folders.flat_map(|f| tree::rust_files(&root, &f).unwrap_or_default());
+        let state = |path: String| {
+            let file = fs::metadata(root.join(&path)).ok()?;
+            Some((root.join(path), file.len(), file.modified().ok()))
+        };
+        BTreeSet::from_iter(sources.chain([COURSE.to_owned()]).filter_map(state))
+    };
+    let mut before = look();
+    thread::spawn(move || {
+        loop {
+            thread::sleep(QUIET * 2 / 3);
+            let now = look();
+            let changed = Vec::from_iter(now.symmetric_difference(&before).map(|f| f.0.clone()));
+            if !changed.is_empty() && sender.send(Event::Changed(changed)).is_err() {
+                return;
             }
+            before = now;
         }
-    }
-    watcher
-        .watch(&workspace.root.join("grader"), RecursiveMode::NonRecursive)
-        .context("cannot watch the grader's folder")?;
-    Ok(watcher)
+    });
+    Ok(())
 }
 
 /// Sends each line of the input as a key. Watching continues after the end of the input.
@@ -173,7 +178,7 @@ impl Events {
     fn changes_before(&mut self, is_done: impl Fn() -> bool) -> bool {
         while !is_done() {
             match self.channel.recv_timeout(QUIET / 10) {
-                Ok(Event::Changed(paths)) if paths.iter().any(|path| is_relevant(path)) => {
+                Ok(Event::Changed(paths)) => {
                     self.waiting.push_front(Event::Changed(paths));
                     return true;
                 }
@@ -183,11 +188,6 @@ impl Events {
         }
         false
     }
-}
-
-/// Returns false for the other files in a watched folder, such as an editor's.
-fn is_relevant(path: &Path) -> bool {
-    path.extension().is_some_and(|e| e == "rs" || e == "toml")
 }
 
 /// Returns the selected stages, starting with the first one that depends on a changed package.
@@ -203,7 +203,7 @@ fn affected(
     else {
         return options.stages.clone();
     };
-    let first = paths.iter().filter(|path| is_relevant(path)).map(|path| {
+    let first = paths.iter().map(|path| {
         let of = |package: &str| {
             path.starts_with(workspace.root.join(Path::new(&folders[package])).join("src"))
         };
@@ -222,10 +222,11 @@ fn round(
     events: &mut Events,
 ) -> Option<Focused> {
     let paint = Paint::detect(plain);
+    let repeat = Repeat::of(options.stages.is_empty());
     let options = Options { stages: asked.to_vec(), ..options.clone() };
     let progress = Progress::detect(plain);
     let result = thread::scope(|scope| {
-        let run = scope.spawn(|| focus::grade(workspace, course, &options, &progress));
+        let run = scope.spawn(|| focus::grade(workspace, course, &options, repeat, &progress));
         if events.changes_before(|| run.is_finished()) {
             progress.cancel();
             return None;
@@ -242,7 +243,8 @@ fn round(
         }
     };
     let notes = crate::model::given::notes(workspace, course);
-    say(&format!("{clear}{notes}{}\n", table::render(&focused.graded.report, paint)));
+    let table = table::with_unchanged(&focused.graded.report, &focused.unchanged, paint);
+    say(&format!("{clear}{notes}{table}\n"));
     say(&failure(workspace, course, Some(&focused), 0, paint));
     say(&paint.dim("\nWaiting for a change. Keys, then Enter: h hint, n next failure, q quit\n"));
     Some(focused)

@@ -27,7 +27,7 @@ use crate::student::list::count;
 ///
 /// # Errors
 /// `out` does not end with `.zip`, a source is too large for a class, or a file cannot be used.
-/// Also if a source uses an added dependency; the archive is written then.
+/// Also if a source does not parse or uses an added dependency; the archive is written then.
 pub fn pack(workspace: &Workspace, course: &Course, out: &Path) -> Result<String> {
     ensure!(
         out.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("zip")),
@@ -77,6 +77,13 @@ pub fn pack(workspace: &Workspace, course: &Course, out: &Path) -> Result<String
         some(&uses),
         out.display()
     );
+    let errors = syntax_errors(&files);
+    ensure!(
+        errors.is_empty(),
+        "these files are not valid Rust:\n  {}\nCorrect them, and pack again. {} was written, but a crate that does not compile earns no points, and neither do the projects after it.",
+        errors.join("\n  "),
+        out.display()
+    );
     let mut text = given::notes(workspace, course);
     if !ignored.is_empty() {
         text += &format!(
@@ -89,6 +96,33 @@ pub fn pack(workspace: &Workspace, course: &Course, out: &Path) -> Result<String
             "Packed {packed} of your crates. Hand in {}\nNo test was run. `cargo grade --judge` runs them; a class may add hidden seeds.\n",
             out.display()
         ))
+}
+
+/// Returns the first syntax error of each source, as `FILE:LINE: what`.
+fn syntax_errors(files: &Files) -> Vec<String> {
+    // An included file may be a single expression.
+    let parts = BTreeSet::from_iter(files.iter().flat_map(|(path, text)| included::by(path, text)));
+    let error = |(path, content): (&String, &Vec<u8>)| {
+        let Ok(text) = String::from_utf8(given::plain(content)) else {
+            return Some(format!("{path}: save it as UTF-8"));
+        };
+        let error = syn::parse_file(&text).err()?;
+        let mark = text.lines().position(|line| line.starts_with("<<<<<<<"));
+        Some(match mark {
+            Some(at) => format!("{path}:{}: a merge has left its conflict marks", at + 1),
+            None => {
+                // syn's words for an error in the tokens mean nothing to a student.
+                let what = error.to_string().replace(
+                    "cannot parse string into token stream",
+                    "a bracket or a quote has no partner",
+                );
+                format!("{path}:{}: {what}", error.span().start().line)
+            }
+        })
+    };
+    let sources =
+        files.iter().filter(|(path, _)| tree::is_source(path, "") && !parts.contains(*path));
+    sources.filter_map(error).collect()
 }
 
 fn read(root: &Path, path: &str) -> Result<Vec<u8>> {

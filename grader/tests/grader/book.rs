@@ -9,6 +9,7 @@
 mod comments;
 mod counts;
 mod holes;
+mod shells;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -45,7 +46,7 @@ fn of_a_suite(name: &str) -> bool {
 }
 
 /// Names that do not come from the course.
-const FOREIGN: [&str; 1] = ["HashMap"];
+const FOREIGN: [&str; 3] = ["CARGO_BUILD_JOBS", "HTTPS_PROXY", "HashMap"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the repository is there").into()
@@ -281,14 +282,6 @@ impl Names {
         if target.contains("://") {
             return None;
         }
-        // GitHub resolves this against the repository's own address.
-        if page == "README.md"
-            && let Some(archive) = target.strip_prefix("../../releases/latest/download/")
-        {
-            let name = format!("\"{}\"", archive.trim_end_matches(".tar.gz"));
-            return (!read("grader/release/make.py").contains(&name))
-                .then(|| (format!("a release has no file {archive}"), "correct the link"));
-        }
         let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
         let folder = page.rsplit_once('/').map_or("", |(folder, _)| folder);
         let path = match (file, folder) {
@@ -381,6 +374,16 @@ fn everything_that_the_book_names_exists() {
         complaints.len(),
         complaints.join("\n")
     );
+}
+
+#[test]
+fn a_release_has_the_archives_that_the_book_names() {
+    let setup = read("docs/src/setup.md");
+    let names = Vec::from_iter(setup.split('`').filter_map(|span| span.strip_suffix(".tar.gz")));
+    assert!(!names.is_empty());
+    for name in names {
+        assert!(read("grader/release/make.py").contains(&format!("\"{name}\"")), "{name}");
+    }
 }
 
 #[test]

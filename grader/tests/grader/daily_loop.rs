@@ -13,12 +13,7 @@ const HINT: &str = "Hint: what does `insert` return?";
 #[test]
 fn a_named_test_builds_only_its_package() {
     let course = Course::toy("named-test");
-    // Stage 2 moves to its own package. A compiler warning shows whether that package is built.
-    course.replace("Cargo.toml", "\"kv\",", "\"kv\", \"scans\",");
-    course.write("scans/Cargo.toml", "[package]\nname = \"scans\"\nedition = \"2021\"\n");
-    course.write("scans/src/lib.rs", "fn scans_was_built() {}\n");
-    course.write("scans/tests/main.rs", "");
-    course.replace("grader/course.toml", "Scans\"\npackage = \"kv", "Scans\"\npackage = \"scans");
+    crate::waiting::split_off_stage_2(&course);
     course.grade(&["--test", "last_put"]).ends(0).omits("scans_was_built");
     course.grade(&["--test", "keys_come"]).says("scans_was_built");
 }

@@ -73,3 +73,18 @@ fn pack_fails_if_a_source_uses_an_added_dependency() {
     ran.ends(2).omits("Hand in").complains("it uses kv_suite in kv/src/lib.rs:");
     assert!(course.root.join("work.zip").is_file());
 }
+
+#[test]
+fn pack_names_each_source_that_does_not_parse() {
+    let course = Course::toy_starter("pack-syntax");
+    course.append("kv/src/lib.rs", "const N: u8 = include!(\"number.rs\");\n");
+    course.write("kv/src/number.rs", "1 + 1");
+    course.write("kv/src/windows.rs", "\u{feff}fn a() {}\r\n");
+    course.grade(&["pack"]).ends(0);
+    course.write("kv/src/merged.rs", "fn a() {\n<<<<<<< HEAD\n1\n=======\n2\n>>>>>>> other\n}\n");
+    course.write("kv/src/open.rs", "\n\nfn a() {\n");
+    course.write("kv/src/typo.rs", "\nfn a() { let = 1; }\n");
+    let ran = course.grade(&["pack"]);
+    ran.ends(2).omits("Hand in").complains("kv/src/merged.rs:2: a merge has left");
+    ran.complains("kv/src/open.rs:3: a bracket").complains("kv/src/typo.rs:2: expected");
+}

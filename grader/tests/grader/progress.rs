@@ -22,6 +22,7 @@ printf '   Compiling %s\n' 'warmup v0.1.0 (/course/a)' 'broken v0.1.0 (/course/b
     'slow v0.1.0 (/course/slow)' 'quick v1.2.3' >&2
 artifact path+file:///course/a#warmup@0.1.0 false
 artifact registry+https://example.org/index#quick@1.2.3 false
+printf '    Building [===>   ] 2/4: slow, broken    \r' >&2
 echo 'error: could not compile `broken` (lib) due to 1 previous error' >&2
 read -r _ <&3
 artifact path+file:///course/slow#0.1.0 false
@@ -44,8 +45,11 @@ fn the_line_names_only_what_cargo_is_still_doing() {
     let mut grade = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(grade.stderr.take().unwrap()).lines().map(Result::unwrap);
 
-    let parts =
-        ["building: waiting for file lock on build directory", "building: slow v0.1.0", "building"];
+    let parts = [
+        "building: waiting for file lock on build directory",
+        "building 2/4: slow v0.1.0",
+        "building 2/4",
+    ];
     let mut seen = Vec::new();
     let missing = parts.into_iter().find(|part| {
         // On a busy machine, a line may be printed before the script's part is complete.

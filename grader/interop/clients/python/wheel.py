@@ -1,7 +1,7 @@
 """Checks raw and transactional calls of the official Python client against a running cluster.
 
 Usage: python wheel.py PD_ADDRESS, for instance 127.0.0.1:2379
-Needs the wheel: pip install tikv-client==0.0.4
+Needs Python 3.11 and the wheel: pip install tikv-client==0.0.4
 """
 
 import asyncio

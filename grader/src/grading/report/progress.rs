@@ -78,6 +78,11 @@ impl Progress {
         self.change(|state| *state = State { what: what.into(), total, ..State::default() });
     }
 
+    /// Changes the name of the current phase.
+    pub(crate) fn rename(&self, what: &str) {
+        self.change(|state| state.what = what.into());
+    }
+
     /// Ends the current phase. The line stays empty until the next one starts.
     pub fn done(&self) {
         self.change(|state| *state = State::default());

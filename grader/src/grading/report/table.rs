@@ -1,5 +1,7 @@
 //! The table of results: a row for each stage, and the total.
 
+use std::collections::BTreeSet;
+
 use super::explain::wrap;
 use super::paint::Paint;
 use super::{Report, StageReport, Standing};
@@ -7,7 +9,17 @@ use crate::grading::verdict::Status;
 
 /// Renders the table as text.
 pub fn render(report: &Report, paint: Paint) -> String {
-    let rows: Vec<[String; 5]> = report.stages.iter().map(|stage| row(report, stage)).collect();
+    with_unchanged(report, &BTreeSet::new(), paint)
+}
+
+/// Renders the table, and marks the stages with these ids, which have passed in an earlier run.
+pub(crate) fn with_unchanged(
+    report: &Report,
+    unchanged: &BTreeSet<String>,
+    paint: Paint,
+) -> String {
+    let is_unchanged = |stage: &StageReport| unchanged.contains(&stage.id);
+    let rows = Vec::from_iter(report.stages.iter().map(|s| row(report, s, is_unchanged(s))));
     let head = ["stage", "title", "passed", "points", "time"].map(str::to_owned);
     let sum = total(report);
     let all = || rows.iter().chain([&head, &sum]);
@@ -20,6 +32,9 @@ pub fn render(report: &Report, paint: Paint) -> String {
     text.push('\n');
     for (stage, row) in report.stages.iter().zip(&rows) {
         text += &line(row, &widths, &word(stage.standing(), paint));
+        if is_unchanged(stage) {
+            text += &paint.dim(", unchanged");
+        }
         text.push('\n');
     }
     text += &paint.strong(line(&sum, &widths, ""));
@@ -27,7 +42,7 @@ pub fn render(report: &Report, paint: Paint) -> String {
     text
 }
 
-fn row(report: &Report, stage: &StageReport) -> [String; 5] {
+fn row(report: &Report, stage: &StageReport, is_unchanged: bool) -> [String; 5] {
     let ran = stage.standing() != Standing::NotRun;
     [
         stage.id.clone(),
@@ -38,7 +53,7 @@ fn row(report: &Report, stage: &StageReport) -> [String; 5] {
             stage.tests.len()
         ),
         if report.partial || stage.is_unscored() { "-".into() } else { points(stage) },
-        if ran { seconds(stage.seconds) } else { "-".into() },
+        if ran && !is_unchanged { seconds(stage.seconds) } else { "-".into() },
     ]
 }
 

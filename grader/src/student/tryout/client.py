@@ -1,4 +1,4 @@
-"""Reads from your cluster with TiKV's official client: pip install tikv-client==0.0.4"""
+"""Reads from your cluster with TiKV's official client, tikv-client 0.0.4. It needs Python 3.11."""
 
 import asyncio
 import os

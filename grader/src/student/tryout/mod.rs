@@ -231,11 +231,10 @@ fn invitation(rig: &Rig, at: &Addresses, system: &System, root: &Path) -> String
         let words = ["put colour blue", "get colour"];
         commands.extend(words.map(|words| format!("  {client} {words} --pd-addr {pd}\n")));
     }
-    let python = if cfg!(windows) { "python" } else { "python3" };
     format!(
         "{text}\nIn another terminal, in the top folder of the course:\n\n{}\n\
-         With TiKV's official Python client (pip install tikv-client==0.0.4):\n\n  \
-         {python} {PYTHON_CLIENT} {pd}\n\n\
+         With TiKV's official Python client, which needs Python 3.11; the tool uv fetches both:\n\n  \
+         uv run --no-project --python 3.11 --with tikv-client==0.0.4 {PYTHON_CLIENT} {pd}\n\n\
          Enter or ctrl-c ends it.\n",
         commands.concat()
     )

@@ -9,9 +9,9 @@ use anyhow::{Context, Result, bail, ensure};
 use super::checkpoint::{self, Taken};
 use crate::generate::cut::{self, Cut};
 use crate::model::base::{BASE, Base};
-use crate::model::track;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
+use crate::model::{given, track};
 use crate::student::list::count;
 use crate::student::solved;
 
@@ -95,15 +95,13 @@ pub(crate) fn plan_with(
             newer.root.display()
         );
     }
-    let theirs = tree::read_course(&newer.root)?;
+    let mut theirs = tree::read_course(&newer.root)?;
     let mine = tree::read_course(&workspace.root)?;
-    // A starter with a student's changes is not a release.
-    let touched = new
-        .sources
-        .iter()
-        .find(|(path, text)| theirs.get(*path).map(Vec::as_slice) != Some(text.as_bytes()));
-    if let Some((path, _)) = touched {
-        bail!(
+    // A starter with a student's changes is not a release. `start` has only formatted its sources.
+    for (path, text) in &new.sources {
+        let file = theirs.insert(path.clone(), text.clone().into());
+        ensure!(
+            file.is_some_and(|file| !given::differ(&file, text.as_bytes())),
             "{path} was changed in {}, so it is not the original starter; unpack the newer starter again",
             newer.root.display()
         );

@@ -69,6 +69,8 @@ pub(crate) fn settle(workspace: &Workspace) -> Result<String> {
     }
 
     files.retain(|path, content| before.get(path) != Some(content));
+    let editor = crate::generate::editor_files().into_iter();
+    files.extend(editor.filter(|(path, _)| !workspace.root.join(path).exists()));
     tree::write(&workspace.root, &workspace.keep_line_ends(files))?;
     for file in &moved {
         let (from, aside) = (&file.from, format!("{}.old", file.from));

@@ -90,9 +90,15 @@ impl Course {
 
 /// Removes the files that the grader saved when a test used this folder before.
 fn forget(root: &Path) {
-    for state in
-        ["results.json", "given-up.json", "hints.json", "failures.json", "zoo.json", "sweep.json"]
-    {
+    for state in [
+        "results.json",
+        "passed.json",
+        "given-up.json",
+        "hints.json",
+        "failures.json",
+        "zoo.json",
+        "sweep.json",
+    ] {
         let _ = fs::remove_file(root.join("target/grade").join(state));
     }
     for folder in ["reset", "upgrade"] {

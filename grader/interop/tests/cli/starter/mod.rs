@@ -142,7 +142,7 @@ fn run_printed_commands(root: &Path, text: &str) {
     for line in commands.lines().filter(|line| line.starts_with("  ")) {
         let mut shell = Command::new("sh");
         shell.args(["-c", line]).current_dir(root);
-        if line.contains("python3") {
+        if line.contains("uv run") {
             let Some(python) = &python else { continue };
             let path = std::env::var("PATH").unwrap();
             shell.env("PATH", format!("{}:{path}", python.parent().unwrap().display()));

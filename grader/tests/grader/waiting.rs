@@ -1,0 +1,99 @@
+//! Tests that a student waits only for their own work: what is built, and which stages run again.
+
+use std::fs;
+
+use crate::student::write_stage_1;
+use crate::support::{Course, Ran, ran};
+
+const LIB: &str = "kv/src/lib.rs";
+
+/// Runs `grade` as on a student's machine.
+fn at_home(course: &Course, arguments: &[&str]) -> Ran {
+    ran(&course.command(arguments).env_remove("CI").output().unwrap())
+}
+
+/// Moves stage 2 to a package of its own. A compiler warning shows whether that package is built.
+pub fn split_off_stage_2(course: &Course) {
+    course.replace("Cargo.toml", "\"kv\",", "\"kv\", \"scans\",");
+    course.write("scans/Cargo.toml", "[package]\nname = \"scans\"\nedition = \"2021\"\n");
+    course.write("scans/src/lib.rs", "fn scans_was_built() {}\n");
+    course.write("scans/tests/main.rs", "");
+    course.replace("grader/course.toml", "Scans\"\npackage = \"kv", "Scans\"\npackage = \"scans");
+}
+
+#[test]
+fn a_package_is_announced_and_built_when_the_run_reaches_it() {
+    let course = Course::toy_starter("staged-build");
+    split_off_stage_2(&course);
+    let first = course.grade(&[]);
+    first.ends(1).omits("scans_was_built");
+    first.complains("first   hole 1.put in kv/src/lib.rs").complains("docs/src/chapter-1.md");
+    assert!(!course.grade(&[]).err.contains("hole 1.put"), "only the first build is slow");
+    write_stage_1(&course);
+    course.grade(&[]).says("scans_was_built").complains("first   hole 2.scan");
+}
+
+#[test]
+fn a_finished_tree_is_built_at_once() {
+    let course = Course::toy("one-build");
+    split_off_stage_2(&course);
+    course.inject(LIB, "Store::get", "if true { return None; }");
+    course.grade(&[]).says("Not run: 2").says("scans_was_built");
+}
+
+#[test]
+fn a_stage_runs_again_only_if_something_has_changed() {
+    let course = Course::toy("unchanged");
+    course.inject(LIB, "Store::put", "std::fs::write(\"ran\", \"\").unwrap();");
+    let has_run = || fs::remove_file(course.root.join("ran")).is_ok();
+    at_home(&course, &[]).ends(0).omits("unchanged");
+    assert!(has_run());
+    at_home(&course, &[]).ends(0).says("1 A map 3/3 6.0/6 - ok, unchanged").says("10.0/10");
+    assert!(!has_run());
+
+    let asked: [&[&str]; 6] = [
+        &["1", "2"],
+        &["--judge"],
+        &["--json", "report.json"],
+        &["--verbose"],
+        &["--seed", "1"],
+        &["--test", "stage"],
+    ];
+    for arguments in asked {
+        at_home(&course, arguments).ends(0).omits("unchanged");
+        assert!(has_run(), "{arguments:?}");
+    }
+    for (name, value) in [("CI", "true"), ("TINYKV_EXTRA", "1")] {
+        at_home(&course, &[]).says("unchanged");
+        let output = course.command(&[]).env_remove("CI").env(name, value).output().unwrap();
+        ran(&output).ends(0).omits("unchanged");
+    }
+    at_home(&course, &[]).omits("unchanged");
+    course.replace("grader/course.toml", "seeds = 3", "seeds = 4");
+    at_home(&course, &[]).says("6.0/6 _._ s ok").says("4.0/4 - ok, unchanged");
+}
+
+/// Stages 1 and 2 of the toy share a crate, as 3A and 3B do.
+#[test]
+fn an_edit_for_a_later_stage_can_turn_an_earlier_one_red() {
+    let course = Course::toy_starter("earlier-stage");
+    write_stage_1(&course);
+    at_home(&course, &[]).ends(1);
+    at_home(&course, &[]).says("ok, unchanged").says("first hole 2.scan");
+    course.inject(LIB, "Store::put", "if key == key { return; }");
+    for _ in 0..2 {
+        at_home(&course, &[]).ends(1).says("failed: stage1::").omits("unchanged");
+    }
+}
+
+#[test]
+fn carried_points_are_not_a_pass() {
+    let course = Course::toy_starter("carried-stage");
+    write_stage_1(&course);
+    course.inject(LIB, "Store::put", "if self.pairs.contains_key(key) { return; }");
+    course.replace("grader/course.toml", "seeds = 3", "seeds = 3\nsince = \"0.0.1\"");
+    course.write("grader/carried.json", r#"{"course": "0.0.1", "holes": {"1.get": "0.0.0"}}"#);
+    for _ in 0..2 {
+        at_home(&course, &[]).says("6.0/6").says("needs another look").omits("unchanged");
+    }
+}
