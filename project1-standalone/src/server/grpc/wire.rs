@@ -10,6 +10,7 @@ use http_body_util::{BodyExt as _, StreamBody};
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, HeaderValue, Response, header};
+use tonic::metadata::MetadataValue;
 
 /// The length of a message's prefix, in bytes.
 pub(super) const PREFIX_LEN: usize = 5;
@@ -63,7 +64,12 @@ impl Incoming {
         }
         let mut prefix = self.take(PREFIX_LEN).await?;
         if prefix.get_u8() != 0 {
-            return Err(Status::unimplemented("the request is compressed: turn compression off"));
+            let mut refusal =
+                Status::unimplemented("the request is compressed: turn compression off");
+            refusal
+                .metadata_mut()
+                .insert("grpc-accept-encoding", MetadataValue::from_static("identity"));
+            return Err(refusal);
         }
         Ok(Some(prefix.get_u32() as usize))
     }
@@ -174,4 +180,12 @@ fn frames(
 ) -> impl Stream<Item = Result<Frame<Bytes>, Status>> {
     let frames = |chunks: Vec<Bytes>| stream::iter(chunks.into_iter().map(Frame::data).map(Ok));
     messages.map_ok(frames).try_flatten()
+}
+
+#[cfg(test)]
+#[tokio::test]
+async fn a_compressed_request_is_told_the_accepted_encoding() {
+    let mut request = Incoming::new(Body::new("\x01\0\0\0\0".to_owned()));
+    let response = request.next_len().await.unwrap_err().into_http::<Body>();
+    assert_eq!(response.headers()["grpc-accept-encoding"], "identity");
 }
