@@ -91,7 +91,7 @@ def main():
         (folder,) = Path(scratch).glob("tinykv-*-*")
         check_server(folder)
         if args.install:
-            install = ["cargo", "install", "--git", ROOT.as_uri(), "txn", "--root", scratch]
+            install = ["cargo", "install", "--locked", "--git", ROOT.as_uri(), "txn", "--root", scratch]
             subprocess.check_call(install, cwd=scratch)
             check_program(Path(scratch, "bin/tinykv"), (HERE / "tinykv@.service").read_text())
     print("The release works.")
