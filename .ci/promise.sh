@@ -51,7 +51,7 @@ each_release() { # each_release FUNCTION: calls it with each commit, also after 
 }
 
 # Old solutions use deprecated names, so a warning is no failure.
-type_check() { cargo check --quiet --locked --all-targets --keep-going --message-format short "$@" 2>&1 | sed '/: warning: /d'; }
+type_check() { cargo check --quiet --locked --all-targets --keep-going --message-format short 2>&1 | sed '/: warning: /d'; }
 
 setup.semver-checks() {
     # It runs for seconds, so more optimization would cost more than it saves.

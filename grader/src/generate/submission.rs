@@ -42,7 +42,8 @@ pub fn prepare(
     let given = Given::of(workspace, course);
     let base = Base::read(workspace).ok();
     let (mut notes, mut found) = (Vec::new(), 0);
-    for (package, folder) in workspace.student_folders(course)? {
+    let folders = workspace.student_folders(course)?;
+    for (package, folder) in &folders {
         let source = format!("{folder}/src");
         let theirs = tree::rust_files(submission, &source)?;
         if theirs.is_empty() {
@@ -59,7 +60,7 @@ pub fn prepare(
             let original = base.sources.iter().filter(|(path, _)| path.starts_with(&prefix));
             starter = original.map(|(path, text)| (path.clone(), text.clone().into())).collect();
         } else if starter.keys().any(|path| !theirs.contains(path)) {
-            cut_package(&mut starter, &folder, Cut::Starter, &|_| true)?;
+            cut_package(&mut starter, folder, Cut::Starter, &|_| true)?;
         }
         for path in theirs {
             let from = submission.join(&path);
@@ -90,5 +91,7 @@ pub fn prepare(
             submission.display()
         );
     }
-    Ok((workspace.copy(name, files)?, notes))
+    // The simulator and the suites are this workspace's, so their builds are, too.
+    let changed = Vec::from_iter(folders.values().map(String::as_str));
+    Ok((workspace.linked_copy(name, files, &changed)?, notes))
 }

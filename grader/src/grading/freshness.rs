@@ -119,7 +119,7 @@ impl Crate {
         if stale.is_empty() && record.is_none() {
             // The compiler may have missed a change during the build.
             let lines = sources.iter().filter(|source| source.arrived < started);
-            fs::write(file, head + &String::from_iter(lines.map(|source| &*source.line)))?;
+            fs::write(file, head + &lines.map(|source| &*source.line).collect::<String>())?;
         }
         Ok(stale.into_iter().map(|path| (path, built_at)).collect())
     }

@@ -186,7 +186,9 @@ fn the_judge_is_right_about_every_submission() {
             files.entry((*file).to_owned()).or_default().extend_from_slice(more.as_bytes());
         }
         let started = std::time::Instant::now();
-        let ran = grade(&ours, &files, &["--test", fixture.tests, "--backstop", "6"]);
+        // An endless loop uses up its limit three times.
+        let limit = if fixture.code.starts_with("loop {") { "2" } else { "6" };
+        let ran = grade(&ours, &files, &["--test", fixture.tests, "--backstop", limit]);
         eprintln!("{} ({:.1} s)\n{}", fixture.name, started.elapsed().as_secs_f64(), ran.out);
         ran.ends(1);
         for part in fixture.says {

@@ -74,7 +74,7 @@ fn compare_or_update(folder: &str, generated: &Files) {
         }
     }
     let committed = read(&folder);
-    let mut names = BTreeSet::from_iter(committed.keys().chain(generated.keys()));
+    let mut names: BTreeSet<_> = committed.keys().chain(generated.keys()).collect();
     names.retain(|name| committed.get(*name) != generated.get(*name));
     assert!(
         names.is_empty(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use futures_util::future::{join_all, select_all};
+use futures_util::future::{BoxFuture, join_all, select_all};
 use multiraft::process::AnyError;
 use multiraft::raftstore::server::{self as store, Links, Pd, PdError, Settings, StoreServer};
 use multiraft::scheduler::Config as Schedule;
@@ -157,7 +157,7 @@ impl Playground {
             schedule: Schedule { max_replicas, ..Schedule::default() },
             security: Security::default(),
         };
-        let schedulers = LocalGroup::start(settings, options, Box::new(scheduler_pages)).await;
+        let schedulers = start_schedulers(settings, options, Box::new(scheduler_pages)).await;
         let schedulers = schedulers.map_err(|error| rename_flag(error, "--addr", "--pd-addr"))?;
         let places = Vec::new();
         let mut playground =
@@ -347,10 +347,22 @@ impl Playground {
     }
 }
 
-async fn start_store(of: &Settings, pages: fn(Watch) -> Router) -> Result<StoreServer, AnyError> {
+// An `async fn` is compiled in each program that awaits it. These two futures are compiled here, once.
+fn start_schedulers(
+    settings: SchedulerSettings,
+    options: Options,
+    pages: Box<dyn FnMut(Arc<Driver>) -> Router + Send>,
+) -> BoxFuture<'static, Result<LocalGroup, AnyError>> {
+    Box::pin(LocalGroup::start(settings, options, pages))
+}
+
+fn start_store(
+    of: &Settings,
+    pages: fn(Watch) -> Router,
+) -> BoxFuture<'_, Result<StoreServer, AnyError>> {
     let mut options = store::Options::default();
     options.advertise_addr = through_loopback(&of.addr);
-    start_store_with_options(of, &options, pages).await
+    Box::pin(async move { start_store_with_options(of, &options, pages).await })
 }
 
 /// Returns the answer to a command with an id that is not among the `known` ones.

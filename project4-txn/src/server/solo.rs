@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use proto::kvrpcpb::Context;
 use raftkv::server::Shrinker;
 use standalone::engine::Engine;
@@ -90,6 +91,14 @@ impl Solo {
     /// The errors of `standalone::server::Standalone::start`. Each text says what to do next.
     /// Nothing keeps running after an error.
     pub async fn start(config: &Config) -> Result<Solo> {
+        // An `async fn` is compiled in each program that awaits it, and this function only here.
+        fn boxed(config: &Config) -> BoxFuture<'_, Result<Solo>> {
+            Box::pin(Solo::open_and_serve(config))
+        }
+        boxed(config).await
+    }
+
+    async fn open_and_serve(config: &Config) -> Result<Solo> {
         Part::SingleStore.require().map_err(standalone::Error::Refused)?;
         let (data, engine) = open(config.data.as_deref(), config.cache_bytes)?;
         let store = Listener::bind("--addr", &config.addr).await?;
