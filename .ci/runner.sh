@@ -127,5 +127,6 @@ report() { # Prints the tables and the failures, and exits. A step without tests
 }
 
 why() { # why LOG: prints the first failed tests of a step, or else its last lines
-    { grep -m 5 -E '^test .* FAILED$' "$1" || grep . "$1" | tail -n 3; } | cut -c -200 | sed 's/^/      /'
+    { grep -m 5 -E '^test .* FAILED$' "$1" || grep . "$1" | tail -n 3; } |
+        sed -E 's/\x1b(\[[0-9;]*m|\(B)//g; s/^/      /' | cut -c -200
 }

@@ -15,3 +15,10 @@ pub mod notation;
 pub mod rng;
 pub mod seam;
 pub mod trace;
+
+// These crates are dependencies only for their features. Otherwise cargo would call them unused.
+#[cfg(target_os = "macos")]
+use errno as _;
+#[cfg(windows)]
+use windows_sys as _;
+use {log as _, once_cell as _};
