@@ -144,6 +144,9 @@ starter.start() {
     printf '[user]\nname = Student\nemail = student@example.org\n' >"$logs/gitconfig"
     export GIT_CONFIG_GLOBAL=$logs/gitconfig
     unset CARGO_TARGET_DIR CARGO_BUILD_BUILD_DIR
+    cargo grade start "$mine" --own-raft
+    (cd "$mine" && cargo fmt --all --check)
+    rm -rf "$mine"
     cargo grade start "$mine"
     cd "$mine" || return
     if find target -name '*standalone*' -o -name '*raftcore*' | grep .; then fail 'it has builds of the solutions'; fi

@@ -25,11 +25,17 @@ const GRADER: [&str; 2] = ["grader", "sim-base"];
 /// A file of the starter cannot be read or written.
 pub(crate) fn prepare(clone: &Workspace, starter: &Workspace) -> Result<String> {
     let mut files = tree::read_course(&starter.root)?;
-    // `cargo fmt` would remove this blank line. `handout` must keep it: in the upgrade of an older
-    // workspace, its removal would conflict with `cargo grade tidy`.
-    for (_, text) in files.iter_mut().filter(|(path, _)| path.ends_with("/src/lib.rs")) {
-        let (blank, joined) = (format!("]\n\n{ALLOW}"), format!("]\n{ALLOW}"));
-        *text = String::from_utf8_lossy(text).replacen(&blank, &joined, 1).into();
+    // `cargo fmt` would make these changes. `handout` must not: in the upgrade of an older
+    // workspace, they would conflict with `cargo grade tidy`, and with the fields of a student's Raft.
+    let formats = [
+        ("/src/lib.rs", format!("]\n\n{ALLOW}"), format!("]\n{ALLOW}")),
+        ("/own-raft/src/node.rs", "struct Node {\n}".into(), "struct Node {}".into()),
+    ];
+    for (file, cut, formatted) in formats {
+        for (_, text) in files.iter_mut().filter(|(path, _)| path.ends_with(file)) {
+            let new = String::from_utf8_lossy(text).replacen(&cut, &formatted, 1);
+            *text = format!("{}\n", new.trim_end()).into();
+        }
     }
     tree::write(&starter.root, &files)?;
 
