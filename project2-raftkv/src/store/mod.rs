@@ -26,6 +26,17 @@
 //! Project 3 replaces this loop with one for many peers. The parts below it (the [`pipeline`],
 //! peers, apply, snapshots) stay.
 //!
+//! # Actions
+//!
+//! The holes of a round decide the order, and what must be durable. These methods carry it out:
+//!
+//! | to | call |
+//! |---|---|
+//! | send a message | `send` |
+//! | write the log | `write_log` |
+//! | commit the data | `request_commit`, `is_commit_running` |
+//! | make that commit durable | `sync_next_commit`, `is_next_commit_synced`, `flush_is_due` |
+//!
 //! # Invariants
 //!
 //! - `durable_applied <= applied`. `durable_applied` is the last entry whose effect is durable in
@@ -33,6 +44,7 @@
 //! - After an error, no further effect may be carried out. Drop the store, and open it again from
 //!   the durable data.
 
+mod actions;
 mod effect;
 pub mod limits;
 mod open;

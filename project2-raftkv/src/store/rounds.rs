@@ -128,24 +128,26 @@ impl Store {
         self.pipeline().write_log(batch, Vec::from_iter(ready));
     }
 
-    /// Requests a commit of the collected data, unless another commit is running.
+    /// Requests a commit of the collected data. [`kv_written`](Self::kv_written) completes it.
     ///
-    /// The commit is synced if a sync is due (R5), or if `self.resting.synced` is already set. The
-    /// pipeline syncs it if that flag is set. An empty commit syncs nothing, so the apply state is
-    /// saved if a sync is needed and there is no other data.
+    /// - redb has one writer, so two commits never run at once.
+    /// - A commit is synced only if a sync is due (R5), or if other code has asked for one.
+    /// - A sync takes place even if no data has collected. An empty commit would sync nothing, but
+    ///   the apply state can always be saved again.
     ///
-    /// The commit starts with
-    /// `self.pipeline().commit()`. [`kv_written`](Self::kv_written) completes the commit.
+    /// The store's module lists [the actions](super#actions).
     fn commit_data(&mut self) {
         // BEGIN SOLUTION 2B.round
-        if self.committing.is_some() {
+        if self.is_commit_running() {
             return;
         }
-        self.resting.synced |= self.flush_is_due();
-        if self.resting.synced && self.data.is_empty() {
+        if self.flush_is_due() {
+            self.sync_next_commit();
+        }
+        if self.is_next_commit_synced() && self.data.is_empty() {
             self.apply.save(&mut self.data);
         }
-        self.pipeline().commit();
+        self.request_commit();
         // END SOLUTION
     }
 

@@ -142,7 +142,7 @@ impl<N: MembershipNode> MultiStore<N> {
         if to.id == 0 || !is_first_word(message) {
             return Ok(false);
         }
-        if self.died_here(region, to.id) || self.burying.contains(&region) {
+        if self.died_here(region, to.id) || self.is_removing_data(region) {
             return Ok(false);
         }
         if !self.has_room(message) {

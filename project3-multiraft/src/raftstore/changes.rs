@@ -1,6 +1,7 @@
 //! Proposing changes of members, and the effects of an applied change on its peer.
 //!
 //! `apply.rs` calls this file when an entry has changed a region.
+#![allow(unused_imports, reason = "for solutions that set the store's fields themselves")]
 
 use bytes::Bytes;
 use proto::eraftpb::{ConfChange, HardState};
@@ -109,16 +110,16 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Reacts to a durable change of a region's members. The region's peer and consensus node know
     /// of it already.
     ///
-    /// Afterward, the map has the new region. Its heartbeat is due at once (`heartbeat_in`),
-    /// because the scheduler and the clients learn of the change from it. If this store's peer is
-    /// no longer a member, it is destroyed.
+    /// - The store's map has the region as it is now.
+    /// - The scheduler hears of the change at once, because clients learn the members from it.
+    /// - A peer that is no longer a member does not stay on this store.
     fn on_members(&mut self, region: Region) {
         // BEGIN SOLUTION 3B.conf_change
         let id = region.id;
         let own = region.peers.iter().any(|peer| peer.store_id == self.config.store_id);
         let Some(replica) = self.replicas.get_mut(&id) else { return };
         tracing::info!(region = id, epoch = ?region.region_epoch, "members changed");
-        replica.heartbeat_in = 0;
+        replica.make_heartbeat_due();
         self.map.enter(region);
         if !own {
             self.destroy(id, None);
@@ -127,21 +128,24 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     /// Reacts to a durable split. The region with the old id is smaller now, and its peer knows
-    /// that already. Each of the other regions gets a peer.
+    /// that already. Each of the other regions gets a peer (`born`).
     ///
     /// - No two regions in the map overlap at any time.
-    /// - All parts get an equal share of the old region's `size`. The old region's `grown` and
-    ///   `splitting` are reset, and its heartbeat is due at once (`heartbeat_in`).
-    /// - If this store leads the old region, the new regions' peers here campaign at once, because
-    ///   clients already use this store. The new regions have no other candidates yet.
-    /// - A leader also reports the split to the scheduler (`ToScheduler::ReportSplit`).
+    /// - The scheduler balances by size, so all parts get an equal share of the old region's. The
+    ///   old region's growth counts from there, and it can split again.
+    /// - Clients of the old leader see no gap: its store's new peers do not wait for an election
+    ///   timeout. The other stores leave the election to them.
+    /// - The scheduler learns of the split at once, from the old region's heartbeat and from one
+    ///   report of all parts. Only the leader's store sends that report.
+    ///
+    /// The store's module lists [the actions](super#actions).
     fn on_split(&mut self, old: u64, regions: Vec<Region>) -> Result<()> {
         // BEGIN SOLUTION 3B.split_ready
         let Some(replica) = self.replicas.get_mut(&old) else { return Ok(()) };
         let leads = replica.leads();
         let share = replica.size / regions.len().max(1) as u64;
-        (replica.size, replica.grown, replica.splitting) = (share, 0, None);
-        replica.heartbeat_in = 0;
+        replica.restart_growth(share);
+        replica.make_heartbeat_due();
         if let Some(kept) = regions.iter().find(|region| region.id == old) {
             self.map.enter(kept.clone());
         }
@@ -155,29 +159,28 @@ impl<N: MembershipNode> MultiStore<N> {
             }
         }
         if leads {
-            let regions = regions.clone();
-            let report = proto::pdpb::ReportBatchSplitRequest { regions, ..Default::default() };
-            self.to_scheduler.push(ToScheduler::ReportSplit(report));
+            self.send_split_report(regions);
         }
         Ok(())
         // END SOLUTION
     }
 
-    /// Creates the peer of a region that a split has made. Returns false if this store gets no
-    /// peer: it is not among the members, or its peer was removed before the split. In the second
-    /// case, the region's data is discarded.
+    /// Creates the peer of a region that a split has made, with this size. Returns false if this
+    /// store gets no peer: it is not among the members, or its peer was removed before the split
+    /// (`was_removed_before_split`). In the second case, none of the region's data stays.
     ///
-    /// The split is already durable in the data, but not in the log: the region's first raft state
-    /// goes into `self.after_data`, which must be synced. `self.born` records the region, the
-    /// peer's life (its unique number) and the number 0.
+    /// The split is durable in the data, but the log does not know the region yet.
     ///
-    /// The new peer replaces an uninitialized one, and must keep its term and vote. The term and
-    /// vote are in the old peer's storage if that peer exists, otherwise in the log. The new peer
-    /// also inherits the last vote request (`asked`). The old peer is closed only after the new
-    /// node exists: `self.node` looks at the old peer's promises.
+    /// - The region's first raft state becomes durable, so that a restart can open the peer.
+    /// - The peer keeps every promise of an uninitialized peer before it: its term and its vote.
+    ///   That peer may still run, with promises that are not written yet, or it may have left them
+    ///   in the log before a restart.
+    /// - A candidate that has `asked` the uninitialized peer for its vote still gets an answer.
+    /// - If the uninitialized peer has promised a leader not to vote during its lease, the new one
+    ///   keeps that promise. `node` finds the promise in the peer that the store has at its call.
+    /// - The store's map has the region, and no tombstone of an earlier peer is remembered.
     ///
-    /// Afterward, the region is in `replicas` (with `size`), the map and `busy`, and no longer in
-    /// `tombstones`.
+    /// The store's module lists [the actions](super#actions).
     fn born(&mut self, region: &Region, size: u64) -> Result<bool> {
         // BEGIN SOLUTION 3B.split_ready
         let own = |peer: &&proto::metapb::Peer| peer.store_id == self.config.store_id;
@@ -192,22 +195,15 @@ impl<N: MembershipNode> MultiStore<N> {
         let asked = self.replicas.get_mut(&region.id).and_then(|old| old.asked.take());
         let promised: HardState = promised.hard_state.unwrap_or_default();
         let storage = peer_storage::create_from_split(self.log.clone(), region.clone(), promised);
-        let state = *storage.raft_state();
-        self.after_data.ops.push(LogOp::State { region: region.id, state });
-        self.after_data.sync = true;
+        self.log_first_state(region.id, *storage.raft_state());
+        self.sync_requested_log();
         let node = self.node(me.id, INIT_INDEX, storage)?;
         self.close_peer(region.id);
-        self.tombstones.remove(&region.id);
-        let peer = Peer::new(node, me, INIT_INDEX, self.hint_ticks());
-        let apply = Apply::new(region.clone(), first_apply_state(), self.admin());
-        let life = self.new_life();
-        let mut replica = Replica::new(peer, apply, life, self.now);
+        self.forget_tombstone(region.id);
+        let replica = self.start_split_peer(node, me, region);
         replica.size = size;
         replica.asked = asked;
-        self.born.push((region.id, life, 0));
-        self.replicas.insert(region.id, replica);
         self.map.enter(region.clone());
-        self.busy.insert(region.id);
         Ok(true)
         // END SOLUTION
     }

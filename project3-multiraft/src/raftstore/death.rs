@@ -10,6 +10,7 @@
 //! Each step begins when the one before it is durable. After a crash between 1 and 3, the disk has
 //! a tombstone and an apply state: the next start finishes the rest. Until 3 is done, no peer is
 //! created in the region. Otherwise steps 2 and 3 would remove the log and data of a new peer.
+#![allow(unused_imports, reason = "for solutions that set the store's fields themselves")]
 
 use proto::metapb::{Region, RegionEpoch};
 use proto::raft_serverpb::PeerState;
@@ -20,37 +21,35 @@ use super::{Job, MultiStore};
 use crate::membership::MembershipNode;
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Destroys this peer. `told` is the epoch of the message that caused the removal, or `None` if
-    /// a log entry caused it.
+    /// Destroys the region's peer, if there is one. `told` is the epoch of the message that caused
+    /// the removal, or `None` if a log entry caused it.
     ///
-    /// Two kinds of peer cannot be destroyed yet, and are only marked as `doomed`:
+    /// - Each request that waits for the peer gets an answer, and no later one reaches it.
+    /// - After a crash at any point, this peer id never votes again. Its tombstone is the region
+    ///   that [`remembered`] returns.
+    /// - Its log and its data are removed durably. A crash in between leaves a state that the next
+    ///   start completes; see the top of this module. No new peer loses anything to the removal.
     ///
-    /// - A peer that is installing a snapshot: the installation would overwrite its tombstone.
-    /// - A peer whose region is changing: the range to remove is known only after the commit.
+    /// Two kinds of peer must live a little longer, and are destroyed afterwards. An installation of
+    /// a snapshot would overwrite the tombstone. And until an applied change of the region is
+    /// durable, the range to remove is not known.
     ///
-    /// Any other peer is closed, which answers all waiting requests. Its tombstone, which names the
-    /// peer and the newest known `conf_ver`, is in the data's next commit and in `self.tombstones`.
-    /// The region is in `self.burying`. Steps 2 and 3 of this module wait for that commit in
-    /// `self.resting`, as a log operation and a job. Both the data (`synced`) and the log
-    /// operations (their own flag) are synced.
+    /// The store's module lists [the actions](super#actions).
     pub(super) fn destroy(&mut self, region: u64, told: Option<RegionEpoch>) {
         // BEGIN SOLUTION 3B.destroy
         let Some(replica) = self.replicas.get_mut(&region) else { return };
-        if replica.peer.is_installing() || replica.changing > 0 {
-            replica.doomed = true;
-            return;
+        if replica.peer.is_installing() || replica.has_pending_change() {
+            return replica.postpone_destroy();
         }
         let dead = replica.region().clone();
         let tombstone = remembered(&dead, replica.me, told);
         tracing::info!(region, peer = replica.me.id, epoch = ?tombstone.region_epoch, "destroyed");
         self.close_peer(region);
-        put_region(&mut self.data, &tombstone, PeerState::Tombstone);
-        self.resting.synced = true;
-        self.tombstones.insert(region, tombstone);
-        self.resting.log.ops.push(LogOp::Clear { region });
-        self.resting.log.sync = true;
-        self.burying.insert(region);
-        self.resting.jobs.push(Job::Destroy(dead));
+        self.stage_tombstone(tombstone);
+        self.sync_next_commit();
+        self.log_after_commit(LogOp::Clear { region });
+        self.sync_requested_log();
+        self.remove_data_after_log(dead);
         // END SOLUTION
     }
 

@@ -13,6 +13,7 @@
 //! | [`admin`] | commands that change a region: checked when proposed and again when applied |
 //! | `apply` | applying committed entries, and answering their writers |
 //! | `changes` | the effects of an applied change on its peer: new members, new regions |
+//! | `actions` | [the actions](#actions) that the holes of a peer's life choose from |
 //! | `birth`, `death` | creating peers for messages, and destroying peers |
 //! | `snapshots` | sending, receiving and installing snapshots |
 //! | `round` | the round, and the order of its effects |
@@ -69,6 +70,30 @@
 //! an apply state therefore marks an unfinished removal. The log must not be cleared first, because
 //! it holds the vote.
 //!
+//! # Actions
+//!
+//! A hole decides what happens to a peer, in which order, and what must be durable first. These
+//! methods carry it out. A write is not synced unless you ask for that.
+//!
+//! | to | call on the store |
+//! |---|---|
+//! | put a tombstone into the next commit, or forget one | `stage_tombstone`, `forget_tombstone` |
+//! | make that commit durable | `sync_next_commit` |
+//! | change the log after that commit | `log_after_commit` |
+//! | write a new region's first raft state | `log_first_state` |
+//! | make these changes of the log durable | `sync_requested_log` |
+//! | remove a region's data after all of that | `remove_data_after_log`, `is_removing_data` |
+//! | start or stop a peer | `start_split_peer`, `create_uninitialized`, `close_peer` |
+//! | respect or end a snapshot's claim on a range | `is_claimed_by_another`, `end_claim` |
+//! | tell the scheduler of a split | `send_split_report` |
+//!
+//! | to | call on a region's `Replica` |
+//! |---|---|
+//! | destroy it later | `has_pending_change`, `postpone_destroy`, `is_destroy_postponed` |
+//! | finish its snapshot | `take_installation` |
+//! | report its region now | `make_heartbeat_due` |
+//! | give it a new size after a split | `restart_growth` |
+//!
 //! # Invariants
 //!
 //! - [`map::RegionMap`] has the regions of the initialized peers, and they do not overlap.
@@ -87,6 +112,7 @@
 //! - Several apply threads. redb has one writer, so the entries of all regions go into one
 //!   transaction. TiKV's engine has many writers, and TiKV applies on several threads.
 
+mod actions;
 pub mod admin;
 mod apply;
 mod birth;

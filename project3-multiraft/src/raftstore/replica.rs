@@ -153,3 +153,39 @@ impl<N: MembershipNode> Replica<N> {
         self.region().region_epoch.map_or(0, |epoch| epoch.conf_ver)
     }
 }
+
+/// The actions of the holes on one peer; see the table in the store's module.
+#[allow(dead_code, reason = "a solution may use the fields instead")]
+impl<N: MembershipNode> Replica<N> {
+    /// Returns true if a change of the region is applied, but not durable yet.
+    pub fn has_pending_change(&self) -> bool {
+        self.changing > 0
+    }
+
+    /// Marks this peer, to be destroyed when its installation or its change is complete. The given
+    /// code does that after a change.
+    pub fn postpone_destroy(&mut self) {
+        self.doomed = true;
+    }
+
+    /// Returns true after [`Replica::postpone_destroy`].
+    pub fn is_destroy_postponed(&self) -> bool {
+        self.doomed
+    }
+
+    /// Ends the installation that is under way. Returns it, with the region before it, and the
+    /// changes of the log that have waited for it.
+    pub fn take_installation(&mut self) -> Option<(Install, Region, LogBatch)> {
+        self.transfers.restoring.take()
+    }
+
+    /// Makes a leader report its region to the scheduler in this round.
+    pub fn make_heartbeat_due(&mut self) {
+        self.heartbeat_in = 0;
+    }
+
+    /// Ends the split that was being prepared, and counts the region's growth from this size on.
+    pub fn restart_growth(&mut self, size: u64) {
+        (self.size, self.grown, self.splitting) = (size, 0, None);
+    }
+}

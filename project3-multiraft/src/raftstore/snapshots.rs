@@ -6,6 +6,7 @@
 //! applied here yet. A moment later there is room, or the split has created the peer. So the store
 //! refuses the snapshot for now, and the sender tries again. The other region's peer may also be
 //! obsolete, so `has_room` lets it ask whether it is still a member.
+#![allow(unused_imports, reason = "for solutions that set the store's fields themselves")]
 
 use std::sync::Arc;
 
@@ -35,8 +36,8 @@ impl<N: MembershipNode> MultiStore<N> {
     /// - This store has a peer of the region, and the snapshot [`suits`] it. Other snapshots are
     ///   useless to the peer.
     /// - No other region in the map overlaps the range.
-    /// - The range does not overlap one that is reserved for another region's snapshot
-    ///   (`self.claims`).
+    /// - No other region's snapshot has claimed a part of the range. Such a region is not in the
+    ///   map with that range until its installation ends.
     fn gate(&mut self, region: &Region, _: &SnapshotMetadata) -> Admission {
         // BEGIN SOLUTION 3B.gate
         let Some(replica) = self.replicas.get(&region.id) else { return Admission::Later };
@@ -44,10 +45,7 @@ impl<N: MembershipNode> MultiStore<N> {
             return Admission::Later;
         }
         let there = self.map.overlapping(&region.start_key, &region.end_key, region.id);
-        let claimed = self
-            .claims
-            .iter()
-            .any(|(other, (start, end))| *other != region.id && overlaps(region, start, end));
+        let claimed = self.is_claimed_by_another(region);
         if there.is_empty() && !claimed { Admission::Now } else { Admission::Later }
         // END SOLUTION
     }
@@ -188,23 +186,24 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Finishes an installation whose data is durable. It takes the installation out of
-    /// `transfers.restoring`, and does nothing if there is none.
+    /// Finishes the region's installation, whose data is durable. Does nothing if there is none.
     ///
     /// The snapshot's [`label`] has the region, and the index and term of its last entry. The
     /// region may have other members and another range than before. Afterwards:
     ///
-    /// - Apply continues with that region. The last entry counts as applied, committed and
+    /// - Later entries are applied to that region. The last entry counts as applied, committed and
     ///   truncated.
-    /// - The map has the region with its new range. The region has no claim and no tombstone.
-    /// - The peer continues (`resume_peer`).
-    /// - Data in the parts of the old range that the region has lost is removed.
-    /// - A `doomed` peer is destroyed. It was removed during the installation, which could not
-    ///   stop.
+    /// - The store's map has the region with its new range. That range is no longer claimed, and no
+    ///   tombstone of an earlier peer is remembered.
+    /// - The peer takes part in consensus again (`resume_peer`).
+    /// - No data stays in the parts of the old range that the region has lost (`sweep_around`).
+    /// - A peer that was removed during the installation is gone. The installation could not stop.
+    ///
+    /// The store's module lists [the actions](super#actions).
     fn installed(&mut self, id: u64) {
         // BEGIN SOLUTION 3B.gate
         let Some(replica) = self.replicas.get_mut(&id) else { return };
-        let Some((install, before, then)) = replica.transfers.restoring.take() else { return };
+        let Some((install, before, then)) = replica.take_installation() else { return };
         let Some((metadata, data)) = label(&install.snapshot) else { return };
         let (index, term) = (metadata.index, metadata.term);
         let apply_state = RaftApplyState {
@@ -216,9 +215,9 @@ impl<N: MembershipNode> MultiStore<N> {
         let region = data.region.unwrap_or_default();
         tracing::info!(region = id, index, term, "snapshot installed");
         replica.apply.reset(region.clone(), apply_state);
-        let doomed = replica.doomed;
-        self.claims.remove(&id);
-        self.tombstones.remove(&id);
+        let doomed = replica.is_destroy_postponed();
+        self.end_claim(id);
+        self.forget_tombstone(id);
         self.map.enter(region.clone());
         self.resume_peer(id, index, then);
         self.sweep_around(&before, &region);

@@ -129,7 +129,7 @@ fn a_change_that_consensus_refuses_is_answered(run: &mut Run<'_, Cluster>) -> Ou
 ///
 /// The scheduler waits for this report before it orders the next step.
 ///
-/// Hint: `heartbeat_in`.
+/// Hint: `make_heartbeat_due`.
 fn a_change_is_reported_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = Bench::new(run, parent_of(&[ME]))?;
     bench.followers = Followers::Silent;

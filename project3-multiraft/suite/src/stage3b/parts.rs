@@ -305,7 +305,7 @@ fn a_split_does_not_revive_a_destroyed_peer(run: &mut Run<'_, Cluster>) -> Outco
 ///
 /// Until then, the scheduler gives clients an outdated map.
 ///
-/// Hint: `ToScheduler::ReportSplit` and `heartbeat_in`.
+/// Hint: `send_split_report` and `make_heartbeat_due`.
 fn a_split_is_reported_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = Bench::new(run, parent())?;
     bench.lead()?;

@@ -63,7 +63,7 @@ fn gone(cluster: &mut TestCluster<'_, '_>, node: NodeId, meanwhile: &str) -> Out
 /// region is already being installed. Two peers of one store must never have the same keys.
 /// Afterwards the old region, which is smaller now, must find its place next to the new one.
 ///
-/// Hint: a snapshot's range is not in the map until it is installed. Look at `claims`.
+/// Hint: a snapshot's range is not in the map until it is installed. It is only claimed.
 fn a_late_snapshot_does_not_overlap_a_neighbour(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { snapshot_patience: 200, ..StoreConfig::new(4, 3) };
     let mut setup = config.setup();
@@ -144,7 +144,7 @@ fn a_snapshot_waits_for_no_other_range(run: &mut Run<'_, Cluster>) -> Outcome {
 /// Meanwhile another peer is added in its place. If the old one were destroyed at once, the
 /// installation would overwrite its tombstone. After a restart it would exist again.
 ///
-/// Hint: look at `doomed`. What does the region worker do first, and what does it write last?
+/// Hint: see `postpone_destroy`. What does the region worker do first, and what does it write last?
 fn destroying_a_peer_waits_for_its_snapshot_installation(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { snapshot_patience: 200, ..StoreConfig::new(4, 3) };
     let mut setup = config.setup();
@@ -195,7 +195,7 @@ fn destroying_a_peer_waits_for_its_snapshot_installation(run: &mut Run<'_, Clust
 /// The split is applied but not durable yet. The peer still has the old, larger range in the
 /// store's state. If it were destroyed at once, it would delete the data of the new region, too.
 ///
-/// Hint: `doomed` again. What does a destroyed peer leave behind, and which peer gives the store
+/// Hint: postpone again. What does a destroyed peer leave behind, and which peer gives the store
 /// that information?
 fn destroying_a_peer_waits_for_its_split(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut setup = StoreConfig::new(3, 3).setup();

@@ -79,7 +79,7 @@ fn a_range_that_a_snapshot_takes_away_is_cleared(run: &mut Run<'_, Cluster>) -> 
 // graded: 3B after 3B.destroy, chapter-3b.md#members, since 0.1.11
 /// A peer that learns of its removal during an installation is destroyed when that ends.
 ///
-/// Hint: `destroy` must wait for the installation, so it only sets `doomed`. Who looks at that?
+/// Hint: `destroy` must wait for the installation, so it postpones itself. Which code resumes it?
 fn a_peer_that_was_removed_during_its_installation_is_destroyed(
     run: &mut Run<'_, Cluster>,
 ) -> Outcome {
@@ -99,7 +99,7 @@ fn a_peer_that_was_removed_during_its_installation_is_destroyed(
 ///
 /// The region may be split later. Its old claim would then refuse every snapshot of the other half.
 ///
-/// Hint: look at `claims` in `installed`.
+/// Hint: `installed` must end the claim.
 fn a_claim_ends_with_its_installation(run: &mut Run<'_, Cluster>) -> Outcome {
     let half = Region { peers: vec![voter(21, 1), learner(22, 2)], ..child() };
     let of_whole = SentSnapshot::of(run, &parent_with_learner(), b"x")?;

@@ -21,7 +21,7 @@ holes::graded_tests!(Cluster);
 ///
 /// Otherwise the removal would delete the new peer's vote or data.
 ///
-/// Hint: `burying`.
+/// Hint: `is_removing_data`.
 fn no_peer_is_created_until_the_old_one_is_removed(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = Bench::new(run, parent())?;
     let message = heartbeat(&at_conf_ver(parent(), 5), LEADER, voter(15, 2));

@@ -53,15 +53,15 @@ fn an_idle_store_syncs_its_data(run: &mut Tester<'_>) -> Outcome {
 }
 
 // graded: 2B after 2B.round, since 0.1.4, chapter-2b.md#rounds
-/// A sync that other code has requested with `resting.synced` takes place.
+/// A sync that other code has requested takes place.
 ///
-/// Hint: the flag may be set before `commit_data` runs. Can your code clear it?
+/// Hint: the request may come before `commit_data` runs. Does your code overwrite it?
 fn a_requested_sync_is_kept(run: &mut Tester<'_>) -> Outcome {
     let mut subjects = Subjects::new(run)?;
     subjects.store(ToStore::Join)?;
     same(
         "`commit_data` drops a sync that was already requested",
-        "`Store::join` has set `resting.synced`, and `flush_is_due` is false; the commits",
+        "`Store::join` has asked for a sync, and `flush_is_due` is false; the commits",
         &vec!["synced"],
         &commits(&mut subjects)?,
     )
