@@ -112,14 +112,14 @@ fn an_error_names_the_problem_and_the_next_step() {
 #[test]
 fn a_playground_stops_cleanly_and_restarts_with_its_data_and_stores() {
     let data = TempDir::new().expect("there is room");
-    let playground = Playground::start_in(data.path());
+    let playground = Playground::start_with(&["--data", data.path().to_str().unwrap()]);
     playground.says(&["put", "greeting", "hello"]);
     playground.says(&["txn", "put", "alice", "100"]);
     let added = playground.says(&["add-store"]);
     assert!(added.starts_with("store ") && added.ends_with(" is new\n"), "{added}");
     assert!(playground.interrupt(), "the playground did not end cleanly after ctrl-c");
 
-    let playground = Playground::start_in(data.path());
+    let playground = Playground::start_with(&["--data", data.path().to_str().unwrap()]);
     assert_eq!(playground.says(&["get", "greeting"]), "hello\n");
     assert_eq!(playground.says(&["txn", "get", "alice"]), "100\n");
     assert_eq!(playground.says(&["store"]).lines().count(), 4);

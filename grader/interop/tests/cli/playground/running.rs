@@ -2,7 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -29,11 +29,6 @@ impl Playground {
     /// Starts a playground in memory, on ports that the system chooses.
     pub fn start() -> Playground {
         Playground::start_with(&["--memory"])
-    }
-
-    /// Starts a playground with this data directory.
-    pub fn start_in(data: &Path) -> Playground {
-        Playground::start_with(&["--data", data.to_str().expect("a path of ours is text")])
     }
 
     /// Starts a playground with these flags.
