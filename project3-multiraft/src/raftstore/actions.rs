@@ -79,8 +79,6 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Makes a node from a split this store's peer of its region, and returns it. An earlier peer
     /// must be closed already. The map does not change.
-    ///
-    /// When the region's first state is in the log, the peer gets its `asked` vote request again.
     pub(super) fn start_split_peer(
         &mut self,
         node: N,
@@ -90,6 +88,7 @@ impl<N: MembershipNode> MultiStore<N> {
         let peer = Peer::new(node, me, INIT_INDEX, self.hint_ticks());
         let apply = Apply::new(region.clone(), first_apply_state(), self.admin());
         let life = self.new_life();
+        self.forget_tombstone(region.id);
         self.born.push((region.id, life, 0));
         self.busy.insert(region.id);
         self.replicas.insert(region.id, Replica::new(peer, apply, life, self.now));

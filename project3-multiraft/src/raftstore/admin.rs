@@ -1,9 +1,8 @@
 //! Admin commands that change a region: its members or its range.
 //!
-//! Each command is checked twice. The leader checks it against the current region before it
-//! *proposes* it. This refuses an invalid command before it enters the log. But earlier entries may
-//! change the region before the entry is *applied*. So every replica repeats all checks then, with
-//! the same result. A command that is refused then has no effect, and the epoch stays as it was.
+//! The leader checks a command before it *proposes* it, and every replica executes it when it
+//! *applies* the entry. All replicas must come to the same result, whatever else is in the log. A
+//! command that is refused has no effect, and the epoch stays as it was.
 //!
 //! | change | raises | concerns |
 //! |---|---|---|
@@ -100,13 +99,13 @@ pub fn check_conf_ver(region: &Region, named: Option<&RegionEpoch>) -> Result<()
 
 /// Returns the region after this change of members, with `conf_ver` raised by one.
 ///
-/// The change must name a peer and its store, and neither id may be 0.
+/// `AddNode` makes the named peer a voter, and `AddLearnerNode` a learner, whatever role the request
+/// gives it. `RemoveNode` removes it. An order may be late or repeated, so a change is refused
+/// unless all of this holds:
 ///
-/// - Adding a voter or a learner: the store must not have a peer of the region yet. The one
-///   exception is adding an existing learner as a voter, with the same id, which promotes it.
-/// - Removing a peer: the region must have it, with the same id on the same store. At least one
-///   voter must be left.
-/// - Everything else is refused. So a change that would change nothing does not raise `conf_ver`.
+/// - The region keeps a voter, has at most one peer on each store, and has no peer or store 0.
+/// - A change of an existing peer names that very peer, by its id and its store.
+/// - The change changes something, and demotes no voter.
 ///
 /// # Errors
 /// [`Refusal::Invalid`], the same on every replica.
@@ -147,19 +146,15 @@ pub fn with_change(region: &Region, change: &ChangePeerRequest) -> Result<Region
     // END SOLUTION
 }
 
-/// Refuses invalid splits.
+/// Refuses a split unless it leads to two or more usable regions.
 ///
-/// - There must be at least one key, and the keys must be strictly ascending.
-/// - Each key must lie inside the region, after its start: a split at the start would leave an
-///   empty region.
-/// - Each key must be a boundary ([`is_boundary`]).
-/// - Each new region needs an id of its own (not 0, not the old region's), and one peer id for each
-///   peer of the old region. The scheduler issues unique ids, so they are not compared with each
-///   other.
+/// - The keys are ascending, and each part has a range that is not empty and lies in the old one.
+/// - Raw and transactional clients can both find each part ([`is_boundary`]).
+/// - Each new region has an id other than 0, and one peer id for each peer of the old region.
 ///
 /// # Errors
-/// `KeyNotInRegion` for a key that is not inside the region or not ascending; otherwise
-/// [`Refusal::Invalid`].
+/// `KeyNotInRegion` ([`region::position_not_in_region`]) for a key that is not inside the region,
+/// because the client then needs a new map. Otherwise [`Refusal::Invalid`].
 pub fn check_split(region: &Region, splits: &BatchSplitRequest) -> Result<(), Refusal> {
     // BEGIN SOLUTION 3B.split_check
     let refuse = |why: String| Err(Refusal::Invalid(why));
@@ -192,11 +187,10 @@ pub fn check_split(region: &Region, splits: &BatchSplitRequest) -> Result<(), Re
 
 /// Returns the regions that result from these splits of one region, from left to right.
 ///
-/// The boundaries are the old start, the keys and the old end. One part keeps the old id and the
-/// old peers: the last part if `right_derive` is set, otherwise the first. The other parts take
-/// their region ids and peer ids from the requests, in order. Their peers are on the same stores
-/// and have the same roles: the n-th peer id belongs to the n-th of `region.peers`. All parts have
-/// the same new version: the old one plus the number of splits.
+/// Each store computes them on its own, so the format leaves no choice. The last part keeps the old
+/// id and peers if `right_derive` is set, otherwise the first. The others take their ids from the
+/// requests, in order. The n-th peer id gets the store and the role of the n-th old peer. The
+/// module's table has the epoch, which all parts share.
 pub fn parts(region: &Region, splits: &BatchSplitRequest) -> Vec<Region> {
     // BEGIN SOLUTION 3B.split_apply
     let mut epoch = region.region_epoch.unwrap_or_default();
@@ -225,10 +219,9 @@ pub fn parts(region: &Region, splits: &BatchSplitRequest) -> Vec<Region> {
 
 /// Executes a split and returns its regions, from left to right.
 ///
-/// An invalid split is refused here too, because earlier entries may have changed the region. A
-/// command that is not a split is `Invalid`. The batch gets all parts, and the first apply state of
-/// each new region, so that a restart finds it. From this entry on, the scope's region is the part
-/// that keeps the id.
+/// - Only a command that is a valid split takes effect ([`splits`], [`check_split`]).
+/// - After a crash, a restart finds all parts or none ([`put_region`], [`put_first`]).
+/// - Later entries are applied to the part that keeps the id.
 fn execute_split(
     scope: &mut AdminScope<'_>,
     request: &AdminRequest,
@@ -315,16 +308,14 @@ impl AdminExec for RegionAdmin {
         Ok((response, Some(Changed::Split { regions })))
     }
 
-    /// Executes a change of members.
+    /// Executes a change of members. The entry's data is a [`ConfChange`] from [`conf_change`].
     ///
-    /// The entry's data is a [`ConfChange`]. Its context is the command, as [`conf_change`] encoded
-    /// it. An entry for node 0 changes nothing, and is refused with [`Refusal::Later`]. Earlier
-    /// entries may have changed the region. So `conf_ver` and the change must still be valid, and
-    /// are checked in that order. If this store's peer was removed before, nothing is executed.
-    ///
-    /// The changed region is in the batch, the scope, the response (`change_peer`) and the outcome.
-    /// If this entry removes the store's own peer, the batch gets a tombstone instead. It names the
-    /// removed peer: the power may fail before `destroy` writes its own tombstone.
+    /// - A change takes effect only on the members for which it was made ([`check_conf_ver`]), and
+    ///   only if it is valid. An entry that names node 0 or does not decode is refused.
+    /// - Later entries, a restart, the client (`change_peer` in the response) and the outcome all
+    ///   get the changed region.
+    /// - Once this store's own peer is removed, no power cut brings it back: its tombstone
+    ///   (`remembered`) is in the entry's batch. It executes no later change (`own`).
     fn conf_change(
         &mut self,
         scope: &mut AdminScope<'_>,

@@ -4,20 +4,14 @@
 //! The first message creates a peer without data there. Such a peer is *uninitialized*: it knows
 //! only its own id. The leader's snapshot gives it the rest.
 //!
-//! But a message may be outdated. Its sender may have been removed without knowing it. Its receiver
-//! may have been removed, and must not be created again. A member that came back under its old id
-//! without its log and vote would break the group. So the store checks each message first:
+//! But a message may be outdated, and so may this store. The sender may have been removed without
+//! knowing it, or added by an entry that this store lacks. The receiver may have been removed, and
+//! must not be created again: a member that came back without its log and vote would break the
+//! group. So the store checks each message first, with what it knows:
 //!
-//! | message | action |
-//! |---|---|
-//! | for a peer destroyed here, or an earlier one | drop it; if the sender was removed, tell it |
-//! | for a newer peer than the one here | destroy the obsolete peer here |
-//! | the same, but for a region with another range | the caller has dropped it; see `ids` |
-//! | from a peer that was removed before our epoch | send the sender a *tombstone message* |
-//! | a tombstone message for our peer, with a newer epoch | destroy our peer |
-//! | a first message for an unknown region | create a peer, if there is room |
-//!
-//! Peer ids grow: a peer that is added to a store again has a larger id.
+//! - Peer ids grow: a peer that is added to a store again has a larger id.
+//! - A message has the epoch of its sender's region. A first message also has its range.
+//! - A destroyed peer has left a tombstone. A *tombstone message* tells a peer of its removal.
 
 use proto::eraftpb::MessageType;
 use proto::metapb::{Peer as Member, Region};
@@ -59,19 +53,15 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Checks a message before any peer sees it. Returns the message if the region's peer here must
     /// handle it.
     ///
-    /// The table of this module lists the cases. In addition:
-    ///
-    /// - A message without a sender or a receiver is dropped, and so is one for another store.
-    /// - The store itself handles tombstone messages and those with `extra_msg`. The other rules do
-    ///   not apply to them, and they never reach the peer.
-    /// - The sender was removed if our peer has a newer `conf_ver` than the message and does not
-    ///   list the sender as a member. The peer must be initialized. If there is no peer, the
-    ///   tombstone decides in the same way, if it knows its members (`knows_members`).
-    /// - The message of a removed sender does not reach our peer.
-    /// - If a newer peer has replaced ours, ours is destroyed with the epoch of the message, and
-    ///   the message is dropped.
-    /// - A message for our peer passes only if `has_room` allows it.
-    /// - A message that creates a peer passes to that peer.
+    /// - A peer gets the messages that are addressed to it, and no others. An uninitialized peer
+    ///   needs room for them (`has_room`). A message may create its receiver (`maybe_born`).
+    /// - A message for another store, or without a sender, has no effect.
+    /// - A peer is destroyed when a message shows that a newer one has taken its place.
+    /// - No message of a removed peer reaches Raft. Each one is answered with `tell_removed`, if a
+    ///   peer or a tombstone here is certain of the removal (see `knows_members`). A sender that
+    ///   may still be a member is never told so.
+    /// - Tombstone messages (`destroy_if_told`) and those with `extra_msg` (`extra`) are for the
+    ///   store itself, whoever sends them. They never reach Raft.
     pub(super) fn admit(&mut self, message: RaftMessage) -> Result<Option<RaftMessage>> {
         // BEGIN SOLUTION 3B.admit
         let (Some(from), Some(to)) = (message.from_peer, message.to_peer) else { return Ok(None) };
@@ -103,7 +93,7 @@ impl<N: MembershipNode> MultiStore<N> {
                 self.tell_removed(&region, from);
                 return Ok(None);
             }
-            return Ok(self.has_room(&message).then_some(message));
+            return Ok((replica.is_initialised() || self.has_room(&message)).then_some(message));
         }
         let dead = self.tombstones.get(&message.region_id);
         if let Some(dead) = dead.filter(|dead| knows_members(dead)) {
@@ -128,13 +118,14 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Decides whether a message for a region without a peer here creates one, and creates it.
     /// Returns true if it did.
     ///
-    /// The new peer is the message's receiver, and is uninitialized. It *claims* the range that the
-    /// message names (`Replica::claimed`). No peer is created in these cases:
+    /// - The receiver of a first message (`is_first_word`) is created if it has room (`has_room`),
+    ///   and if its id is not 0. No other message creates a peer.
+    /// - The new peer remembers the message's range, but claims to have nothing. Until it gets the
+    ///   region's data, it is not in the map and never campaigns.
+    /// - A peer that was destroyed here never returns, and neither does an earlier one.
+    /// - The removal of an earlier peer deletes nothing that belongs to the new one.
     ///
-    /// - The message has no receiver, or one with the id 0, or cannot be the first to a new peer.
-    /// - The peer, or a later one, was destroyed here. It would vote again, with an empty log.
-    /// - An earlier peer of the region is still being removed, which would delete the new state.
-    /// - There is no room for the peer (`has_room`).
+    /// The store's module lists [the actions](super#actions).
     fn maybe_born(&mut self, message: &RaftMessage) -> Result<bool> {
         // BEGIN SOLUTION 3B.birth
         let Some(to) = message.to_peer else { return Ok(false) };
@@ -150,44 +141,52 @@ impl<N: MembershipNode> MultiStore<N> {
         }
         self.create_uninitialized(region, to)?;
         if let Some(replica) = self.replicas.get_mut(&region) {
-            replica.claimed = (message.start_key.to_vec(), message.end_key.to_vec());
+            replica.remember_range(message);
         }
         Ok(true)
         // END SOLUTION
     }
 
-    /// Returns true if a message to an uninitialized peer may pass.
+    /// Returns true if a message may pass to its receiver, which may not exist yet.
     ///
-    /// The message names its region's range. While another initialized region overlaps that range,
-    /// only vote requests pass. The other region is usually the parent, whose split is not applied
-    /// here yet. An answer to any other message would make the leader send a snapshot, for which
-    /// there is no room.
+    /// Another region in the map may overlap the receiver's range. Usually that is the parent,
+    /// whose split is not applied here yet.
+    ///
+    /// - A peer with data always has room.
+    /// - No leader is led to send a snapshot for a range that is not free. It sends one as soon as
+    ///   a peer without data answers it.
+    /// - No election waits for a range (`asks_for_vote`).
+    /// - Only first messages name a range. It may shrink from one to the next, and the latest
+    ///   counts.
+    /// - A region that is in the way may be obsolete, and gets a chance to find out (`suspect`).
+    /// - A store that `is_crowded` has no room for a further peer.
     fn has_room(&mut self, message: &RaftMessage) -> bool {
+        // BEGIN SOLUTION 3B.birth
         let region = message.region_id;
-        if !self.replicas.contains_key(&region) && self.is_crowded(message) {
-            return false;
-        }
-        let named = (message.start_key.to_vec(), message.end_key.to_vec());
-        let claimed = match self.replicas.get_mut(&region) {
+        let (start, end) = match self.replicas.get_mut(&region) {
             Some(replica) if replica.is_initialised() => return true,
             Some(replica) => {
                 if is_first_word(message) {
-                    // The region may have been split since the last message. There may be room for
-                    // its new range.
-                    replica.claimed = named;
+                    replica.remember_range(message);
                 }
-                replica.claimed.clone()
+                replica.remembered_range()
             }
-            None => named,
+            None => {
+                if self.is_crowded(message) {
+                    return false;
+                }
+                (message.start_key.to_vec(), message.end_key.to_vec())
+            }
         };
         if asks_for_vote(message) {
             return true;
         }
-        let there = self.map.overlapping(&claimed.0, &claimed.1, region);
+        let there = self.map.overlapping(&start, &end, region);
         for other in &there {
             self.suspect(*other);
         }
         there.is_empty()
+        // END SOLUTION
     }
 
     /// Returns true if there are too many uninitialized peers to create another one.

@@ -84,10 +84,12 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    /// Proposes a change of members, as an entry of type `EntryConfChange`. Returns the write with
-    /// the reason if it is refused.
+    /// Proposes a change of members to the region's consensus node. The command is valid, and
+    /// [`admin::conf_change`] converts it to the form that a log entry stores.
     ///
-    /// The entry carries the whole command. The client gets its answer when the entry is applied.
+    /// The client gets exactly one answer. If the node refuses the change, this function returns
+    /// the write with the reason (`refusal_of`). Otherwise it returns `None`, and the answer is the
+    /// result of the change's own entry ([`Peer::expect`]).
     pub(super) fn change_members(
         &mut self,
         header: RaftRequestHeader,
@@ -130,9 +132,9 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Reacts to a durable split. The region with the old id is smaller now, and its peer knows
     /// that already. Each of the other regions gets a peer (`born`).
     ///
-    /// - No two regions in the map overlap at any time.
-    /// - The scheduler balances by size, so all parts get an equal share of the old region's. The
-    ///   old region's growth counts from there, and it can split again.
+    /// - The store's map has the old region with its new range.
+    /// - The scheduler balances by size, so all parts get an equal share of the old region's size.
+    ///   The old region can be split again at once.
     /// - Clients of the old leader see no gap: its store's new peers do not wait for an election
     ///   timeout. The other stores leave the election to them.
     /// - The scheduler learns of the split at once, from the old region's heartbeat and from one
@@ -166,19 +168,17 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     /// Creates the peer of a region that a split has made, with this size. Returns false if this
-    /// store gets no peer: it is not among the members, or its peer was removed before the split
-    /// (`was_removed_before_split`). In the second case, none of the region's data stays.
+    /// store gets no peer, because that peer was removed before the split. Then none of the
+    /// region's data stays (`discard_split_data`).
     ///
     /// The split is durable in the data, but the log does not know the region yet.
     ///
-    /// - The region's first raft state becomes durable, so that a restart can open the peer.
-    /// - The peer keeps every promise of an uninitialized peer before it: its term and its vote.
-    ///   That peer may still run, with promises that are not written yet, or it may have left them
-    ///   in the log before a restart.
-    /// - A candidate that has `asked` the uninitialized peer for its vote still gets an answer.
-    /// - If the uninitialized peer has promised a leader not to vote during its lease, the new one
-    ///   keeps that promise. `node` finds the promise in the peer that the store has at its call.
-    /// - The store's map has the region, and no tombstone of an earlier peer is remembered.
+    /// - The peer has the region's data, applied up to [`INIT_INDEX`]
+    ///   ([`peer_storage::create_from_split`]). The log gets its first raft state, and the store's
+    ///   map gets its region.
+    /// - The peer keeps the term and the vote of an uninitialized peer before it. That peer may
+    ///   still run, with a vote that is not written yet, or it may have voted before a restart.
+    /// - A candidate that has asked the uninitialized peer for its vote still gets an answer.
     ///
     /// The store's module lists [the actions](super#actions).
     fn born(&mut self, region: &Region, size: u64) -> Result<bool> {
@@ -192,17 +192,17 @@ impl<N: MembershipNode> MultiStore<N> {
             Some(old) => *old.peer.node().storage().raft_state(),
             None => self.log.state(region.id)?.unwrap_or_default(),
         };
-        let asked = self.replicas.get_mut(&region.id).and_then(|old| old.asked.take());
+        let asked = self.replicas.get_mut(&region.id).and_then(Replica::take_vote_request);
         let promised: HardState = promised.hard_state.unwrap_or_default();
         let storage = peer_storage::create_from_split(self.log.clone(), region.clone(), promised);
         self.log_first_state(region.id, *storage.raft_state());
+        // The old peer has synced its own vote. This sync only saves a restart the repair.
         self.sync_requested_log();
-        let node = self.node(me.id, INIT_INDEX, storage)?;
         self.close_peer(region.id);
-        self.forget_tombstone(region.id);
+        let node = self.node(me.id, INIT_INDEX, storage)?;
         let replica = self.start_split_peer(node, me, region);
-        replica.size = size;
-        replica.asked = asked;
+        replica.restart_growth(size);
+        replica.repeat_vote_request(asked);
         self.map.enter(region.clone());
         Ok(true)
         // END SOLUTION

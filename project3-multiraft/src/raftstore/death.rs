@@ -56,6 +56,9 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Removes a peer from the store's memory, and answers all requests that wait for it.
     pub(super) fn close_peer(&mut self, region: u64) {
         let Some(mut replica) = self.replicas.remove(&region) else { return };
+        if replica.peer.status().leader_id != raftcore::NOBODY {
+            self.upkeep.closed_follower = Some((region, self.ticks));
+        }
         replica.peer.close(&mut self.round);
         while let Some((_, request)) = replica.retries.pop() {
             self.refuse(raftkv::region::region_not_found(region), request);

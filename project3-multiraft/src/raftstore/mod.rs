@@ -21,7 +21,7 @@
 //! | `heartbeats` | heartbeats of the leaders, and the operators that answer them |
 //! | `sizes` | the scans that measure regions, and the decision to split |
 //! | `handover` | moving all leaders away before the store stops |
-//! | `sleep` | idle regions go to sleep and cost nothing |
+//! | `idle` | idle regions go to sleep and cost nothing |
 //! | `budget` | limits for the cached entries and the logs of all regions together |
 //! | `invariants` | the assertions of a server |
 //! | `look` | reports for status pages |
@@ -36,9 +36,8 @@
 //! # One write
 //!
 //! A write takes the path that [`raftkv::pipeline`] describes, with two additions. `route` first
-//! finds the peer of the request's region. And a split may come before the write's entry in the
-//! log. Every replica then refuses the entry *when it applies it*, with `EpochNotMatch`: the key
-//! may belong to another region by now.
+//! finds the peer of the request's region. And the region may change while the write is under way,
+//! so that its key belongs to another region. The client then gets `EpochNotMatch`.
 //!
 //! # One split
 //!
@@ -77,18 +76,23 @@
 //!
 //! | to | call on the store |
 //! |---|---|
-//! | put a tombstone into the next commit, or forget one | `stage_tombstone`, `forget_tombstone` |
+//! | put a tombstone into the next commit | `stage_tombstone` |
 //! | make that commit durable | `sync_next_commit` |
 //! | change the log after that commit | `log_after_commit` |
 //! | write a new region's first raft state | `log_first_state` |
 //! | make these changes of the log durable | `sync_requested_log` |
 //! | remove a region's data after all of that | `remove_data_after_log`, `is_removing_data` |
-//! | start or stop a peer | `start_split_peer`, `create_uninitialized`, `close_peer` |
+//! | start or stop a peer | `node` and `start_split_peer`, `create_uninitialized`, `close_peer` |
+//! | ask whether a peer was destroyed here | `died_here`, `was_removed_before_split` |
+//! | start an election | `campaign` |
 //! | respect or end a snapshot's claim on a range | `is_claimed_by_another`, `end_claim` |
 //! | tell the scheduler of a split | `send_split_report` |
 //!
-//! | to | call on a region's `Replica` |
+//! | to | use on a region's `Replica`, from `replicas` |
 //! |---|---|
+//! | look at it | `peer`, `apply`, `me`, `size`, `region`, `is_initialised`, `is_member`, `leads` |
+//! | keep the range of a peer without data | `remember_range`, `remembered_range` |
+//! | pass a vote request on to its successor | `take_vote_request`, `repeat_vote_request` |
 //! | destroy it later | `has_pending_change`, `postpone_destroy`, `is_destroy_postponed` |
 //! | finish its snapshot | `take_installation` |
 //! | report its region now | `make_heartbeat_due` |
@@ -124,6 +128,7 @@ mod death;
 pub mod effect;
 mod handover;
 mod heartbeats;
+mod idle;
 mod ids;
 mod invariants;
 pub mod keys;
@@ -137,7 +142,6 @@ mod route;
 #[cfg(feature = "server")]
 pub mod server;
 mod sizes;
-mod sleep;
 mod snapshots;
 pub mod split_check;
 
@@ -232,10 +236,12 @@ struct Creation<N> {
 #[derive(Default)]
 struct Upkeep {
     budget: Option<Budget>,
-    liveness: sleep::Liveness,
+    liveness: idle::Liveness,
     scan_position: sizes::ScanPosition,
     /// True if the cluster holds only raw keys, so that regions split at any key.
     is_raw_only: bool,
+    /// The region of the last closed peer that knew a leader, and the tick at which it was closed.
+    closed_follower: Option<(u64, u64)>,
 }
 
 impl<N: MembershipNode> MultiStore<N> {

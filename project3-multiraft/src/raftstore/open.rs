@@ -5,11 +5,10 @@
 //! |---|---|---|---|
 //! | nothing | a raft state | an uninitialized peer has voted | keep it for a new peer |
 //! | normal | a log | a normal stop or crash | open the peer |
-//! | normal, at its first index | nothing, or a vote | a crash during a split | write the first raft state |
 //! | applying | anything | a crash while installing a snapshot | finish it, then open the peer |
 //! | normal, and a copy of a raft state | nothing | a crash after a first snapshot | use the copy |
-//! | tombstone and apply state | anything | a crash while destroying the peer | destroy it again |
-//! | tombstone only | nothing, or a vote | the peer was destroyed | keep the tombstone |
+//! | normal | nothing, or a vote | see "One crash" in the store's module | `mend`, then open it |
+//! | a tombstone | anything | the peer was destroyed, perhaps in part | `mend`, and keep it |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -129,9 +128,11 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Repairs a region after a crash between the writes to its two files. It is called for a
     /// tombstone (`dead`), and for an existing region without a log.
     ///
-    /// The module's table explains each combination. `applied` is the region's apply state, and
-    /// `known` its raft state. A combination that no crash can leave stays as it is: `open_peer`
-    /// reports it.
+    /// `applied` is the region's apply state, and `known` its raft state. Afterwards:
+    ///
+    /// - An interrupted split is complete (`first_raft_state`), and no vote is forgotten.
+    /// - An interrupted removal is complete (`finish_destroying`). A finished one is not repeated,
+    ///   because its range may belong to another region by now.
     fn mend(
         &self,
         kv: &Engine,
@@ -211,8 +212,10 @@ impl<N: MembershipNode> MultiStore<N> {
         storage: peer_storage::PeerStorage,
     ) -> Result<N> {
         let seed = self.config.raft.seed ^ id.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let before = self.replicas.get(&storage.region().id);
-        let promised = before.is_some_and(|before| before.peer.status().leader_id != NOBODY);
+        let region = storage.region().id;
+        // The predecessor may be closed before or after this call.
+        let promised = self.upkeep.closed_follower == Some((region, self.ticks))
+            || self.peer(region).is_some_and(|before| before.status().leader_id != NOBODY);
         let age = if promised { 0 } else { self.ticks };
         let config = raftcore::Config { id, applied, seed, age, ..self.config.raft.clone() };
         Ok((self.creation.make)(config, storage)?)

@@ -15,8 +15,8 @@ use raftkv::snapshot::{Incoming, Install};
 use raftkv::store::retry_queue::RetryQueue;
 
 use super::admin::RegionAdmin;
+use super::idle::Sleep;
 use super::sizes::Scan;
-use super::sleep::Sleep;
 use crate::membership::MembershipNode;
 
 type Tick = u64;
@@ -177,6 +177,26 @@ impl<N: MembershipNode> Replica<N> {
     /// changes of the log that have waited for it.
     pub fn take_installation(&mut self) -> Option<(Install, Region, LogBatch)> {
         self.transfers.restoring.take()
+    }
+
+    /// Makes an uninitialized peer remember the range that a first message names.
+    pub fn remember_range(&mut self, message: &RaftMessage) {
+        self.claimed = (message.start_key.to_vec(), message.end_key.to_vec());
+    }
+
+    /// Returns the start and the end from the last call of [`Replica::remember_range`].
+    pub fn remembered_range(&self) -> (Vec<u8>, Vec<u8>) {
+        self.claimed.clone()
+    }
+
+    /// Takes the last vote request that an uninitialized peer has got.
+    pub fn take_vote_request(&mut self) -> Option<RaftMessage> {
+        self.asked.take()
+    }
+
+    /// Gives a peer from a split this vote request, as soon as its first raft state is in the log.
+    pub fn repeat_vote_request(&mut self, request: Option<RaftMessage>) {
+        self.asked = request;
     }
 
     /// Makes a leader report its region to the scheduler in this round.

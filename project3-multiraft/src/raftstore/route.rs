@@ -9,8 +9,7 @@
 //! | the range has changed | `EpochNotMatch`, with the current regions | asks PD |
 //! | a key is outside the region | `KeyNotInRegion` | asks PD |
 //!
-//! All of these errors are definite: nothing has happened. The range can still change until an
-//! entry is applied, so it is checked again then.
+//! All of these errors are definite: nothing has happened.
 
 use proto::metapb::Peer as Member;
 use proto::raft_cmdpb::{
@@ -103,14 +102,15 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Proposes a write or an admin command to the peer of its region. Returns `None` if it was
     /// accepted, otherwise the write with the reason.
     ///
-    /// - An unknown region is refused with `region_not_found`.
-    /// - A request without an epoch comes from a client without a region map. It is served, but it
-    ///   must not be applied after a split that precedes it in the log. So it is checked and
-    ///   proposed with the region's current epoch in its header, also if it is an admin command.
-    /// - Every request must pass the peer's checks; see the table of this module. After those, an
-    ///   admin command must also be valid for the current region (`RegionAdmin::check_at`).
-    /// - `ChangePeer` and `TransferLeader` do not become normal entries: they start a change of
-    ///   members or a transfer.
+    /// - A request that fails a check of this module's table ([`Peer::check`]) does not enter the
+    ///   log. Neither does an admin command that is invalid for the current region
+    ///   ([`RegionAdmin::check_at`]).
+    /// - A client without a region map names no epoch. Its writes and admin commands are served.
+    /// - A write takes effect only on the range that the region had when the write was accepted.
+    /// - `ChangePeer` (`change_members`) and `TransferLeader` (`hand_over`) are not normal entries.
+    ///
+    /// [`Peer::check`]: raftkv::peer::Peer::check
+    /// [`RegionAdmin::check_at`]: super::admin::RegionAdmin::check_at
     fn propose(&mut self, write: Write) -> Option<(Refusal, Write)> {
         // BEGIN SOLUTION 3B.propose
         let mut write = write;

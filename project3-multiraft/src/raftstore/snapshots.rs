@@ -29,21 +29,15 @@ use crate::former::replica_is_member;
 use crate::membership::MembershipNode;
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Decides whether the region of a snapshot may be installed on this store.
+    /// Decides whether the region of a snapshot may be installed on this store now.
     ///
-    /// It may be installed if all of this is true; otherwise the result is [`Admission::Later`]:
+    /// No key ever belongs to two regions of this store, not even while snapshots are being
+    /// installed. A snapshot that would break this must come [`Admission::Later`]. No other
+    /// snapshot waits.
     ///
-    /// - This store has a peer of the region, and the snapshot [`suits`] it. Other snapshots are
-    ///   useless to the peer.
-    /// - No other region in the map overlaps the range.
-    /// - No other region's snapshot has claimed a part of the range. Such a region is not in the
-    ///   map with that range until its installation ends.
+    /// The store's module lists [the actions](super#actions).
     fn gate(&mut self, region: &Region, _: &SnapshotMetadata) -> Admission {
         // BEGIN SOLUTION 3B.gate
-        let Some(replica) = self.replicas.get(&region.id) else { return Admission::Later };
-        if !suits(region, replica.me) {
-            return Admission::Later;
-        }
         let there = self.map.overlapping(&region.start_key, &region.end_key, region.id);
         let claimed = self.is_claimed_by_another(region);
         if there.is_empty() && !claimed { Admission::Now } else { Admission::Later }
@@ -78,7 +72,7 @@ impl<N: MembershipNode> MultiStore<N> {
             let first = part.get(..4) == Some(&[0; 4]);
             return if first { replica.peer.step_snapshot(message) } else { Ok(()) };
         }
-        if self.gate(&region, &metadata) != Admission::Now {
+        if !suits(&region, replica.me) || self.gate(&region, &metadata) != Admission::Now {
             return Ok(());
         }
         let Some(replica) = self.replicas.get_mut(&id) else { return Ok(()) };
@@ -193,8 +187,7 @@ impl<N: MembershipNode> MultiStore<N> {
     ///
     /// - Later entries are applied to that region. The last entry counts as applied, committed and
     ///   truncated.
-    /// - The store's map has the region with its new range. That range is no longer claimed, and no
-    ///   tombstone of an earlier peer is remembered.
+    /// - The store's map has the region with its new range, which is no longer claimed.
     /// - The peer takes part in consensus again (`resume_peer`).
     /// - No data stays in the parts of the old range that the region has lost (`sweep_around`).
     /// - A peer that was removed during the installation is gone. The installation could not stop.
@@ -217,7 +210,6 @@ impl<N: MembershipNode> MultiStore<N> {
         replica.apply.reset(region.clone(), apply_state);
         let doomed = replica.is_destroy_postponed();
         self.end_claim(id);
-        self.forget_tombstone(id);
         self.map.enter(region.clone());
         self.resume_peer(id, index, then);
         self.sweep_around(&before, &region);
@@ -235,6 +227,7 @@ impl<N: MembershipNode> MultiStore<N> {
         replica.grown = self.config.split_bytes;
         let ready = replica.peer.on_installed(index, &mut self.round);
         let life = replica.life;
+        self.forget_tombstone(id);
         self.unsynced_regions.remove(&id);
         self.busy.insert(id);
         self.write_log(log, ready.map(|ready| (id, life, ready)).into_iter().collect());

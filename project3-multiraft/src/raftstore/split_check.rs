@@ -35,11 +35,10 @@ pub fn measure(kv: &Engine, region: &Region, split_bytes: u64) -> Result<Measure
 
 /// Returns the key at which to split a region, or `None` if it has no boundary inside.
 ///
-/// Data may be in several column families (`DATA_CFS`), each with one or more spans (`data_spans`).
-/// The middle of the heaviest span is good enough. The result is that span's first boundary at
-/// which the weight so far (including that key) is at least half. If there is none, it is the last
-/// boundary before the middle. Each key stands for its boundary (`boundary_of`). The boundary must
-/// lie inside the region and after its start: a split at the start would separate nothing.
+/// The key is a boundary (`boundary_of`) that leaves neither part with an empty range. It divides the
+/// data in halves, as nearly as the boundaries allow. Data may be in any column family (`DATA_CFS`)
+/// and in any of the region's spans (`data_spans`). It is good enough to divide the heaviest span
+/// (`weigh`).
 fn middle(kv: &Engine, region: &Region) -> Result<Option<Vec<u8>>> {
     // BEGIN SOLUTION 3B.split_size
     let mut heaviest = (0, None);

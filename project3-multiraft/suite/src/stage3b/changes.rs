@@ -12,7 +12,8 @@ use crate::harness::notation;
 use crate::harness::store::bench::{Bench, Followers, config, ensure};
 use crate::harness::store::member_steps::learner;
 use crate::harness::store::script::{
-    LEADER, ME, OTHER, PARENT, change, child, header, heartbeat, parent, parent_of, voter,
+    LEADER, ME, OTHER, PARENT, change, child, header, heartbeat, parent, parent_of,
+    parent_with_learner, voter,
 };
 use crate::harness::store::test_cluster::{CommandOutcome, epoch, put_command};
 
@@ -47,6 +48,78 @@ fn an_applied_change_survives_a_restart(run: &mut Run<'_, Cluster>) -> Outcome {
         &parent_of(&[ME, learner(14, 4)]),
         "the changed region was not written to the data",
         "learner 14 was added, and then the store restarted",
+    )
+}
+
+// graded: 3B after 3B.conf_change, chapter-3b.md#members, since 0.1.16
+/// The removal of another peer leaves this store's peer with the other members, also after a
+/// restart.
+///
+/// Hint: whose removal turns the region's state on this store into a tombstone?
+fn a_change_removes_another_member(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent_of(&[ME, learner(14, 4)]))?;
+    bench.followers = Followers::Silent;
+    bench.lead()?;
+    bench.execute(&change(3, RemoveNode, learner(14, 4)))?;
+    let (left, fact) = (parent_of(&[ME]), "peer 12 applied the removal of learner 14");
+    bench.expect_members(&left, "a removal does not leave the other members", fact)?;
+    bench.power_cut()?;
+    let what = match bench.view(PARENT) {
+        None => "the removal of another peer has left a tombstone for this one",
+        Some(_) => "a removal was not written to the data",
+    };
+    bench.expect_members(&left, what, &format!("{fact}, and then the store restarted"))
+}
+
+// graded: 3B after 3B.conf_change, chapter-3b.md#members, since 0.1.16
+/// `AddNode` makes a voter of an existing learner.
+///
+/// Hint: the store has a peer already, and this is the only change that may then add something.
+fn a_change_promotes_a_learner(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent_of(&[ME, learner(14, 4)]))?;
+    bench.followers = Followers::Silent;
+    bench.lead()?;
+    let said = bench.command(&change(3, AddNode, voter(14, 4)))?;
+    let fact = format!("learner 14 was added as a voter, and the answer was {said}");
+    bench.expect_members(&parent_of(&[ME, voter(14, 4)]), "a learner is not promoted", &fact)
+}
+
+// graded: 3B after 3B.conf_change, chapter-3b.md#serve, since 0.1.16
+/// An admin command without an epoch is served by the region as it is now.
+///
+/// Hint: `check_at` and `conf_change` both look for an epoch in the command's header.
+fn a_change_without_an_epoch_is_served(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent_of(&[ME]))?;
+    bench.followers = Followers::Silent;
+    bench.lead()?;
+    let mut add = change(3, AddLearnerNode, learner(14, 4));
+    add.header.get_or_insert_default().region_epoch = None;
+    let said = bench.command(&add)?;
+    ensure(
+        matches!(said, CommandOutcome::Done(_)),
+        "an admin command without an epoch is refused",
+        "a client without a region map asked the leader to add learner 14",
+        format!("the answer was {said}"),
+    )
+}
+
+// graded: 3B after 3B.conf_change, chapter-3b.md#serve, since 0.1.16
+/// An admin command that is invalid when it arrives does not enter the log.
+///
+/// While a change is in the log and not applied, the leader accepts no other.
+///
+/// Hint: `propose` can ask `check_at`.
+fn an_invalid_command_does_not_enter_the_log(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent_of(&[ME]))?;
+    bench.lead()?;
+    let last = |bench: &Bench<'_, '_>| bench.view(PARENT).map_or(0, |view| view.last);
+    let before = last(&bench);
+    bench.command(&change(2, AddLearnerNode, learner(14, 4)))?;
+    ensure(
+        last(&bench) == before,
+        "an admin command is proposed although it is invalid for the current region",
+        "the region has conf_ver 3, and a change for conf_ver 2 arrived",
+        format!("the leader's last index went from {before} to {}", last(&bench)),
     )
 }
 
@@ -200,7 +273,18 @@ fn each_change_starts_from_the_one_before(run: &mut Run<'_, Cluster>) -> Outcome
     )
 }
 
-// graded: 3B after 3B.admit, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.admit, chapter-3b.md#members, since 0.1.16
+/// No change in the log leaves a region without a voter.
+///
+/// Hint: a learner is not a voter.
+fn the_last_voter_is_not_removed(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent_with_learner())?;
+    bench.apply(&[change(3, RemoveNode, LEADER)])?;
+    let fact = "the log has the removal of the only voter";
+    bench.expect_members(&parent_with_learner(), "a region has lost its last voter", fact)
+}
+
+// graded: 3B after 3B.admit, chapter-3b.md#the-epoch-changes-on-the-way, since 0.1.4
 /// A change of members has no effect if its `conf_ver` is outdated when it is applied.
 ///
 /// A scheduler repeats its orders, so a log may contain one of them twice.

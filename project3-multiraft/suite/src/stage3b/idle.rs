@@ -1,4 +1,6 @@
 //! Hibernation: idle regions send no messages, and wake up when there is work.
+//!
+//! Sleep is given code. It depends on the holes for its messages, its writes and its regions.
 
 use sim::cluster::faults::{Cut, Fault, Who};
 use sim::cluster::protocol::Cluster;
@@ -42,7 +44,7 @@ fn expect_silence(cluster: &mut TestCluster<'_, '_>, why: &str) -> Outcome {
     Ok(())
 }
 
-// graded: 3B after 3B.sleep, seeds 4, chapter-3b.md#sleep
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#sleep
 /// Idle regions send no messages.
 ///
 /// Here, two regions with three peers and a heartbeat every 50 ms send 160 messages a second while
@@ -57,14 +59,12 @@ fn idle_regions_are_silent(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.finish()
 }
 
-// graded: 3B after 3B.sleep, seeds 4, chapter-3b.md#sleep
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#sleep
 /// A region that gets regular requests stays awake.
 ///
 /// A region may go to sleep after `sleep_ticks` without work, which is half a second here. A write
 /// comes every 300 ms. A region that fell asleep in between would have to be woken for each write,
 /// and would have no lease then.
-///
-/// Hint: which conditions must hold, and for how long, before the leader asks the others to sleep?
 fn a_busy_region_does_not_sleep(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = asleep(run)?;
     cluster.put(b"a", b"2")?;
@@ -85,14 +85,11 @@ fn a_busy_region_does_not_sleep(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.finish()
 }
 
-// graded: 3B after 3B.sleep, seeds 4, chapter-3b.md#sleep
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#sleep
 /// A region stays awake until all members have applied the whole log.
 ///
 /// One member has the log but a slow disk. It must not agree to sleep before it has applied
 /// everything, however often it is asked. And without its consent, the leader does not sleep.
-///
-/// Hint: what does a follower check before it agrees? It is not enough that the request comes from
-/// its leader.
 fn a_region_waits_for_its_slowest_member(run: &mut Run<'_, Cluster>) -> Outcome {
     let config = StoreConfig { sleep_ticks: 10, heartbeat_ticks: 20, ..StoreConfig::new(3, 3) };
     let mut setup = config.setup();
@@ -129,7 +126,7 @@ fn a_region_waits_for_its_slowest_member(run: &mut Run<'_, Cluster>) -> Outcome 
     cluster.finish()
 }
 
-// graded: 3B after 3B.sleep, seeds 4, chapter-3b.md#sleep
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#sleep
 /// A sleeping region serves a request at once, without an election.
 fn a_sleeping_region_serves_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = asleep(run)?;
@@ -150,7 +147,7 @@ fn a_sleeping_region_serves_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.finish()
 }
 
-// graded: 3B after 3B.sleep, seeds 4, chapter-3b.md#sleep
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#sleep
 /// When a store dies, the sleeping regions that it led elect new leaders.
 ///
 /// Sleeping followers expect no heartbeats. So the other stores must notice the failure, and wake

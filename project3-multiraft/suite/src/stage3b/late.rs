@@ -2,13 +2,14 @@
 
 use proto::eraftpb::ConfChangeType::RemoveNode;
 use proto::eraftpb::MessageType::MsgHeartbeatResponse;
+use proto::raft_serverpb::RaftMessage;
 use sim::cluster::protocol::Cluster;
 use sim::failure::Outcome;
 use sim::harness::Run;
 
 use crate::harness::store::bench::{Bench, ensure};
 use crate::harness::store::script::{
-    LEADER, ME, OTHER, PARENT, at_conf_ver, change, child, heartbeat, parent, tombstone,
+    LEADER, ME, OTHER, PARENT, TERM, at_conf_ver, change, child, heartbeat, parent, tombstone,
     vote_request, voter,
 };
 
@@ -34,6 +35,28 @@ fn a_message_for_another_store_is_dropped(run: &mut Run<'_, Cluster>) -> Outcome
         "a store accepts a message for another store",
         "store 2 got a vote request for peer 23 on store 3",
     )
+}
+
+// graded: 3B after 3B.admit, chapter-3b.md#members, since 0.1.16
+/// A message without a sender or a receiver has no effect.
+///
+/// Hint: both are options in the protocol.
+fn a_message_without_an_address_is_dropped(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent())?;
+    let whole = heartbeat(&parent(), LEADER, ME);
+    for (lacks, message) in [
+        ("sender", RaftMessage { from_peer: None, ..whole.clone() }),
+        ("receiver", RaftMessage { to_peer: None, ..whole }),
+    ] {
+        bench.deliver(&message)?;
+        ensure(
+            bench.sent.is_empty() && bench.view(PARENT).is_some_and(|view| view.term < TERM),
+            "a message without an address has an effect",
+            format!("a heartbeat of term {TERM} without a {lacks} arrived"),
+            bench.shown(PARENT),
+        )?;
+    }
+    Ok(())
 }
 
 // graded: 3B after 3B.admit, chapter-3b.md#members, since 0.1.4
@@ -87,7 +110,7 @@ fn a_removed_sender_is_told_every_time(run: &mut Run<'_, Cluster>) -> Outcome {
     Ok(())
 }
 
-// graded: 3B after 3B.birth, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.birth, chapter-3b.md#room, since 0.1.4
 /// An uninitialized peer does not answer its leader while another region covers its range.
 ///
 /// The leader would send a snapshot, for which there is no room.

@@ -4,6 +4,7 @@
 //! The suite of project 2 tests the requirements on clocks. This one tests what happens only with
 //! many regions.
 
+use proto::eraftpb::MessageType::MsgRequestVoteResponse;
 use proto::raft_cmdpb::RaftRequestHeader;
 use sim::cluster::faults::{Chaos, Fault, Who};
 use sim::cluster::plan::Mix;
@@ -16,9 +17,11 @@ use sim::history::{Op, OpResult};
 use sim::scenario::Scenario;
 
 use super::chaos::restless;
+use crate::harness::store::bench::{self, Bench, SentSnapshot, ensure};
 use crate::harness::store::config::StoreConfig;
-use crate::harness::store::pd::Goal;
-use crate::harness::store::test_cluster::{REGION, TestCluster, broke, epoch};
+use crate::harness::store::pd::{Goal, boundary};
+use crate::harness::store::script::{self, CHILD, ME, child, voter};
+use crate::harness::store::test_cluster::{REGION, TestCluster, broke, epoch, split_command};
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("leases.rs":
@@ -28,6 +31,7 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
         a_woken_leader_has_no_lease,
         a_split_ends_the_lease,
         the_right_half_has_a_leader_at_once_with_leases,
+        a_split_keeps_the_promise_to_a_leader,
     )
 }
 
@@ -225,4 +229,27 @@ fn the_right_half_has_a_leader_at_once_with_leases(run: &mut Run<'_, Cluster>) -
     }
     cluster.put(b"a", b"2")?;
     cluster.finish()
+}
+
+/// A split's new peer keeps the promise of the uninitialized peer before it not to vote.
+///
+/// That peer has answered a heartbeat, so its leader's lease may depend on it.
+fn a_split_keeps_the_promise_to_a_leader(run: &mut Run<'_, Cluster>) -> Outcome {
+    let snapshot = SentSnapshot::of(run, &script::parent_with_learner(), b"x")?;
+    let config = StoreConfig { disciplined: true, lease_read: true, ..bench::config(&[]) };
+    let timeout = config.election_tick;
+    let mut bench = Bench::with(run, ME.store_id, config)?;
+    bench.tick(2 * timeout)?;
+    bench.deliver(&script::heartbeat(&child(), voter(21, 1), voter(22, 2)))?;
+    bench.receive(snapshot)?;
+    let cut = (boundary(b"k"), CHILD, vec![21, 22]);
+    bench.apply(&[split_command(script::header(&script::parent()), &[cut])])?;
+    let fact =
+        "an uninitialized peer of r8 answered its leader; no tick later, a split replaced it";
+    bench.expect_range(CHILD, [b"", b"k"], "a split leaves its new region without data", fact)?;
+    let mut request = script::vote_request(&child(), voter(23, 3), voter(22, 2));
+    request.message.get_or_insert_default().term += 1;
+    bench.deliver(&request)?;
+    let what = "a new peer votes during a lease that its predecessor has supported";
+    ensure(!bench.has_sent(MsgRequestVoteResponse), what, fact, "it voted for peer 23")
 }

@@ -4,6 +4,7 @@
 //! A test's doc comment is the long form of its failure message. The cluster and the bench are in
 //! [`crate::harness::store`].
 
+mod basics;
 mod behind;
 mod changes;
 mod chaos;
@@ -16,9 +17,11 @@ mod races;
 mod ranges;
 mod report;
 mod reuse;
+mod room;
 mod serve;
 mod sleep_requests;
 mod split;
+mod traps;
 
 #[allow(deprecated)]
 pub use crate::former::of_stage3b::*;
@@ -30,9 +33,12 @@ use sim::harness::Test;
 pub fn tests() -> Vec<Test<Cluster>> {
     let extra = if crate::with_extras() { leases::tests() } else { Vec::new() };
     [
+        basics::tests(),
         serve::tests(),
         changes::tests(),
         parts::tests(),
+        traps::tests(),
+        room::tests(),
         ranges::tests(),
         late::tests(),
         reuse::tests(),

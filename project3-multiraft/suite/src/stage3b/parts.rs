@@ -23,20 +23,6 @@ use crate::harness::store::test_cluster::{epoch, put_command, split_command};
 
 holes::graded_tests!(Cluster);
 
-/// Checks the range of a region. The empty key means no bound.
-fn expect_range(
-    bench: &Bench<'_, '_>,
-    region: u64,
-    keys: [&[u8]; 2],
-    what: &str,
-    fact: &str,
-) -> Outcome {
-    let [start, end] = keys.map(|key| if key.is_empty() { Vec::new() } else { boundary(key) });
-    let fact = format!("{fact}; so r{region} is {}", notation::range(&start, &end));
-    let seen = bench.view(region).and_then(|view| view.range.clone());
-    ensure(seen == Some((start.into(), end.into())), what, fact, bench.shown(region))
-}
-
 /// Returns a split of the parent at g and p, into the regions 8 and 9 and the rest.
 fn split_in_three(right_derive: bool) -> RaftCmdRequest {
     let cuts = [(boundary(b"g"), 8, vec![21, 22, 23]), (boundary(b"p"), 9, vec![31, 32, 33])];
@@ -55,13 +41,28 @@ fn a_split_leaves_two_regions(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = Bench::new(run, parent())?;
     bench.apply(&[split()])?;
     let (what, fact) = ("a part of a split is missing or has the wrong range", "r7 was split at k");
-    expect_range(&bench, CHILD, [b"", b"k"], what, fact)?;
-    expect_range(&bench, PARENT, [b"k", b""], what, fact)?;
+    bench.expect_range(CHILD, [b"", b"k"], what, fact)?;
+    bench.expect_range(PARENT, [b"k", b""], what, fact)?;
     bench.power_cut()?;
     let what = "a part of a split was not written to the data";
     let fact = "r7 was split at k, and then the store restarted";
-    expect_range(&bench, CHILD, [b"", b"k"], what, fact)?;
-    expect_range(&bench, PARENT, [b"k", b""], what, fact)
+    bench.expect_range(CHILD, [b"", b"k"], what, fact)?;
+    bench.expect_range(PARENT, [b"k", b""], what, fact)
+}
+
+// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.16
+/// A restart finishes a split that is in the data, but not in the log.
+///
+/// Hint: `mend` is called for the new region. What does its log lack?
+fn a_restart_finishes_a_split(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent())?;
+    bench.stalled = Some(Lane::Apply);
+    bench.apply(&[split()])?;
+    bench.stalled = Some(Lane::LogWrite);
+    bench.settle()?;
+    let fact = "r7 was split at k, and the power failed before r8 had a raft state";
+    bench.power_cut()?;
+    bench.expect_range(CHILD, [b"", b"k"], "a restart does not finish a split", fact)
 }
 
 // graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.4
@@ -121,9 +122,9 @@ fn without_right_derive_the_first_part_keeps_the_id(run: &mut Run<'_, Cluster>) 
     bench.apply(&[split_in_three(false)])?;
     let what = "a split assumes that its last part keeps the old id";
     let fact = "r7 was split at g and p without right_derive";
-    expect_range(&bench, PARENT, [b"", b"g"], what, fact)?;
-    expect_range(&bench, 8, [b"g", b"p"], what, fact)?;
-    expect_range(&bench, 9, [b"p", b""], what, fact)
+    bench.expect_range(PARENT, [b"", b"g"], what, fact)?;
+    bench.expect_range(8, [b"g", b"p"], what, fact)?;
+    bench.expect_range(9, [b"p", b""], what, fact)
 }
 
 // graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.4
@@ -135,7 +136,7 @@ fn each_split_starts_from_the_one_before(run: &mut Run<'_, Cluster>) -> Outcome 
     let rest = header(&Region { region_epoch: Some(epoch(3, 10)), ..parent() });
     bench.apply(&[split(), split_command(rest, &[(boundary(b"p"), 9, vec![31, 32, 33])])])?;
     let what = "a split does not see the result of the split before it";
-    expect_range(&bench, 9, [b"k", b"p"], what, "r7 was split at k and then at p, in one round")
+    bench.expect_range(9, [b"k", b"p"], what, "r7 was split at k and then at p, in one round")
 }
 
 // graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.4
@@ -192,7 +193,7 @@ fn a_split_replaces_an_uninitialized_peer(run: &mut Run<'_, Cluster>) -> Outcome
     bench.deliver(&vote_request(&child(), voter(21, 1), voter(22, 2)))?;
     bench.apply(&[split()])?;
     let fact = "a vote request created a peer of r8 without data; then r7 was split at k";
-    expect_range(&bench, CHILD, [b"", b"k"], "a split leaves its new region without data", fact)
+    bench.expect_range(CHILD, [b"", b"k"], "a split leaves its new region without data", fact)
 }
 
 /// Checks that the child's peer has its data, and has voted for peer 21.
@@ -249,7 +250,7 @@ fn a_split_keeps_a_vote_that_is_being_written(run: &mut Run<'_, Cluster>) -> Out
 ///
 /// Otherwise the new region may have no leader for an election timeout.
 ///
-/// Hint: the new peer keeps `asked`. The store repeats the request for the peers in `self.born`.
+/// Hint: `take_vote_request` and `repeat_vote_request`. The request waits for `log_first_state`.
 fn a_vote_request_during_a_split_is_answered(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = split_during_a_vote(run)?;
     bench.stalled = None;
@@ -299,6 +300,26 @@ fn a_split_does_not_revive_a_destroyed_peer(run: &mut Run<'_, Cluster>) -> Outco
     )
 }
 
+// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.16
+/// If a part of a split gets no peer on this store, a job removes its data.
+///
+/// No peer owns that data, so nothing else would ever remove it.
+///
+/// Hint: `discard_split_data`.
+fn a_part_without_a_peer_leaves_no_data(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent())?;
+    bench.deliver(&vote_request(&child(), voter(21, 1), voter(22, 2)))?;
+    bench.deliver(&tombstone(&at_conf_ver(child(), 4), voter(22, 2)))?;
+    bench.stalled = Some(Lane::Region);
+    bench.apply(&[split()])?;
+    ensure(
+        bench.finish_stalled_job()?,
+        "the data of a part without a peer stays on the store",
+        "peer 22 of r8 was destroyed; then the store applied the split that makes r8",
+        "no job follows the split",
+    )
+}
+
 // graded: 3B after 3B.split_ready, chapter-3b.md#orders-and-reports, since 0.1.4
 /// A leader reports a split with all its parts, and sends the old region's heartbeat by its next
 /// tick.
@@ -329,6 +350,23 @@ fn a_split_is_reported_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
         "the old region does not send a heartbeat to the scheduler right after a split",
         fact,
         format!("its last heartbeat has {}", notation::regions(&reported)),
+    )
+}
+
+// graded: 3B after 3B.split_ready, chapter-3b.md#orders-and-reports, since 0.1.16
+/// A store that does not lead a region does not report its split.
+///
+/// A follower may apply a split long after its leader, and the scheduler would hear old news.
+///
+/// Hint: does this store lead the old region?
+fn a_follower_does_not_report_a_split(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent())?;
+    bench.apply(&[split()])?;
+    ensure(
+        !bench.reports.iter().any(|report| matches!(report, ToScheduler::ReportSplit(_))),
+        "a follower reports a split to the scheduler",
+        "peer 12 follows peer 11, and has applied the split of r7",
+        "its store has sent a report of the split",
     )
 }
 
@@ -395,6 +433,23 @@ fn grow(bench: &mut Bench<'_, '_>, cf: &str, keys: &[(u8, u8)], id: u64) -> Outc
     bench.together(vec![Event::Message { from: SCHEDULER, channel: Channel::Scheduler, bytes }; 2])
 }
 
+// graded: 3B after 3B.split_size, chapter-3b.md#split, since 0.1.16
+/// A region that is too large is split in the middle of its data.
+///
+/// Hint: `weigh` returns a span's weight, and can stop when it has passed half of it.
+fn a_large_region_is_split_in_the_middle(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = with_small_limit(run, parent_of(&[ME]))?;
+    let keys = [(b'a', 2), (b'b', 2), (b'c', 3), (b'd', 2), (b'e', 2)];
+    grow(&mut bench, "default", &keys, CHILD)?;
+    let end = bench.view(CHILD).and_then(|view| view.range.clone()).unwrap_or_default().1;
+    ensure(
+        [boundary(b"c"), boundary(b"d")].contains(&end.into_vec()),
+        "a large region is not split in the middle of its data",
+        "the limit is 1000 bytes; the keys a to e have 200, 200, 300, 200 and 200",
+        bench.shown(PARENT),
+    )
+}
+
 // graded: 3B after 3B.split_size, chapter-3b.md#split, since 0.1.4
 /// A region is split in the middle of its heaviest span, in any column family and with any key
 /// prefix.
@@ -426,8 +481,7 @@ fn a_region_is_split_after_a_large_first_key(run: &mut Run<'_, Cluster>) -> Outc
     grow(&mut bench, "default", &[(b'c', 12), (b'd', 1)], CHILD)?;
     let what =
         "the search for a split key does not find the first boundary after the region's start";
-    expect_range(
-        &bench,
+    bench.expect_range(
         PARENT,
         [b"d", b""],
         what,
@@ -438,7 +492,7 @@ fn a_region_is_split_after_a_large_first_key(run: &mut Run<'_, Cluster>) -> Outc
 // graded: 3B after 3B.split_size, chapter-3b.md#split, since 0.1.4
 /// A region that grows too large right after a split is split again without a delay.
 ///
-/// Hint: a region is not measured while `splitting` is set. What does `on_split` reset?
+/// Hint: a region is not measured while it prepares a split. See `restart_growth`.
 fn a_region_can_be_split_again_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = with_small_limit(run, parent_of(&[ME]))?;
     let fact = "r7 got 1200 bytes of transactional keys two ticks ago, and the limit is 1000";

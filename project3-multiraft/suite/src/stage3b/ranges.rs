@@ -10,29 +10,19 @@ use crate::harness::store::bench::{Bench, SentSnapshot, config, ensure};
 use crate::harness::store::member_steps::learner;
 use crate::harness::store::pd::boundary;
 use crate::harness::store::script::{
-    CHILD, LEADER, ME, PARENT, at_conf_ver, child, header, heartbeat, parent, parent_of, raft,
-    tombstone, voter,
+    CHILD, LEADER, ME, PARENT, at_conf_ver, child, header, heartbeat, parent, parent_with_learner,
+    raft, right_half, tombstone, voter,
 };
-use crate::harness::store::test_cluster::{epoch, split_command};
+use crate::harness::store::test_cluster::split_command;
 
 holes::graded_tests!(Cluster);
-
-/// Returns the region from which the child was split off.
-fn right_half(region: Region) -> Region {
-    Region { start_key: boundary(b"k").into(), region_epoch: Some(epoch(3, 10)), ..region }
-}
-
-/// Returns the parent with a leader that commits alone, and a learner on the store under test.
-fn parent_with_learner() -> Region {
-    parent_of(&[LEADER, learner(ME.id, ME.store_id)])
-}
 
 // graded: 3B after 3B.birth, chapter-3b.md#members, since 0.1.12
 /// An uninitialized peer is not in the store's map.
 ///
 /// Its region has no range yet, and an empty start and end mean all keys.
 ///
-/// Hint: `maybe_born` sets only `claimed`. A snapshot or a split enters the region later.
+/// Hint: a snapshot or a split enters the region later.
 fn an_uninitialized_peer_is_not_in_the_map(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = Bench::with(run, ME.store_id, config(&[]))?;
     bench.deliver(&heartbeat(&child(), voter(21, 1), voter(22, 2)))?;
@@ -46,7 +36,7 @@ fn an_uninitialized_peer_is_not_in_the_map(run: &mut Run<'_, Cluster>) -> Outcom
 // graded: 3B after 3B.birth, chapter-3b.md#members, since 0.1.11
 /// A new peer gets its leader's messages if the range of its first message is free.
 ///
-/// Hint: an empty start and an empty end mean all keys. Which range has the new peer `claimed`?
+/// Hint: an empty start and an empty end mean all keys. Which range does the new peer remember?
 fn a_new_peer_claims_only_its_own_range(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = Bench::new(run, right_half(parent()))?;
     let (leader, new) = (voter(21, 1), voter(22, 2));

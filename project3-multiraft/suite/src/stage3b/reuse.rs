@@ -113,7 +113,7 @@ fn a_removed_peer_applies_no_later_change(run: &mut Run<'_, Cluster>) -> Outcome
 ///
 /// Another region may own the tombstone's range by now.
 ///
-/// Hint: what shows that a destruction is unfinished? See the table in `open.rs`.
+/// Hint: what shows that a destruction is unfinished? See the top of `death.rs`.
 fn a_restart_keeps_new_data_in_the_range_of_a_tombstone(run: &mut Run<'_, Cluster>) -> Outcome {
     let region = Region { peers: vec![voter(21, 1), learner(22, 2)], ..child() };
     let snapshot = SentSnapshot::of(run, &region, b"a")?;

@@ -1,4 +1,6 @@
 //! Requests to sleep and their responses at a single store: late, repeated and lost ones.
+//!
+//! Sleep is given code. It depends on the holes for its messages, its writes and its regions.
 
 use proto::eraftpb::MessageType::MsgHeartbeat;
 use proto::metapb::{Peer, Region};
@@ -41,10 +43,8 @@ fn sleeps_after(bench: &mut Bench<'_, '_>, members: &[Peer]) -> Outcome<bool> {
     Ok(!bench.has_sent(MsgHeartbeat))
 }
 
-// graded: 3B after 3B.sleep, chapter-3b.md#sleep, since 0.1.4
+// graded: 3B after 3B.admit, chapter-3b.md#sleep, since 0.1.4
 /// A follower agrees to sleep only if its leader asks this peer, at the same epoch.
-///
-/// Hint: a late request may come from an earlier leader, or be meant for an earlier peer.
 fn a_follower_ignores_a_late_request_to_sleep(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = start(run, parent())?;
     bench.deliver(&heartbeat(&parent(), LEADER, ME))?;
@@ -65,13 +65,11 @@ fn a_follower_ignores_a_late_request_to_sleep(run: &mut Run<'_, Cluster>) -> Out
     Ok(())
 }
 
-// graded: 3B after 3B.sleep, chapter-3b.md#sleep, since 0.1.4
+// graded: 3B after 3B.admit, chapter-3b.md#sleep, since 0.1.4
 /// A leader sleeps exactly when all members have agreed since its last request.
 ///
 /// A heartbeat wakes the members that agreed earlier. They would campaign against a sleeping
 /// leader.
-///
-/// Hint: `agreed` is `None` until the leader asks, and empty after each request.
 fn a_leader_counts_only_agreements_to_its_last_request(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = start(run, parent())?;
     bench.lead()?;
@@ -103,12 +101,10 @@ fn a_leader_counts_only_agreements_to_its_last_request(run: &mut Run<'_, Cluster
     )
 }
 
-// graded: 3B after 3B.sleep, chapter-3b.md#sleep, since 0.1.4
+// graded: 3B after 3B.admit, chapter-3b.md#sleep, since 0.1.4
 /// A leader does not ask for sleep while the log of any member is shorter than its own.
 ///
 /// That member does not know of the missing entries, so it would agree.
-///
-/// Hint: `node().members()` includes the learners.
 fn a_leader_does_not_ask_while_a_member_lacks_entries(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = start(run, parent_of(&[ME, learner(14, 4)]))?;
     bench.followers = Followers::Silent;

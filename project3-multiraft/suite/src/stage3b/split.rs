@@ -134,7 +134,7 @@ fn the_second_of_two_equal_splits_does_nothing(run: &mut Run<'_, Cluster>) -> Ou
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_apply, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_apply, seeds 4, chapter-3b.md#the-epoch-changes-on-the-way
 /// A split that lacks an id for a peer when it is applied is refused and changes nothing.
 ///
 /// It was valid when it was proposed. But a membership change before it in the log has added a
@@ -292,7 +292,7 @@ fn an_epoch_from_before_the_split_is_refused(run: &mut Run<'_, Cluster>) -> Outc
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#the-epoch-changes-on-the-way
 /// A write that comes after a split in the log never takes effect if it was proposed before the
 /// split.
 ///
@@ -305,7 +305,7 @@ fn a_write_that_was_overtaken_by_a_split_never_happens(run: &mut Run<'_, Cluster
     overtaken(run, true)
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#the-epoch-changes-on-the-way
 /// A write without an epoch never takes effect if it follows a split that was applied after the
 /// write was proposed.
 ///

@@ -25,6 +25,7 @@ use sim::link::Link;
 
 use super::config::StoreConfig;
 use super::messages::ToScheduler;
+use super::pd::boundary;
 use super::script::{self, LEADER, ME, PARENT};
 use super::test_cluster::{CommandOutcome, broke, put_command};
 use crate::harness::notation;
@@ -226,8 +227,16 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Delivers a leader's messages and then its snapshot, and settles.
-    pub fn receive(&mut self, SentSnapshot { from, messages, parts }: SentSnapshot) -> Outcome {
-        self.together(messages.iter().map(arrival).collect())?;
+    pub fn receive(&mut self, snapshot: SentSnapshot) -> Outcome {
+        self.together(snapshot.messages.iter().map(arrival).collect())?;
+        self.receive_parts(snapshot)
+    }
+
+    /// Delivers a snapshot without the messages before it, and settles.
+    pub(crate) fn receive_parts(
+        &mut self,
+        SentSnapshot { from, parts, .. }: SentSnapshot,
+    ) -> Outcome {
         let part = |bytes| Event::Message { from, channel: Channel::Snapshot, bytes };
         self.together(parts.into_iter().map(part).collect())
     }
@@ -318,6 +327,11 @@ impl<'w, 'a> Bench<'w, 'a> {
         (id, Event::Request { id, method: "RaftCmd".into(), bytes, deadline: self.now + SECOND })
     }
 
+    /// Returns true if a request has any answer.
+    pub(crate) fn is_answered(&self, id: u64) -> bool {
+        self.replies.contains_key(&id)
+    }
+
     /// Returns the outcome of a request so far.
     pub fn outcome(&self, id: u64) -> CommandOutcome {
         match self.replies.get(&id) {
@@ -361,6 +375,20 @@ impl<'w, 'a> Bench<'w, 'a> {
     /// Checks the id of the store's peer of a region.
     pub fn expect_peer(&self, region: u64, id: Option<u64>, what: &str, fact: &str) -> Outcome {
         ensure(self.view(region).map(|view| view.peer) == id, what, fact, self.shown(region))
+    }
+
+    /// Checks the range of a region. The empty key means no bound.
+    pub(crate) fn expect_range(
+        &self,
+        region: u64,
+        keys: [&[u8]; 2],
+        what: &str,
+        fact: &str,
+    ) -> Outcome {
+        let [start, end] = keys.map(|key| if key.is_empty() { Vec::new() } else { boundary(key) });
+        let fact = format!("{fact}; so r{region} is {}", notation::range(&start, &end));
+        let seen = self.view(region).and_then(|view| view.range.clone());
+        ensure(seen == Some((start.into(), end.into())), what, fact, self.shown(region))
     }
 
     /// Checks the members of a region, which the peer's consensus node must know, too.

@@ -9,6 +9,7 @@ use proto::metapb::{Peer, Region};
 use proto::raft_cmdpb::{RaftCmdRequest, RaftRequestHeader};
 use proto::raft_serverpb::RaftMessage;
 
+use super::member_steps::learner;
 use super::pd::boundary;
 use super::test_cluster::{change_command, epoch, split_command};
 
@@ -49,6 +50,16 @@ pub fn child() -> Region {
         peers: vec![voter(21, 1), voter(22, 2), voter(23, 3)],
         ..Default::default()
     }
+}
+
+/// Returns what is left of a region like [`parent`] after [`split`].
+pub(crate) fn right_half(region: Region) -> Region {
+    Region { start_key: boundary(b"k").into(), region_epoch: Some(epoch(3, 10)), ..region }
+}
+
+/// Returns [`parent`] with a leader that commits alone, and a learner on the store under test.
+pub(crate) fn parent_with_learner() -> Region {
+    parent_of(&[LEADER, learner(ME.id, ME.store_id)])
 }
 
 /// Returns the region with another `conf_ver`.

@@ -147,7 +147,6 @@ impl<N: MembershipNode> MultiStore<N> {
     /// heartbeat wakes the members that had agreed. So each tick forgets `agreed`, and a request
     /// starts it as an empty set. A leader without other members sleeps at once.
     pub(super) fn tick_sleep(&mut self, region: u64) {
-        // BEGIN SOLUTION 3B.sleep
         let after = self.config.sleep_ticks;
         let Some(replica) = self.replicas.get_mut(&region) else { return };
         let status = replica.peer.status();
@@ -169,7 +168,6 @@ impl<N: MembershipNode> MultiStore<N> {
             self.tell_members(region, ExtraMessageType::MsgHibernateRequest);
             self.sleep_if_agreed(region);
         }
-        // END SOLUTION
     }
 
     /// Handles a request to sleep, or a member's agreement.
@@ -179,7 +177,6 @@ impl<N: MembershipNode> MultiStore<N> {
     /// follower is quiet. It then sleeps and answers with `MsgHibernateResponse`. A leader that has
     /// asked counts the agreement, and sleeps when all members have agreed.
     pub(super) fn hear_sleep(&mut self, message: &RaftMessage) {
-        // BEGIN SOLUTION 3B.sleep
         let kind = message.extra_msg.as_ref().map(ExtraMessage::r#type);
         let (Some(from), Some(to)) = (message.from_peer, message.to_peer) else { return };
         let region = message.region_id;
@@ -204,7 +201,6 @@ impl<N: MembershipNode> MultiStore<N> {
             }
             _ => {}
         }
-        // END SOLUTION
     }
 
     fn sleep_if_agreed(&mut self, region: u64) {
