@@ -9,6 +9,7 @@ use grader::cli::author::{Check, Handout, Similar, Sweep, Tool, Viva, Zoo};
 use grader::cli::{App, say, success};
 use grader::grading::grade::Options;
 use grader::model::course::Course;
+use grader::model::guesses::Guesses;
 use grader::model::workspace::Workspace;
 use grader::model::{track, tree};
 use grader::student::list::{self, count};
@@ -137,12 +138,19 @@ fn zoo(args: Zoo, app: &App) -> Result<ExitCode> {
     for complaint in &misleading {
         say(&format!("\n{complaint}\n"));
     }
+    let aim = zoo::guesses::Aim::of(&app.workspace, &course, &bugs, &findings)?;
+    say(&aim.render());
     if let Some(file) = args.json {
         zoo::json(&findings, &file)?;
     }
     let is_good = match &args.mutants {
         None => {
-            broken.is_empty() && misleading.is_empty() && findings.iter().all(zoo::Finding::is_good)
+            // The share counts only for the whole zoo of a course that has guesses.
+            let must_aim = args.what.is_empty() && !Guesses::read(&app.workspace).is_empty();
+            broken.is_empty()
+                && misleading.is_empty()
+                && findings.iter().all(zoo::Finding::is_good)
+                && (aim.is_good() || !must_aim)
         }
         Some(_) => zoo::mutants::open(&app.workspace, &findings, &bugs)? == 0,
     };

@@ -136,6 +136,12 @@ impl Outcome {
         self.inputs > STORM
     }
 
+    /// Returns true if this test failed late in a long run, or under a random schedule. Raft's
+    /// storms report no schedule and may fail early, so their module's name counts too.
+    pub fn is_of_a_storm(&self, test: &str) -> bool {
+        self.came_in_a_storm() || self.world.schedule.is_some() || test.contains("::storm::")
+    }
+
     /// Returns true if the test is undecided because a process could not start or was killed.
     pub fn is_machine_fault(&self) -> bool {
         self.status == Status::Undecided && self.broke.contains(MACHINE_FAULT)

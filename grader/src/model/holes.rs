@@ -11,6 +11,7 @@ use std::fmt;
 use anyhow::Result;
 
 use crate::model::course::{Course, Hole, Stage};
+use crate::model::guesses::{self, Guesses};
 use crate::model::markers;
 use crate::model::workspace::Workspace;
 use crate::model::{track, tree};
@@ -65,6 +66,7 @@ pub struct Holes {
     unwritten: BTreeMap<String, Vec<Spot>>,
     reference: BTreeMap<String, Vec<Spot>>,
     starter: bool,
+    guesses: Guesses,
 }
 
 impl Holes {
@@ -74,6 +76,7 @@ impl Holes {
     /// A folder cannot be listed.
     pub fn find(workspace: &Workspace, course: &Course) -> Result<Self> {
         let mut holes = Self::in_folders(workspace, workspace.student_folders(course)?.values())?;
+        holes.guesses = Guesses::read(workspace);
         // Some rules of the track have no function of their own. They wait for those before them.
         let mut earlier = None;
         for (_, rule) in course.holes().filter(|(_, hole)| track::is_rule(hole)) {
@@ -154,6 +157,20 @@ impl Holes {
         let mut near = rest().take_while(|(of, _)| Some(&of.package) == package);
         near.find(|(_, hole)| self.state(&hole.id) == State::Unwritten)
             .or_else(|| self.next(course))
+    }
+
+    /// Guesses which holes have the mistake that fails a test, the likeliest first. If the course
+    /// lists no written hole for the test, the guess is `otherwise`.
+    pub fn guess<'a>(
+        &self,
+        course: &'a Course,
+        test: &str,
+        otherwise: Option<&str>,
+    ) -> Vec<&'a Hole> {
+        let find = |id: &str| course.hole(id).ok().map(|(_, hole)| hole);
+        let written = self.guesses.of(test).iter().filter(|id| self.state(id) != State::Unwritten);
+        let listed: Vec<&Hole> = written.filter_map(|id| find(id)).take(guesses::MAX).collect();
+        if listed.is_empty() { otherwise.and_then(find).into_iter().collect() } else { listed }
     }
 
     /// Describes a hole: `hole 1.write in file:line (about 15 minutes)`.

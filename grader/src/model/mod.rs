@@ -3,8 +3,9 @@
 //! [`course`] reads `grader/course.toml`, which defines the stages, holes and weights. [`suites`]
 //! reads the descriptions of the tests. [`holes`] finds the holes and whether they are written, and
 //! [`former_holes`] lists those that are given code now. [`track`] replaces the holes of Raft with
-//! a blank file. [`guides`] has the help for each hole. [`releases`] has what else an upgrade
-//! needs. [`markers`] finds the solutions in a file, and [`cut`] the code that they stand for.
+//! a blank file. [`guides`] has the help for each hole, and [`guesses`] the likely holes of a
+//! failure. [`releases`] has what else an upgrade needs. [`markers`] finds the solutions in a file,
+//! and [`cut`] the code that they stand for.
 //!
 //! [`workspace`] finds files and packages, and [`build_folders`] finds cargo's output. [`base`]
 //! stores a starter's original files, and [`given`] decides which of a student's files count.
@@ -18,6 +19,7 @@ pub mod cut;
 pub mod dependencies;
 pub mod former_holes;
 pub mod given;
+pub mod guesses;
 pub mod guides;
 mod hole_calls;
 pub mod holes;

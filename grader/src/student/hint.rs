@@ -4,8 +4,8 @@
 //! The number of hints shown is kept in
 //! `target/grade/hints.json`. If that file is lost, the hints start over.
 //!
-//! Without a name, the hint is about the hole that the student is working on. A written hole stays
-//! current while one of its tests fails, or while its crate does not compile.
+//! Without a name, the hint is about the hole that the student is working on. That is the
+//! likeliest hole of the current failure, or the last written one if its crate does not compile.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -93,11 +93,16 @@ fn current<'a>(
 ) -> Result<((&'a Stage, &'a Hole), String)> {
     let results = Results::load(workspace, course)?;
     if let Some(test) = results.current_failure(course, holes) {
-        let reason = format!(
-            "{} did not pass.\nThe hint is for the last hole that this test needs. The mistake may also be in an earlier hole.\n\n",
+        let guess = holes.guess(course, &test.name, Some(&test.after));
+        let mut reason = format!(
+            "{} did not pass.\nThe hint is for the hole that most likely has the mistake. That is a guess.\n",
             test.name
         );
-        return Ok((course.hole(&test.after)?, reason));
+        for other in guess.iter().skip(1) {
+            reason += &format!("If that hole is right: cargo grade hint {}\n", other.id);
+        }
+        let id = guess.first().map_or(&test.after, |hole| &hole.id);
+        return Ok((course.hole(id)?, reason + "\n"));
     }
     let broken = course.holes().filter(|(stage, hole)| {
         holes.state(&hole.id) == State::Written && results.of(stage, hole) == Progress::Broken

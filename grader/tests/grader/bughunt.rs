@@ -33,6 +33,7 @@ fn hunt(course: &Course, name: &str, more: &[&str]) -> Course {
 #[test]
 fn a_hunt_shows_a_failing_run_and_nothing_else() {
     let course = with_bugs("hunt");
+    course.write("grader/guesses.txt", "stage1::get::the_last_put_wins 1.get\n");
     let hunt = hunt(&course, "hunt-1", &["1", "--seed", "7"]);
     let story = hunt.read("README.md");
     assert!(story.contains("two values differ that have to be equal"), "{story}");
@@ -47,6 +48,7 @@ fn a_hunt_shows_a_failing_run_and_nothing_else() {
     }
     assert!(!story.contains("stage1::") && !story.contains("last put"), "{story}");
     assert!(!hunt.root.join("grader/zoo").exists() && !hunt.root.join(".git").exists());
+    assert!(!hunt.root.join("grader/guesses.txt").exists());
     assert!(hunt.read(LIB).contains(NO_GET));
 
     hunt.grade(&["1"]).ends(1).says("failed: stage1::get::the_last_put_wins");
@@ -104,6 +106,7 @@ fn a_starter_hunts_in_a_checkpoint_and_says_so_when_there_is_none() {
     let checkpoint = checkpoint.to_str().unwrap();
     course.grade(&["handout", checkpoint, "--checkpoint", "2"]).ends(0);
     let hunt = hunt(&starter, "hunt-from", &["--reference", checkpoint, "--seed", "1"]);
+    assert!(!hunt.root.join("grader/guesses.txt").exists());
     assert!(hunt.read(LIB).contains(NO_GET));
     starter
         .grade(&["bughunt", "2", "--reference", checkpoint])

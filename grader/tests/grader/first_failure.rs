@@ -152,3 +152,39 @@ fn the_zoo_fails_if_a_bug_shows_another_test_first() {
         course.grade(&["check", "--quick"]).ends(1).says(says);
     }
 }
+
+const GUESSES: &str = "grader/guesses.txt";
+
+#[test]
+fn a_failure_and_its_hint_name_the_likely_holes() {
+    let course = Course::toy("guesses");
+    course.inject(LIB, "Store::put", "if self.pairs.contains_key(key) { return; }");
+    course.write(GUESSES, "# A comment.\nstage1::get::the_last_put_wins 1.put 1.get\n");
+    course.grade(&[]).says("a guess, the likeliest first: 1.put in kv/src/lib.rs 1.get in kv");
+    course.grade(&["hint"]).says("hole 1.put in").says("is right: cargo grade hint 1.get");
+    // A hole that is not written has no mistake.
+    course.write("kv/src/unused.rs", "crate::hole(\"1.put\", ())");
+    course.grade(&[]).says("a guess: 1.get in kv/src/lib.rs");
+}
+
+#[test]
+fn the_zoo_fails_if_the_guesses_are_wrong() {
+    let course = Course::toy("zoo-guesses");
+    let put = "        self.pairs.insert(key.to_owned(), value.to_owned());";
+    let keep = "        self.pairs.entry(key.to_owned()).or_insert(value.to_owned());";
+    patch(&course, "1-01", "1", put, keep);
+    course.write(GUESSES, "stage1::get::the_last_put_wins 1.get\n");
+    let lacks =
+        "right for 0 of 1 bugs in holes. grader/guesses.txt lacks: 1-01 stage1::get::the_last";
+    course.grade(&["zoo"]).ends(1).says(lacks);
+    course.write(GUESSES, "stage1::get::the_last_put_wins 1.put\n");
+    course.grade(&["zoo"]).ends(0).says("right for 1 of 1 bugs");
+    for (line, says) in [
+        ("the_last_put_wins 1.put", "there is no test `the_last_put_wins`"),
+        ("stage1::get::the_last_put_wins", "a guess has 1 to 3 holes, and not 0"),
+        ("stage1::get::the_last_put_wins 2.scan", "`2.scan` is not a hole up to 1.get"),
+    ] {
+        course.write(GUESSES, line);
+        course.grade(&["check", "--quick"]).ends(1).says(says);
+    }
+}

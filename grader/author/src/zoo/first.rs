@@ -46,6 +46,11 @@ impl FirstFailures {
         self.0.contains_key(bug)
     }
 
+    /// Returns true if this test may be shown first for this bug.
+    pub(super) fn allows(&self, bug: &str, test: &str) -> bool {
+        self.0.get(bug).is_none_or(|(_, wanted)| wanted.iter().any(|name| names(name, test)))
+    }
+
     /// Finds unknown bugs and tests in the file.
     pub(crate) fn check(&self, course: &Course, bugs: &[Bug]) -> Vec<Complaint> {
         let tests = || course.stages.iter().flat_map(|s| &s.tests).map(|test| test.name.as_str());
@@ -73,7 +78,7 @@ impl FirstFailures {
         let complaint = |finding: &Finding| {
             let (line, wanted) = self.0.get(&finding.bug)?;
             let HuntResult::Caught { test, broke, .. } = &finding.result else { return None };
-            (!wanted.iter().any(|name| names(name, test))).then(|| Complaint {
+            (!self.allows(&finding.bug, test)).then(|| Complaint {
                 spot: Spot { file: FILE.into(), line: *line },
                 what: format!(
                     "{} shows {test} first instead of {}: {broke}",

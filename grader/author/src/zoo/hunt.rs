@@ -138,13 +138,9 @@ pub fn hunt(
             findings.push(Finding { remembered: true, ..known.finding.clone() });
             continue;
         }
-        let last = known.and_then(|known| match &known.finding.result {
-            HuntResult::Caught { test, .. } => Some(test.clone()),
-            _ => None,
-        });
         let started = Instant::now();
         let what = format!("{} ({} of {})", bug.id, at + 1, bugs.len());
-        let result = hunter.one(bug, last.as_deref(), &what)?;
+        let result = hunter.one(bug, &what)?;
         let seconds = started.elapsed().as_secs_f64();
         let (id, stage) = (bug.id.clone(), bug.stage.clone());
         let finding = Finding { bug: id, stage, result, seconds, remembered: false };
@@ -200,7 +196,7 @@ impl Hunter<'_> {
         Ok(of_package)
     }
 
-    fn one(&mut self, bug: &Bug, last: Option<&str>, what: &str) -> Result<HuntResult> {
+    fn one(&mut self, bug: &Bug, what: &str) -> Result<HuntResult> {
         let course = self.course;
         let Some(at) = course.stages.iter().position(|s| s.id == bug.stage) else {
             return Ok(HuntResult::Waits);
@@ -225,18 +221,18 @@ impl Hunter<'_> {
             Ok(programs) => programs,
             Err(error) => return Ok(HuntResult::DoesNotCompile { error }),
         };
-        if self.first.has(&bug.id) {
+        let tests: Vec<&Test> = stages.iter().flat_map(|s| &s.tests).collect();
+        let outcomes = self.run(&tests, &programs, what);
+        let red = tests.iter().zip(&outcomes).find(|(_, o)| o.status == Status::Fail);
+        if let Some((test, outcome)) = red.filter(|_| !bug.is_mutant)
+            && (outcome.is_of_a_storm(&test.name) || !self.first.allows(&bug.id, &test.name))
+        {
             let options = Options { stages: vec![bug.stage.clone()], ..self.options.clone() };
             let shown = first_failure(&self.copy, course, &options)?;
             if let Some(test) = shown.filter(|test| test.outcome.status == Status::Fail) {
                 return Ok(caught(&test.name, &test.outcome));
             }
         }
-        let mut tests: Vec<&Test> = stages.iter().flat_map(|s| &s.tests).collect();
-        // The sort is stable, so the other tests stay in order.
-        tests.sort_by_key(|test| Some(test.name.as_str()) != last);
-        let outcomes = self.run(&tests, &programs, what);
-        let red = tests.iter().zip(&outcomes).find(|(_, o)| o.status == Status::Fail);
         Ok(match red {
             Some((test, outcome)) => caught(&test.name, outcome),
             None => HuntResult::Survived {

@@ -6,19 +6,21 @@
 //! the *public* seeds, so that students can see the failure.
 //!
 //! The zoo uses one scratch copy of the workspace. For each bug, cargo rebuilds the crate with the
-//! mistake and the crates that depend on it. Then the tests run until one fails. The test that
-//! caught the bug last time runs first. Then come the tests of the bug's own stage, and those of
+//! mistake and the crates that depend on it. Then the tests run until one fails: first those of
+//! the bug's own stage, in the order in which a student reads their failures, and then those of
 //! earlier stages of the same package, nearest first. A test that also fails without the bug proves
 //! nothing, so all these stages first run once on the reference.
 //!
-//! A bug may name the tests whose failure a student must read first. Its stage is then also graded
-//! as for a student, and the finding has the test that `cargo grade` explains.
+//! A bug may name the tests whose failure a student must read first. If another test fails first,
+//! or a storm, the stage is also graded as for a student. The finding then has the test that
+//! `cargo grade` explains. Its line `hole` should name a hole that the bug changes.
 //!
 //! Caught bugs are saved in `target/grade/zoo.json`, with a fingerprint of the bug and of the
 //! sources of the stage's tests. So an interrupted run continues where it stopped, and a change in
 //! project 4 does not repeat the bugs of project 2. A bug that survived is tried again each time.
 
 mod first;
+pub(crate) mod guesses;
 mod hunt;
 pub mod mutants;
 mod table;

@@ -295,6 +295,20 @@ impl Group {
         coverage: &mut Coverage,
     ) -> Outcome {
         let by = Witness { node, at };
+        // Different ranges also make the data differ, and are the better explanation.
+        if let Some(range) = view.range.clone() {
+            let here = Shape { range, epoch: view.epoch };
+            if let Err((known, first)) = self.shapes.record(view.applied, &here, by) {
+                return broke(
+                    "two replicas applied the same log and disagree about their region",
+                    format!(
+                        "region {} at applied {}: n{} says {known}",
+                        view.region, view.applied, first.node
+                    ),
+                    format!("n{node} says {here}, at {}", when(at)),
+                );
+            }
+        }
         if let Some(digest) = view.digest {
             let recorded = self.states.record(view.applied, &digest, by);
             let (Ok(known) | Err(&(_, known))) = recorded;
@@ -318,18 +332,6 @@ impl Group {
                     ),
                 );
             }
-        }
-        let Some(range) = view.range.clone() else { return Ok(()) };
-        let here = Shape { range, epoch: view.epoch };
-        if let Err((known, first)) = self.shapes.record(view.applied, &here, by) {
-            return broke(
-                "two replicas applied the same log and disagree about their region",
-                format!(
-                    "region {} at applied {}: n{} says {known}",
-                    view.region, view.applied, first.node
-                ),
-                format!("n{node} says {here}, at {}", when(at)),
-            );
         }
         Ok(())
     }

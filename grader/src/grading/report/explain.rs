@@ -96,14 +96,8 @@ impl Context<'_> {
                 "the test gave no verdict, even when it ran again alone. It counts neither as passed nor as failed. To find an endless loop, start the test in a debugger, press Ctrl-C, and type bt. If your code is not the cause, ask your instructor",
             );
         }
-        // A storm needs all holes, so its last one says nothing about the mistake.
-        if let Ok((_, hole)) = self.course.hole(&test.after)
-            && !undecided
-            && !test.is_storm()
-            && !lint::is_about_determinism(&test.name)
-        {
-            let place = self.holes.spot(&hole.id).map_or(hole.file.clone(), ToString::to_string);
-            text += &self.row("hole", &format!("{} in {place}, or an earlier one", hole.id));
+        if !undecided && !lint::is_about_determinism(&test.name) {
+            text += &self.row("hole", &self.guess(test));
         }
         let seed = outcome.seed.or(report.seed).unwrap_or(1);
         if outcome.seed.is_some() {
@@ -145,6 +139,19 @@ impl Context<'_> {
         }
         text += &self.others(stage, test);
         text
+    }
+
+    /// Names the holes that are likely to have the mistake. Empty if there is no guess.
+    fn guess(&self, test: &TestReport) -> String {
+        // A storm needs all holes, so its last one says nothing about the mistake.
+        let last = Some(test.after.as_str()).filter(|_| !test.is_storm());
+        let holes = self.holes.guess(self.course, &test.name, last);
+        let places: Vec<_> = holes.iter().map(|h| format!("{} in {}", h.id, h.file)).collect();
+        match &places[..] {
+            [] => String::new(),
+            [place] => format!("a guess: {place}"),
+            _ => format!("a guess, the likeliest first:\n{}", places.join("\n")),
+        }
     }
 
     /// Lists the other failures of the stage by name. One of them may be easier to understand.

@@ -257,12 +257,9 @@ impl StageReport {
 }
 
 impl TestReport {
-    /// Returns true if the test failed late in a long run, or under a random schedule. Raft's
-    /// storms report no schedule and may fail early, so their module's name counts too.
+    /// Returns true if the test's failure shows the broken rule, but not the place.
     pub(crate) fn is_storm(&self) -> bool {
-        self.outcome.came_in_a_storm()
-            || self.outcome.world.schedule.is_some()
-            || self.name.contains("::storm::")
+        self.outcome.is_of_a_storm(&self.name)
     }
 
     /// Returns true if the test fails and is newer than the student's code.
