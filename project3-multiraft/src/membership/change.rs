@@ -10,16 +10,15 @@ use super::error::{Error, Result};
 use super::node::MemberNode;
 
 impl<S: Storage> MemberNode<S> {
-    /// Proposes to change one member; see [`MembershipNode`](super::MembershipNode).
+    /// Proposes to change one member; see [`MembershipNode`](super::MembershipNode). The entry's
+    /// data is the encoded change (`encode_to_vec`).
     ///
-    /// During a transfer, every change is refused like any other proposal. The core may drop the
-    /// proposal. A dropped change is not pending.
-    ///
-    /// The data of the entry is the encoded change (`encode_to_vec`), and its context is empty. A
-    /// leader first checks that it may append the change, and whether it must hand over leadership
-    /// instead. In that case it starts the transfer and returns [`Error::HandsOver`]. After an
-    /// append it remembers the index of the change. A follower forwards the proposal without
-    /// checking it: the leader will check it.
+    /// - During a transfer, every change is refused like any other proposal.
+    /// - A leader appends only a change that `may_change` allows. That change is then pending. A
+    ///   change that the core has dropped is not.
+    /// - If `must_go_to` names a node, the leader starts a transfer to it instead. The error is
+    ///   [`Error::HandsOver`], or the reason why the transfer was refused.
+    /// - A follower forwards every change, because its own members may be outdated.
     ///
     /// # Errors
     /// Nothing was appended.
@@ -44,8 +43,9 @@ impl<S: Storage> MemberNode<S> {
 
     /// Checks that this leader may append this change now.
     ///
-    /// While `pending_conf_index` is not applied, every change is refused with `ChangePending`.
-    /// After that, only a change that the group cannot make is refused (`BadChange`).
+    /// # Errors
+    /// `ChangePending` for every change, while an earlier one may be unapplied here. Otherwise
+    /// `BadChange`, if the group cannot make the change.
     fn may_change(&self, change: &ConfChange) -> Result<()> {
         // BEGIN SOLUTION 3A.propose
         let raft = self.raw.raft();
@@ -63,13 +63,12 @@ impl<S: Storage> MemberNode<S> {
         if change.node_id == self.raw.raft().id() { self.last_other_voter(change) } else { None }
     }
 
-    /// Returns the only other voter, if the group has two voters and this change removes or demotes
-    /// this leader.
+    /// Returns the voter that must take over before this change is proposed, or `None` if this
+    /// leader can make the change itself. The change names this leader.
     ///
-    /// Such a leader must hand over first. Both voters must commit the removal. Suppose the leader
-    /// applies the removal and is destroyed before the other voter learns of the commit. The other
-    /// voter still counts two voters, and waits forever for the vote of a destroyed node. With
-    /// three voters this cannot happen: the two that stay are a majority of the old group.
+    /// A leader that gives up its vote, even to become a learner, may be gone for good the moment
+    /// it applies that change. The remaining voters must still be able to elect a leader. But a
+    /// transfer stops the group's writes, so a leader hands over only if this promise requires it.
     fn last_other_voter(&self, change: &ConfChange) -> Option<u64> {
         // BEGIN SOLUTION 3A.go
         let (me, now) = (self.raw.raft().id(), self.raw.raft().conf_state());

@@ -18,7 +18,7 @@ use super::node::MemberNode;
 /// | `RemoveNode` | removed | removed | no effect |
 ///
 /// A change of node 0 does nothing. (A store that refuses a change while applying it sets the
-/// change's node to 0.) The lists of the result are in ascending order.
+/// change's node to 0.)
 ///
 /// # Errors
 /// [`Error::BadChange`] for an unknown type of change, and if no voter would be left. A group

@@ -34,9 +34,8 @@ pub enum Error {
     #[error("the group has two halves, and must leave the old one before the next change")]
     InJoint,
 
-    /// The change would take away this leader's vote, so the leader hands over first. This happens
-    /// if only one other voter exists, or if several members change at once. Send the request to
-    /// the new leader.
+    /// This leader cannot safely make the change itself, so it hands over first. Send the request
+    /// to the new leader.
     #[error("this leader cannot give up its vote before it has handed over to {to}")]
     HandsOver {
         /// The node that takes over.

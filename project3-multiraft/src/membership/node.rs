@@ -49,14 +49,12 @@ impl<S: Storage> MemberNode<S> {
         })
     }
 
-    /// Resets the state that belongs to one leadership, if a leadership has begun or ended. Called
-    /// after every input to the core.
+    /// Notices whether this node `leads`. Called after every input to the core. Nothing changes
+    /// while a leadership lasts.
     ///
-    /// That state is `led`, `pending_conf_index`, the transfer and `let_go`.
-    ///
-    /// A new leader does not know whether the tail of its log contains an unapplied change. It also
-    /// must not propose a change before it has applied an entry of its own term. The first such
-    /// entry is already in its log. So a new leader's `pending_conf_index` covers its whole log.
+    /// - No transfer outlives its leadership, and neither does the ban on leases that it causes.
+    /// - A new leader's whole log counts as a pending change, because its tail may contain one.
+    ///   That includes the first entry of its own term, which the core has already appended.
     pub(super) fn look(&mut self) {
         // BEGIN SOLUTION 3A.look
         let raft = self.raw.raft();

@@ -35,8 +35,8 @@ impl<S: Storage> MemberNode<S> {
     /// - Repeating a request changes nothing: the timeout continues.
     /// - A request for another node replaces the first one, and gets a new timeout.
     /// - A request for this node, which leads already, only cancels a transfer.
-    /// - A request for a node that cannot take over fails and changes nothing: a transfer that is
-    ///   under way continues.
+    /// - A request that `can_lead` refuses fails and changes nothing: a transfer that is under way
+    ///   continues.
     /// - A transferee that has the whole log already is told to campaign at once.
     fn begin_transfer(&mut self, to: u64) -> Result<()> {
         // BEGIN SOLUTION 3A.transfer
@@ -56,14 +56,11 @@ impl<S: Storage> MemberNode<S> {
         // END SOLUTION
     }
 
-    /// Checks that the given node can take over leadership now. It must
+    /// Checks that the given node can take over leadership now. The error is `CannotLead`.
     ///
-    /// - be a voter,
-    /// - not be in the state `ProgressState::Snapshot`, because it would not catch up in time, and
-    /// - have the last change of members in its log, up to `pending_conf_index`. Otherwise it might
-    ///   be the node that this change removes, and would learn that only as a leader.
-    ///
-    /// Any other node is refused with `CannotLead`.
+    /// Only a voter can lead. Writes wait for the transferee, so it must not be waiting for a
+    /// snapshot. It must also have every entry that counts as a change, up to
+    /// [`Self::pending_conf_index()`]. Otherwise it might learn of its removal only as a leader.
     pub(super) fn can_lead(&self, id: u64) -> Result<()> {
         // BEGIN SOLUTION 3A.transfer
         let no = |why| Err(Error::CannotLead { id, why });
@@ -82,14 +79,12 @@ impl<S: Storage> MemberNode<S> {
         // END SOLUTION
     }
 
-    /// Tells the transferee to campaign, once it has the whole log.
+    /// Sends the transferee a `MsgTimeoutNow`, once it has the whole log.
     ///
-    /// The transfer continues afterwards, until this leader is deposed or gives up. Its timeout
-    /// does not restart.
-    ///
-    /// With the `MsgTimeoutNow`, this leader suspends its lease and sets `let_go`, which keeps the
-    /// lease from being resumed. A lease is no longer safe, because voters accept a campaign that
-    /// the leader asked for, even during a lease.
+    /// - The transfer continues until this leader is deposed or gives up. Its timeout does not
+    ///   restart.
+    /// - Voters accept the transferee's campaign even during a lease. So this leader has no lease
+    ///   for the rest of its leadership, even if its driver calls `resume_lease`.
     pub(super) fn maybe_let_go(&mut self) {
         // BEGIN SOLUTION 3A.let_go
         let raft = self.raw.raft();
@@ -140,10 +135,11 @@ impl<S: Storage> MemberNode<S> {
         Err(raftcore::Error::Refused("leadership is being handed over"))
     }
 
-    /// Handles a `MsgTransferLeader`, which asks that `m.from` become the leader.
+    /// Handles a `MsgTransferLeader`, which asks that `m.from` become the leader. A leader treats
+    /// it like a request from its own driver, but a refusal is not an error.
     ///
     /// A message from another term is ignored, and so is one that is addressed to another node
-    /// (`m.to` may be 0). A request that is refused is not an error here; a failed storage is.
+    /// (`m.to` may be 0).
     pub(super) fn hear_transfer(&mut self, m: &Message) -> raftcore::Result<()> {
         // BEGIN SOLUTION 3A.pass_on
         let raft = self.raw.raft();

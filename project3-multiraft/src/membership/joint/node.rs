@@ -106,8 +106,9 @@ impl<S: Storage> JointNode<S> {
 
     /// Checks that this leader may append this change now.
     ///
-    /// While `pending_conf_index` is not applied, every change is refused with `ChangePending`.
-    /// After that, the errors are those of [`conf::changed`].
+    /// # Errors
+    /// `ChangePending` for every change, while an earlier one may be unapplied here. Otherwise
+    /// those of [`conf::changed`].
     fn may_change(&self, change: &ConfChangeV2) -> Result<()> {
         // BEGIN SOLUTION 3X.propose
         let raft = self.member.raft();
