@@ -45,7 +45,15 @@ fn a_change_gives_the_specified_voters_and_learners(run: &mut World) -> Outcome 
             format!("the node answered: {}", answer.err().unwrap_or_default()),
         )?;
     }
-    // Apply several changes in a row.
+    Ok(())
+}
+
+// graded: 3A after 3A.apply, chapter-3a.md#a-change-is-applied, since 0.1.16
+/// Each change starts from the members that the previous change has left, on a follower too.
+///
+/// Hint: `apply_conf_change` must give the new members to the core, whatever the node's role is.
+fn each_change_starts_from_the_previous_result(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
     let mut node = lab.node(Setup::of(1, &[1]))?;
     node.settle()?;
     for change in [add_learner(2), add(3), add(2), add_learner(3), remove(3), add(3), remove(1)] {
@@ -112,7 +120,8 @@ fn matched(node: &mut Node, member: u64) -> Outcome<Option<u64>> {
 /// A leader that assumes the new member has a copy of its log would commit entries that are not on
 /// a majority.
 ///
-/// Hint: the `match` of a new member is 0. And the leader must send it the missing entries.
+/// Hint: the core's `set_conf` starts a new member at `match` 0. Does it get the new members on a
+/// leader?
 fn a_new_member_starts_without_progress(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = lead(&lab, Setup::of(1, &[1]).log(&[1, 1, 1]), &[])?;
@@ -146,7 +155,8 @@ fn a_new_member_starts_without_progress(run: &mut World) -> Outcome {
 ///
 /// This also holds for a member that is added a second time.
 ///
-/// Hint: keep an existing `Progress` as it is.
+/// Hint: `set_conf` forgets each member that its argument lacks. Call it once, with the result of
+/// the change.
 fn a_remaining_member_keeps_its_progress(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [add(2), add(1), add(4), add_learner(4), remove(3)] {
@@ -196,7 +206,7 @@ fn a_promoted_learner_keeps_its_progress(run: &mut World) -> Outcome {
 /// The remaining members are a majority and have the entry. No further answer will come that could
 /// trigger the commit.
 ///
-/// Hint: check the commit index again after every change.
+/// Hint: the core's `set_conf` checks the commit index again. Does it get the smaller group?
 fn removing_a_slow_member_commits_waiting_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [(&[u64], &[u64], u64); 2] = [(&[2], &[], 2), (&[2, 3, 4], &[3], 4)];
@@ -241,7 +251,8 @@ fn a_removed_leader_no_longer_counts(run: &mut World) -> Outcome {
 ///
 /// Such an answer can arrive long after the removal.
 ///
-/// Hint: keep progress for members only. An answer must not create a new `Progress`.
+/// Hint: `set_conf` drops the `Progress` of a removed member. An answer (stage 2AB) must not create
+/// a new one.
 fn an_acknowledgement_of_a_removed_member_does_not_count(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;

@@ -3,7 +3,8 @@
 use proto::eraftpb::MessageType;
 use raft_suite::harness::members::remove;
 use raft_suite::harness::messages::{accepted, request_vote};
-use raft_suite::harness::protocol::{RaftNode, Role};
+use raft_suite::harness::notation;
+use raft_suite::harness::protocol::{Input, RaftNode, Role};
 use raft_suite::harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
 
@@ -14,10 +15,29 @@ use crate::harness::scene::{
 
 holes::graded_tests!(RaftNode);
 
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over, since 0.1.16
+/// A leader accepts a request to hand over to another voter, and then refuses proposals.
+///
+/// The voter need not have the latest writes yet.
+///
+/// Hint: if the request was refused, look at `can_lead`. Otherwise, does `begin_transfer` remember
+/// the transferee?
+fn a_request_for_another_voter_begins_a_transfer(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, _) = leader(&lab, &[2, 3])?;
+    node.offer(b"a write")?;
+    let answer = node.order(Input::TransferLeader(3))?;
+    let why = "n1 leads {n1 n2 n3} and was asked to hand over to n3, which has the leader's first \
+               entry and lacks only a write";
+    expect::that(answer.is_ok(), "a valid transfer is refused", why, notation::answer(&answer))?;
+    expect_closed(&mut node, why)
+}
+
 // graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
 /// If the transferee has the leader's whole log, it gets a MsgTimeoutNow at once.
 ///
-/// Hint: the transferee will send no further answer that you could wait for.
+/// Hint: the transferee will send no further answer that you could wait for. Does `begin_transfer`
+/// call `maybe_let_go`?
 fn an_up_to_date_transferee_is_told_to_campaign_at_once(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
@@ -28,7 +48,7 @@ fn an_up_to_date_transferee_is_told_to_campaign_at_once(run: &mut World) -> Outc
         m.to == 3 && m.from == 1 && m.term == 1,
         "MsgTimeoutNow has the wrong receiver, sender or term",
         why,
-        raft_suite::harness::notation::message(m),
+        notation::message(m),
     )
 }
 
@@ -111,7 +131,7 @@ fn the_transferee_campaigns_at_once_and_wins(run: &mut World) -> Outcome {
 /// This includes membership changes, and proposals that followers forward. Each further entry would
 /// put the transferee behind again.
 ///
-/// Hint: there are three ways in: `propose`, `propose_conf_change` and `step`.
+/// Hint: `propose` and `step` call `refuse_while_handing_over`. Does `propose_conf_change`?
 fn no_proposals_while_the_leader_hands_over(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab, &[2, 3])?;
@@ -144,6 +164,19 @@ fn a_later_transfer_request_replaces_the_first(run: &mut World) -> Outcome {
     net.expect_role(2, Role::Leader, why)?;
     net.beats(2)?;
     expect_works(&mut net, 2, why)
+}
+
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over, since 0.1.16
+/// A refused request does not end the transfer in progress.
+///
+/// Hint: ask `can_lead` before you change anything.
+fn a_refused_request_does_not_end_the_transfer(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, _) = leader(&lab, &[2, 3])?;
+    node.offer(b"n3 does not have this")?;
+    node.transfer(3)?;
+    node.transfer(9)?;
+    expect_closed(&mut node, "n1 was asked to hand over to n3; then to n9, which is not a member")
 }
 
 // graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
@@ -192,7 +225,7 @@ fn a_voter_that_needs_a_snapshot_gets_one(run: &mut World) -> Outcome {
 // graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
 /// A transfer ends when its leader steps down.
 ///
-/// Hint: the core changes its role by itself. Check the role after each step.
+/// Hint: the core changes its role by itself. `look` must notice the end of a leadership, too.
 fn another_leader_ends_the_transfer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab, &[2, 3])?;

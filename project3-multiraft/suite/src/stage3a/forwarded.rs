@@ -1,12 +1,11 @@
 //! Changes that a follower forwards to its leader.
 
 use proto::eraftpb::{ConfChange, Entry, EntryType};
-use raft_suite::harness::members::{add, remove};
+use raft_suite::harness::members::{Change, add, remove};
 use raft_suite::harness::messages::entry;
-use raft_suite::harness::notation;
 use raft_suite::harness::protocol::RaftNode;
 use raft_suite::harness::world::{Lab, Node, World, expect};
-use sim::failure::Outcome;
+use sim::failure::{Outcome, show};
 
 use crate::harness::scene::{change_entry, expect_changes, forward, leader};
 
@@ -26,12 +25,44 @@ fn tail(node: &mut Node, from: u64) -> Outcome<Vec<Entry>> {
     Ok(node.log(from, last + 1)?.unwrap_or_default())
 }
 
+/// Checks the types and the data of the entries that a leader has appended for a forwarded message.
+pub(super) fn expect_appended(seen: &[Entry], wanted: &[Entry], why: &str) -> Outcome {
+    let content = |entry: &Entry| (entry.entry_type, entry.data.clone());
+    let one = |entry: &Entry| match entry.entry_type() {
+        EntryType::EntryNormal if entry.data.is_empty() => "an empty entry".into(),
+        EntryType::EntryNormal => format!("the write {}", show(&entry.data)),
+        _ => Change::of(entry).map_or("a change".into(), |change| format!("`{}`", change.show())),
+    };
+    let list = |entries: &[Entry]| match entries {
+        [] => "nothing".into(),
+        _ => entries.iter().map(one).collect::<Vec<String>>().join(", "),
+    };
+    expect::that(
+        seen.iter().map(content).eq(wanted.iter().map(content)),
+        format!("the log of n1 should continue with: {}", list(wanted)),
+        why,
+        format!("it continues with: {}", list(seen)),
+    )
+}
+
+// graded: 3A after 3A.sift, chapter-3a.md#what-a-follower-passes-on, since 0.1.16
+/// A leader appends a forwarded write as it is.
+///
+/// Hint: `sift` leaves each `EntryNormal` alone.
+fn a_forwarded_write_is_appended_unchanged(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, _) = leader(&lab, &[2, 3])?;
+    let last = node.status()?.last_index;
+    node.deliver(&forward(2, 1, vec![write(b"x")]).into())?;
+    expect_appended(&tail(&mut node, last + 1)?, &[write(b"x")], "n2 forwarded the write \"x\"")
+}
+
 // graded: 3A after 3A.sift, chapter-3a.md#what-a-follower-passes-on
 /// A leader treats a forwarded change like one that was proposed to it directly.
 ///
 /// Followers forward proposals to their leader.
 ///
-/// Hint: in `step`, valid proposals stay as they are.
+/// Hint: `sift` leaves an allowed change as it is.
 fn a_forwarded_change_is_accepted(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
@@ -54,16 +85,7 @@ fn a_forwarded_change_that_may_not_be_made_becomes_an_empty_entry(run: &mut Worl
     node.deliver(&forward(2, 1, brought).into())?;
     let why = "`add n4` is in the log of n1 but not committed; n2 forwarded: x, `add n5`, y";
     expect_changes(&mut node, &[add(4)], why)?;
-    let seen = tail(&mut node, last + 1)?;
-    let kinds: Vec<(i32, &[u8])> =
-        seen.iter().map(|entry| (entry.entry_type, entry.data.as_ref())).collect();
-    let normal = i32::from(EntryType::EntryNormal);
-    expect::that(
-        kinds == [(normal, &b"x"[..]), (normal, b""), (normal, b"y")],
-        "the leader must replace a disallowed change with an empty entry",
-        why,
-        format!("the log continues with {}: {kinds:?}", notation::entries(&seen)),
-    )
+    expect_appended(&tail(&mut node, last + 1)?, &[write(b"x"), write(b""), write(b"y")], why)
 }
 
 // graded: 3A after 3A.sift, chapter-3a.md#what-a-follower-passes-on
@@ -84,8 +106,7 @@ fn only_one_of_two_forwarded_changes_is_made(run: &mut World) -> Outcome {
 // graded: 3A after 3A.sift, chapter-3a.md#what-a-follower-passes-on
 /// A forwarded change blocks further changes until it is applied.
 ///
-/// Hint: set `pending_conf_index` to the index of the change, not to that of the message's last
-/// entry.
+/// Hint: `step` makes the change pending only if `sift` returns its position.
 fn a_forwarded_change_blocks_the_next(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab, &[2, 3])?;

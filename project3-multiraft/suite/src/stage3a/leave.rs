@@ -1,7 +1,9 @@
 //! The leader removes itself.
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::members::{add, add_learner, remove};
+use raft_suite::harness::members::{self, add, add_learner, remove};
+use raft_suite::harness::messages::of_kind;
+use raft_suite::harness::notation;
 use raft_suite::harness::protocol::{RaftNode, Role};
 use raft_suite::harness::world::{Lab, World, expect};
 use sim::failure::Outcome;
@@ -10,13 +12,57 @@ use crate::harness::scene::{expect_changes, expect_works, led_group};
 
 holes::graded_tests!(RaftNode);
 
+// graded: 3A after 3A.go, chapter-3a.md#a-group-that-is-left-behind, since 0.1.16
+/// After a leader has removed itself, the remaining voters can elect a new one.
+///
+/// This holds even if the old leader is destroyed the moment it applies its removal.
+///
+/// Hint: whose votes does the survivor count, and who could tell it otherwise? `last_other_voter`
+/// decides whether a leader makes the change itself, and `propose_conf_change` must obey.
+fn the_remaining_voters_can_elect_a_leader(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut net = led_group(&lab, 2)?;
+    let _ = net.node(1)?.propose_change(&remove(1))?;
+    // One round trip is enough for a commit. The messages that n1 sends after it are lost.
+    for (from, to) in [(1, 2), (2, 1)] {
+        for packet in net.node(from)?.settle()? {
+            net.node(to)?.deliver(&packet)?;
+        }
+    }
+    let old = net.node(1)?;
+    old.settle()?;
+    if old.voters().contains(&1) {
+        // The next tests check how n1 can leave instead.
+        return Ok(());
+    }
+    let index = old.status()?.committed;
+    old.kill(0);
+    let survivor = net.node(2)?;
+    let asked = of_kind(&survivor.ticks(200)?, MessageType::MsgRequestVote).len();
+    let status = survivor.status()?;
+    expect::that(
+        status.role == Role::Leader,
+        "the group has lost its leader, and can never elect another",
+        format!(
+            "n1 led {{n1 n2}} and accepted `remove n1` as entry {index}. n2 stored the entry. n1 \
+             committed and applied it, and was destroyed; its last messages were lost"
+        ),
+        format!(
+            "in the next 200 ticks, n2 asked n1 for its vote {asked} times. Its members are {}, \
+             and it reports: {}",
+            members::show(survivor.conf()),
+            notation::status(2, &status)
+        ),
+    )
+}
+
 // graded: 3A after 3A.go, chapter-3a.md#the-leader-goes
 /// A leader of three or more voters can remove itself, and the others elect a new leader.
 ///
 /// The two others are a majority of both the old and the new group. So this works even if they have
 /// not heard yet that the removal is committed.
 ///
-/// Hint: nothing special is needed. A leader counts itself until it has applied the removal.
+/// Hint: this leader needs no transfer, so `last_other_voter` returns `None`.
 fn a_leader_of_three_can_remove_itself(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for heard in [true, false] {
@@ -62,14 +108,15 @@ fn a_removed_leader_takes_no_proposals(run: &mut World) -> Outcome {
     expect::that(last == before, "a leader that is not a member appends entries", why, seen)
 }
 
-// graded: 3A after 3A.go, chapter-3a.md#the-leader-goes
+// graded: 3A after 3A.go, chapter-3a.md#a-group-that-is-left-behind
 /// A leader with only one other voter hands over before it gives up its own vote.
 ///
 /// Both voters must have the removal before it is committed. Suppose the leader is then destroyed
 /// before the other voter hears of the commit. The other would wait forever for the vote of a dead
 /// node. So the leader hands over first, and the new leader removes the old one.
 ///
-/// Hint: `propose_conf_change` calls `must_go_to`.
+/// Hint: a leader that becomes a learner gives up its vote, too. If the log is right, does
+/// `propose_conf_change` start the transfer?
 fn a_leader_of_two_hands_over_before_it_leaves(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for change in [remove(1), add_learner(1)] {

@@ -94,7 +94,7 @@ fn a_forwarded_change_is_pending_at_its_own_index(run: &mut World) -> Outcome {
     expect_changes(&mut node, &[add(4)], why)
 }
 
-// graded: 3A after 3A.go, chapter-3a.md#the-leader-goes, since 0.1.4
+// graded: 3A after 3A.go, chapter-3a.md#a-group-that-is-left-behind, since 0.1.4
 /// One of two voters hands over before its removal, even if the group has learners.
 ///
 /// Hint: count voters, not members.

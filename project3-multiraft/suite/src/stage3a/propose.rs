@@ -36,35 +36,22 @@ fn a_proposed_change_is_a_log_entry(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
-/// A group can still commit while members are added and removed.
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed, since 0.1.16
+/// A write that is not applied yet does not block a change.
 ///
-/// The test adds a fourth node to a group of three, and then removes an old one.
+/// Otherwise a busy group could never change its members.
 ///
-/// Hint: this test covers everything at once. The smaller tests show which part is wrong.
-fn a_group_grows_and_shrinks(run: &mut World) -> Outcome {
+/// Hint: `may_change` waits only for `pending_conf_index`. Does `look` move that index although the
+/// leadership is the same?
+fn an_unapplied_write_does_not_block_a_change(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let mut net = led_group(&lab, 3)?;
-    stranger(&mut net, 4)?;
-    net.change(1, &add(4))?;
-    net.beats(1)?;
-    let why = "n1 leads {n1 n2 n3}, and was asked to add n4";
-    for id in 1..=4 {
-        net.expect_members(id, &[1, 2, 3, 4], &[], why)?;
-    }
-    net.isolate(2);
-    net.change(1, &remove(2))?;
-    net.beats(1)?;
-    let why = "n1 leads {n1 n2 n3 n4}; n2 is cut off and was removed";
-    for id in [1, 3, 4] {
-        net.expect_members(id, &[1, 3, 4], &[], why)?;
-    }
-    net.isolate(3);
-    expect_works(&mut net, 1, "of {n1 n3 n4}, n1 and n4 are up")?;
-    net.heal();
-    net.isolate(1);
-    net.campaign(4)?;
-    expect_works(&mut net, 4, "n4 was added; of {n1 n3 n4}, n3 and n4 are up")
+    let (mut node, _) = lead(&lab, Setup::new(1, 3), &[2, 3])?;
+    node.offer(b"a write")?;
+    node.ticks(1)?;
+    let taken = node.propose_change(&add(4))?;
+    let why = "n1 leads {n1 n2 n3} and has applied its first entry; entry 2 is a write; after one \
+               tick, `add n4` was proposed";
+    expect::that(taken.is_ok(), "a valid change is refused", why, notation::answer(&taken))
 }
 
 // graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
@@ -104,7 +91,8 @@ fn one_change_at_a_time(run: &mut World) -> Outcome {
 /// Until then, an entry of an earlier leader may have been committed by a group that this leader
 /// does not know (thesis 4.1, as corrected in 2015).
 ///
-/// Hint: when a node becomes leader, the last index of its log is its own first entry.
+/// Hint: when a node becomes leader, the last index of its log is its own first entry. Does `look`
+/// make that index pending?
 fn a_new_leader_waits_for_its_own_first_entry(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).log(&[1, 1]).applied(2))?;
@@ -242,6 +230,37 @@ fn a_learner_has_the_log_and_no_vote(run: &mut World) -> Outcome {
     net.heal();
     net.beats(1)?;
     net.expect_commit(1, last + 1, "n1 leads {n1 n2 n3, learner n4}, and all are up again")
+}
+
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+/// A group can still commit while members are added and removed.
+///
+/// The test adds a fourth node to a group of three, and then removes an old one.
+///
+/// Hint: this test covers everything at once. The smaller tests show which part is wrong.
+fn a_group_grows_and_shrinks(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut net = led_group(&lab, 3)?;
+    stranger(&mut net, 4)?;
+    net.change(1, &add(4))?;
+    net.beats(1)?;
+    let why = "n1 leads {n1 n2 n3}, and was asked to add n4";
+    for id in 1..=4 {
+        net.expect_members(id, &[1, 2, 3, 4], &[], why)?;
+    }
+    net.isolate(2);
+    net.change(1, &remove(2))?;
+    net.beats(1)?;
+    let why = "n1 leads {n1 n2 n3 n4}; n2 is cut off and was removed";
+    for id in [1, 3, 4] {
+        net.expect_members(id, &[1, 3, 4], &[], why)?;
+    }
+    net.isolate(3);
+    expect_works(&mut net, 1, "of {n1 n3 n4}, n1 and n4 are up")?;
+    net.heal();
+    net.isolate(1);
+    net.campaign(4)?;
+    expect_works(&mut net, 4, "n4 was added; of {n1 n3 n4}, n3 and n4 are up")
 }
 
 // graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed

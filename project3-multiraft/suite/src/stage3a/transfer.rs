@@ -8,7 +8,7 @@ use raft_suite::harness::protocol::{Input, RaftNode};
 use raft_suite::harness::world::{Lab, ScriptedPeers, Setup, World, expect};
 use sim::failure::Outcome;
 
-use crate::harness::scene::{expect_open, lead, leader, told};
+use crate::harness::scene::{expect_open, lead, leader};
 
 holes::graded_tests!(RaftNode);
 
@@ -125,6 +125,6 @@ fn a_member_that_lacks_the_last_change_cannot_take_over(run: &mut World) -> Outc
     peers.talk(&mut node, sent)?;
     let sent = node.transfer(3)?;
     let why = "n1 leads {n1 n2 n3}; n1 and n2 have `add n4` in their logs, n3 does not";
-    expect::that(told(&sent).is_empty(), "a member that is behind is told to campaign", why, "")?;
+    expect::none(&sent, MessageType::MsgTimeoutNow, why)?;
     expect_open(&mut node, why)
 }
