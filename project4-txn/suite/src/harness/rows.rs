@@ -282,6 +282,16 @@ impl Row {
         }
     }
 
+    /// Returns the user's key, or the engine key of a row that could not be decoded.
+    pub(crate) fn key(&self) -> &[u8] {
+        match self {
+            Row::Lock(key, _)
+            | Row::Write(key, ..)
+            | Row::Value(key, ..)
+            | Row::Strange(_, key, _) => key,
+        }
+    }
+
     /// The row's text form.
     pub fn show(&self) -> String {
         match self {
@@ -301,7 +311,11 @@ pub fn show_lock(lock: &Lock) -> String {
         vec![format!("{:?} lock of {}, primary {}", lock.kind, lock.start, text(&lock.primary))];
     out.push(format!("ttl {}", lock.ttl));
     out.extend(lock.value.iter().map(|value| format!("value {}", show_bytes(value))));
-    for (name, number) in [("for_update", lock.for_update), ("min_commit", lock.min_commit)] {
+    for (name, number) in [
+        ("for_update", lock.for_update),
+        ("txn_size", lock.txn_size),
+        ("min_commit", lock.min_commit),
+    ] {
         if number != 0 {
             out.push(format!("{name} {number}"));
         }
@@ -334,6 +348,19 @@ pub fn show_rows(rows: &[Row]) -> String {
         return "nothing".into();
     }
     rows.iter().map(Row::show).collect::<Vec<_>>().join(" | ")
+}
+
+/// The text form of a value that was read. A long value is named by its row among `rows`, because
+/// its bytes do not show which version it is.
+pub(crate) fn show_value(value: &[u8], rows: &[Row]) -> String {
+    let source = rows.iter().find_map(|row| match row {
+        Row::Value(key, ts, bytes) if bytes == value => Some((text(key), ts)),
+        _ => None,
+    });
+    source.map_or_else(
+        || show(value),
+        |(key, ts)| format!("the long value \"{key} of {ts}\" ({} bytes)", value.len()),
+    )
 }
 
 /// Removes the values of rollback records before rows are compared. Such a value only marks a

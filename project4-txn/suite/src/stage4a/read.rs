@@ -4,7 +4,7 @@ use serde_bytes::ByteBuf;
 use sim::failure::Outcome;
 
 use crate::harness::protocol::{Fact, Question, Txn};
-use crate::harness::rows::{Kind, Lock, Row, Write, text};
+use crate::harness::rows::{Kind, Lock, Row, Write, show_value, text};
 use crate::harness::world::{Store, World, committed, deleted, locked, rolled_back, wrong};
 
 holes::graded_tests!(Txn);
@@ -21,16 +21,17 @@ pub(super) fn expect(
         return Ok(());
     }
     let what = format!("{question:?} of {} is wrong: {why}", text(key));
-    Err(wrong(what, show(right), show(&seen)))
+    let rows = store.blame(key);
+    Err(wrong(what, show(right, &rows), show(&seen, &rows)))
 }
 
-fn show(fact: &Fact) -> String {
+fn show(fact: &Fact, rows: &[Row]) -> String {
     match fact {
         Fact::Write(ts, bytes) => match Write::parse(bytes) {
             Some(write) => format!("@{ts} {}", crate::harness::rows::show_write(&write)),
             None => format!("@{ts} {}", bytes.escape_ascii()),
         },
-        Fact::Bytes(bytes) => sim::failure::show(bytes),
+        Fact::Bytes(bytes) => show_value(bytes, rows),
         fact => format!("{fact:?}"),
     }
 }

@@ -4,10 +4,11 @@ use proto::kvrpcpb::{
     BatchGetRequest, Context, DeleteRangeRequest, GcRequest, GetRequest, KvPair,
     UnsafeDestroyRangeRequest,
 };
-use sim::failure::{Failure, Outcome, show};
+use sim::failure::{Failure, Outcome};
 
+use super::get::show;
 use crate::harness::protocol::Txn;
-use crate::harness::rows::{Kind, Row, Write, text};
+use crate::harness::rows::{Kind, Row, Write, show_rows, text};
 use crate::harness::world::{
     Brief, Store, World, committed, deleted, expect_rows, get, locked, prewrite, put, rolled_back,
     scan, wrong,
@@ -72,7 +73,11 @@ fn no_visible_version_is_ever_collected(run: &mut World) -> Outcome {
                         rolled_back(key, start)
                     }
                     2 => {
-                        store.load([Row::Value(key.to_vec(), start, vec![3; 300])])?;
+                        store.load([Row::Value(
+                            key.to_vec(),
+                            start,
+                            start.to_be_bytes().repeat(38),
+                        )])?;
                         Row::Write(key.to_vec(), ts, Write::new(Kind::Put, start))
                     }
                     3 => Row::Write(key.to_vec(), ts, Write::new(Kind::Lock, start)),
@@ -88,21 +93,18 @@ fn no_visible_version_is_ever_collected(run: &mut World) -> Outcome {
                 before.push((key, at, store.call(&get(key, at))?));
             }
         }
+        let mut rows = store.rows()?;
         store.call(&gc(safe_point))?;
         for (key, at, right) in before {
             let seen = store.call(&get(key, at))?;
             if seen != right {
+                store.blame(key);
+                rows.retain(|row| row.key() == key);
+                let (right, seen) = (show(&right, &rows), show(&seen, &rows));
                 return Err(Failure::broke(
-                    "a version that is still visible was collected",
-                    format!(
-                        "before the collection up to {safe_point}, {} at {at} was {}",
-                        text(key),
-                        show(&right.value)
-                    ),
-                    format!(
-                        "after it, it is {}",
-                        if seen.not_found { "not found".into() } else { show(&seen.value) }
-                    ),
+                    format!("a collection up to {safe_point} changed {} at {at}", text(key)),
+                    format!("before it, the read returned {right}, from {}", show_rows(&rows)),
+                    format!("after it, the read returns {seen}"),
                 ));
             }
         }

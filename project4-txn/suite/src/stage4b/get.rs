@@ -4,7 +4,7 @@ use proto::kvrpcpb::{BatchGetRequest, Context, GetRequest, GetResponse};
 use sim::failure::Outcome;
 
 use crate::harness::protocol::Txn;
-use crate::harness::rows::{Kind, Lock, Row, text};
+use crate::harness::rows::{Kind, Lock, Row, show_value, text};
 use crate::harness::world::{
     Brief, Store, World, committed, deleted, get, locked, rolled_back, show_error, wrong,
 };
@@ -22,21 +22,27 @@ fn expect(store: &mut Store, request: &GetRequest, right: &Right, why: &str) -> 
     let response = store.call(request)?;
     let (key, at) = (text(&request.key), request.version);
     let what = format!("KvGet of {key} at {at} is wrong: {why}");
-    let seen = show(&response);
-    let right = match right {
-        Right::Value(value) => format!("\"{}\"", value.escape_ascii()),
+    // The text form leaves out the middle of a long value.
+    let is_whole = !matches!(right, Right::Value(value) if response.value != **value);
+    let right = |rows: &[Row]| match right {
+        Right::Value(value) => show_value(value, rows),
         Right::NotFound => "not found".into(),
         Right::LockedBy(start) => format!("locked: {key} by {start}"),
     };
-    if seen == right { Ok(()) } else { Err(wrong(what, right, seen)) }
+    if is_whole && show(&response, &[]) == right(&[]) {
+        return Ok(());
+    }
+    let rows = store.blame(&request.key);
+    Err(wrong(what, right(&rows), show(&response, &rows)))
 }
 
-fn show(response: &GetResponse) -> String {
+/// The text form of a response. A long value is named by its row among `rows`.
+pub(super) fn show(response: &GetResponse, rows: &[Row]) -> String {
     match response {
-        GetResponse { region_error: Some(error), .. } => error.brief(),
-        GetResponse { error: Some(error), .. } => show_error(Some(error)),
-        GetResponse { not_found: true, .. } => "not found".into(),
-        GetResponse { value, .. } => format!("\"{}\"", value.escape_ascii()),
+        GetResponse { region_error: None, error: None, not_found: false, value, .. } => {
+            show_value(value, rows)
+        }
+        _ => response.brief(),
     }
 }
 

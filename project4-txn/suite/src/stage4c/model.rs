@@ -191,7 +191,8 @@ impl Model {
         CommandResult::Value(newest.and_then(|(_, write)| write.value.clone()))
     }
 
-    fn rows(&self) -> Vec<Row> {
+    /// Returns the rows that a correct store holds.
+    pub(crate) fn rows(&self) -> Vec<Row> {
         let mut rows = Vec::new();
         for (key, state) in &self.keys {
             rows.extend(state.lock.iter().map(|lock| Row::Lock(key.clone(), lock.clone())));
@@ -222,14 +223,32 @@ impl Model {
 fn commands_in_any_order_match_the_model(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..14 {
-        store.anew()?;
-        let (mut model, mut story) = (Model::default(), Vec::new());
-        let txns = transactions(store.rng());
-        for _ in 0..28 {
-            step(&mut store, &mut model, &txns, &mut story)?;
+        let rng = store.rng().clone();
+        match round(&mut store, false) {
+            // The cause may be many calls earlier. Repeat the round, to find the first wrong row.
+            Err(failure @ Failure::Broke { .. }) => {
+                *store.rng() = rng;
+                store.watch_rows();
+                round(&mut store, true)?;
+                return Err(failure);
+            }
+            outcome => outcome?,
         }
-        let what = format!("after {}", story[story.len().saturating_sub(6)..].join("; "));
-        expect_rows(&mut store, &what, &model.rows())?;
+    }
+    Ok(())
+}
+
+/// Runs random commands on an empty store. Compares the rows at the end, or after each command.
+fn round(store: &mut Store, after_each: bool) -> Outcome {
+    store.anew()?;
+    let (mut model, mut story) = (Model::default(), Vec::new());
+    let txns = transactions(store.rng());
+    for left in (0..28).rev() {
+        step(store, &mut model, &txns, &mut story)?;
+        if after_each || left == 0 {
+            let what = format!("after {}", story[story.len().saturating_sub(6)..].join("; "));
+            expect_rows(store, &what, &model.rows())?;
+        }
     }
     Ok(())
 }
@@ -339,7 +358,7 @@ pub(crate) fn step(
             return Err(Failure::broke(
                 format!("the last of these calls has the wrong answer: {}", last.join("; ")),
                 format!("expected: {}", right.brief()),
-                format!("answered: {}, and {}", seen.brief(), store.holds()?),
+                format!("answered: {}", seen.brief()),
             ));
         }
     }

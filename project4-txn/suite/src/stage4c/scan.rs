@@ -25,15 +25,37 @@ fn expect(store: &mut Store, request: &ScanRequest, right: &[&str], why: &str) -
     if seen == right {
         return Ok(());
     }
+    let first = first_wrong_key(&store.rows()?, right, &seen, request.reverse);
+    let place = first.map_or(String::new(), |key| {
+        store.blame(&key);
+        format!(" at the key {}", text(&key))
+    });
     let way = if request.reverse { "down " } else { "" };
     let what = format!(
-        "a scan {way}from {} to {} at {}, limit {}, is wrong: {why}",
+        "a scan {way}from {} to {} at {}, limit {}, is wrong{place}: {why}",
         text(&request.start_key),
         text(&request.end_key),
         request.version,
         request.limit
     );
     Err(wrong(what, format!("[{}]", right.join(", ")), format!("[{}]", seen.join(", "))))
+}
+
+/// Returns the first key, in the direction of the scan, whose pair is missing, surplus or wrong.
+fn first_wrong_key(
+    rows: &[Row],
+    right: &[&str],
+    seen: &[String],
+    reverse: bool,
+) -> Option<Vec<u8>> {
+    let at = right.iter().zip(seen).take_while(|(right, seen)| right == seen).count();
+    let pairs = [right.get(at).copied(), seen.get(at).map(String::as_str)];
+    let keys = rows.iter().map(Row::key).filter(|key| {
+        let starts = [format!("{}=", text(key)), format!("locked: {} by", text(key))];
+        pairs.iter().flatten().any(|pair| starts.iter().any(|start| pair.starts_with(start)))
+    });
+    let first = if reverse { keys.max() } else { keys.min() };
+    first.map(<[u8]>::to_vec)
 }
 
 /// Loads keys, some of which are prefixes of others. Some versions were committed before 100, some
@@ -324,7 +346,7 @@ fn a_scan_matches_the_model(run: &mut World) -> Outcome {
                 rows.push(match store.rng().below(4) {
                     0 => deleted(key, start, ts),
                     1 => rolled_back(key, start),
-                    _ => committed(key, start, ts, &ts.to_be_bytes()[7..]),
+                    _ => committed(key, start, ts, format!("v{ts}").as_bytes()),
                 });
             }
             if store.rng().chance(20) {

@@ -69,8 +69,8 @@ pub fn expect_ok<'e>(what: &str, errors: impl IntoIterator<Item = &'e KeyError>)
 /// Passes if the store holds exactly these rows, in any order.
 ///
 /// # Errors
-/// If the store holds other rows. `what` describes the last operation. The failure shows only the
-/// rows that differ.
+/// If the store holds other rows. `what` describes the last operation. The failure shows the rows
+/// that differ, and the earlier rows of their first key.
 pub fn expect_rows(store: &mut Store, what: &str, expected: &[Row]) -> Outcome {
     let seen = store.rows()?;
     let order = |rows: &[Row]| {
@@ -86,6 +86,9 @@ pub fn expect_rows(store: &mut Store, what: &str, expected: &[Row]) -> Outcome {
     let correct: Vec<Row> = missing.iter().filter(|row| extra.contains(row)).cloned().collect();
     missing.retain(|row| !correct.contains(row));
     extra.retain(|row| !correct.contains(row));
+    if let Some(key) = missing.iter().chain(&extra).map(Row::key).min() {
+        store.blame(key);
+    }
     Err(Failure::broke(
         format!("{what}: the storage holds the wrong rows"),
         format!("missing:    {}", show_rows(&missing)),

@@ -1,7 +1,10 @@
 //! The last call of a test and the rows before it, which every failure shows.
 //!
 //! A result of MVCC depends on the lock, the versions and the rollback records of a key. A test's
-//! own sentence names only those that its author had in mind.
+//! own sentence names only those that its author had in mind. If there are many rows, all rows
+//! of the first wrong key are shown. If the test names no such key, the newest rows of each key are.
+
+use std::mem::discriminant;
 
 use prost::bytes::Bytes;
 
@@ -9,8 +12,14 @@ use super::calls::fields;
 use crate::harness::protocol::{Input, Question};
 use crate::harness::rows::{Row, show_rows, text};
 
-/// The number of rows that are shown.
-const ROWS: usize = 8;
+/// The number of rows up to which all are shown, even if the wrong key is known.
+const FEW_ROWS: usize = 8;
+
+/// The number of rows that are shown if no wrong key is known.
+const ROWS: usize = 16;
+
+/// The number of rows of one key in one column family, if not all rows can be shown.
+const NEWEST: usize = 2;
 
 /// The values of fields that are not set.
 const UNSET: [&str; 6] = [": 0,", ": false,", ": None,", ": [],", ": b\"\",", ": \"\","];
@@ -20,6 +29,10 @@ pub(super) struct LastCall {
     asked: Asked,
     /// All rows before the call, if they were read.
     pub before: Option<Vec<Row>>,
+    /// All rows at the failure, if those before the call were not read.
+    pub after: Option<Vec<Row>>,
+    /// The first key with a wrong result, if the test knows it.
+    pub wrong_key: Option<Vec<u8>>,
 }
 
 enum Asked {
@@ -37,16 +50,17 @@ impl LastCall {
             ),
             _ => return None,
         };
-        Some(LastCall { asked, before: None })
+        Some(LastCall { asked, before: None, after: None, wrong_key: None })
     }
 
     /// Returns the facts: each call, and the rows of the keys that the calls name.
     pub fn facts(self) -> Vec<String> {
-        let mut rows = self.before;
+        let label = if self.before.is_some() { "before:" } else { "rows:" };
+        let (mut rows, wrong_key) = (self.before.or(self.after), self.wrong_key.as_deref());
         let calls = match self.asked {
             Asked::Reader(key, questions) => {
                 if let Some(rows) = &mut rows {
-                    rows.retain(|row| key_of(row) == key);
+                    rows.retain(|row| row.key() == key);
                 }
                 questions.iter().map(|question| format!("{question:?} of {}", text(&key))).collect()
             }
@@ -59,28 +73,43 @@ impl LastCall {
                     && !requests.iter().any(|(method, _)| is_range(method))
                 {
                     let is_named = |row: &Row| {
-                        let key = format!("{:?}", Bytes::copy_from_slice(key_of(row)));
-                        all.iter().any(|request| request.contains(&key))
+                        let key = format!("{:?}", Bytes::copy_from_slice(row.key()));
+                        wrong_key == Some(row.key())
+                            || all.iter().any(|request| request.contains(&key))
                     };
                     rows.retain(is_named);
                 }
                 all.iter().map(|request| one_line(request)).collect::<Vec<_>>()
             }
         };
-        let before = rows.map(|rows| match rows.len().saturating_sub(ROWS) {
-            0 => format!("before:   {}", show_rows(&rows)),
-            more => format!("before:   {} | and {more} more rows", show_rows(&rows[..ROWS])),
-        });
-        calls.iter().map(|call| format!("call:     {call}")).chain(before).collect()
+        let rows = rows.map(|rows| format!("{label:10}{}", show_deciding(&rows, wrong_key)));
+        calls.iter().map(|call| format!("call:     {call}")).chain(rows).collect()
     }
 }
 
-fn key_of(row: &Row) -> &[u8] {
-    match row {
-        Row::Lock(key, _) | Row::Write(key, ..) | Row::Value(key, ..) | Row::Strange(_, key, _) => {
-            key
+/// Returns the text form of the rows that most likely explain a failure, and counts the others.
+fn show_deciding(rows: &[Row], wrong_key: Option<&[u8]>) -> String {
+    let (shown, others) = match wrong_key {
+        Some(key) if rows.len() > FEW_ROWS => {
+            (rows.iter().filter(|row| row.key() == key).cloned().collect(), "rows of other keys")
         }
+        None if rows.len() > ROWS => (newest(rows), "more rows"),
+        _ => return show_rows(rows),
+    };
+    match rows.len() - shown.len() {
+        0 => show_rows(&shown),
+        more => format!("{} | and {more} {others}", show_rows(&shown)),
     }
+}
+
+/// Returns the newest rows of the first keys, in all column families. `rows` are in storage order.
+fn newest(rows: &[Row]) -> Vec<Row> {
+    let groups = rows.chunk_by(|a, b| a.key() == b.key() && discriminant(a) == discriminant(b));
+    let mut newest: Vec<Row> =
+        groups.flat_map(|group| group.iter().take(NEWEST)).cloned().collect();
+    newest.sort_by(|a, b| a.key().cmp(b.key()));
+    newest.truncate(ROWS);
+    newest
 }
 
 /// Joins the fields that are set, and shortens long values.

@@ -55,6 +55,8 @@ pub struct Store<'w, 'a> {
     waiting: u32,
     recorder: Recorder,
     last_call: Option<LastCall>,
+    /// True if the rows are read before each call, however long the test is.
+    watches_rows: bool,
 }
 
 impl<'w, 'a> Store<'w, 'a> {
@@ -85,6 +87,7 @@ impl<'w, 'a> Store<'w, 'a> {
             waiting: 0,
             recorder,
             last_call: None,
+            watches_rows: false,
         };
         store.recorder.begins();
         store.open(Vec::new())?;
@@ -139,7 +142,7 @@ impl<'w, 'a> Store<'w, 'a> {
         self.run.count_input();
         if let Some(mut call) = LastCall::of(&input) {
             // Long tests save this time, unless a failure is being explained.
-            if self.recorder.on() || self.run.findings().inputs < SHORT_TEST {
+            if self.watches_rows || self.recorder.on() || self.run.findings().inputs < SHORT_TEST {
                 call.before = self.peek();
             }
             self.last_call = Some(call);
@@ -183,6 +186,22 @@ impl<'w, 'a> Store<'w, 'a> {
             return None;
         };
         Some(rows.iter().map(|(cf, key, value)| Row::parse(*cf, key, value)).collect())
+    }
+
+    /// Makes the failure show all rows of `key`, the first key with a wrong result. Returns the
+    /// current rows of the store.
+    pub(crate) fn blame(&mut self, key: &[u8]) -> Vec<Row> {
+        let rows = self.peek();
+        if let Some(call) = &mut self.last_call {
+            call.wrong_key = Some(key.to_vec());
+            call.after.clone_from(&rows);
+        }
+        rows.unwrap_or_default()
+    }
+
+    /// Reads the rows before each call from now on, so that a failure can show them.
+    pub(crate) fn watch_rows(&mut self) {
+        self.watches_rows = true;
     }
 
     fn done(&mut self, input: Input) -> Outcome {
@@ -262,6 +281,7 @@ impl<'w, 'a> Store<'w, 'a> {
     /// As [`Store::in_memory`], and if the reader fails.
     pub fn ask(&mut self, key: &[u8], question: Question) -> Outcome<Fact> {
         self.try_ask(key, question)?.map_err(|trouble| {
+            self.blame(key);
             Failure::broke(
                 "a reader failed",
                 format!("{question:?} was asked about {}", crate::harness::rows::text(key)),

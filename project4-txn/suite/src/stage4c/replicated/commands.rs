@@ -19,6 +19,7 @@ use sim::world::World;
 
 use crate::harness::cluster::config::ClusterConfig;
 use crate::harness::cluster::oracle::{COMMANDER, Oracle, Order};
+use crate::harness::rows::show_rows;
 use crate::harness::world::{Answers, Responds};
 use crate::stage4c::model::{Model, step, transactions};
 
@@ -153,7 +154,14 @@ fn commands(
     let txns = transactions(&mut replicas.rng);
     for _ in 0..40 {
         before(&mut replicas)?;
-        step(&mut replicas, &mut model, &txns, &mut story)?;
+        let rows = model.rows();
+        match step(&mut replicas, &mut model, &txns, &mut story) {
+            Err(Failure::Broke { what, facts: [right, seen] }) => {
+                let right = format!("{right}; the model had {}", show_rows(&rows));
+                return Err(Failure::broke(what, right, seen));
+            }
+            outcome => outcome?,
+        }
     }
     replicas.world.run_for(2 * SECOND)?;
     replicas.world.compare_replicas()
