@@ -198,6 +198,22 @@ fn a_lock_record_hides_nothing(run: &mut World) -> Outcome {
     expect(&mut store, b"k", Question::Value(30), &value(b"v"), "the record at 25 changes nothing")
 }
 
+// graded: 4A after 4A.get_value, since 0.1.16, chapter-4a.md#values
+/// `seek_change` returns the newest Put or Delete, with the timestamp of its commit.
+///
+/// A deletion is a change, too. Only `get_value` turns it into "no value".
+fn a_change_is_a_put_or_a_delete(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([committed(b"k", 10, 15, b"v"), deleted(b"k", 20, 25), rolled_back(b"k", 30)])?;
+    let (put, gone) =
+        (record(15, &Write::put(10, b"v")), record(25, &Write::new(Kind::Delete, 20)));
+    for (ts, right) in [(14, &Fact::Nothing), (24, &put), (29, &gone), (40, &gone)] {
+        let why = "it was set at 15 and deleted at 25";
+        expect(&mut store, b"k", Question::SeekChange(ts), right, why)?;
+    }
+    Ok(())
+}
+
 // graded: 4A after 4A.get_value, chapter-4a.md#values
 /// A key that was set to the empty value has a value.
 ///
@@ -226,6 +242,26 @@ fn a_long_value_is_found_under_its_start_timestamp(run: &mut World) -> Outcome {
     ])?;
     expect(&mut store, b"k", Question::Value(29), &value(&old), "it was written at 10")?;
     expect(&mut store, b"k", Question::Value(30), &value(&new), "it was written at 25")
+}
+
+// graded: 4A after 4A.get_value, since 0.1.16, chapter-4a.md#values
+/// A long value is the one that its record points to, even if `default` has a newer one.
+///
+/// A row of `default` is written before its transaction commits, so it may never be committed. Here
+/// a pessimistic transaction that started at 15 has prewritten the key after the commit at 20.
+///
+/// Hint: do not search in `default`. The record's `start_ts` gives you the exact engine key.
+fn an_uncommitted_long_value_is_not_read(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let lock = Lock { for_update: 25, ..Lock::new(Kind::Put, b"k", 15, 3_000) };
+    store.load([
+        Row::Value(b"k".to_vec(), 10, vec![1; 300]),
+        Row::Write(b"k".to_vec(), 20, Write::new(Kind::Put, 10)),
+        Row::Value(b"k".to_vec(), 15, vec![2; 300]),
+        Row::Lock(b"k".to_vec(), lock),
+    ])?;
+    let why = "10 has committed at 20, and 15 has not committed";
+    expect(&mut store, b"k", Question::Value(30), &value(&[1; 300]), why)
 }
 
 // graded: 4A after 4A.get_value, since 0.1.4, chapter-4a.md#values

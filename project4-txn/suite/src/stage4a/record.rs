@@ -57,6 +57,18 @@ fn a_transactions_rollback_is_found(run: &mut World) -> Outcome {
     Ok(())
 }
 
+// graded: 4A after 4A.find_record, since 0.1.16, chapter-4a.md#what-is-on-record
+/// A record of kind Lock shows that its transaction has committed.
+///
+/// Readers skip such a record, because it changes no value. `find_record` must not skip it.
+fn a_lock_record_is_the_commit_of_its_transaction(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let write = Write::new(Kind::Lock, 20);
+    store.load([Row::Write(b"k".to_vec(), 25, write.clone())])?;
+    let why = "20 has committed at 25, without a change of the value";
+    expect(&mut store, b"k", Question::Record(20), &record(25, &write), why)
+}
+
 // graded: 4A after 4A.find_record, chapter-4a.md#what-is-on-record
 /// A rollback is found even if another transaction has committed at the same timestamp.
 ///

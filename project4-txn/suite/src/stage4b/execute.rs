@@ -7,9 +7,55 @@ use sim::failure::{Failure, Outcome};
 
 use super::own_commit::asynchronous;
 use crate::harness::protocol::{Fault, Txn};
+use crate::harness::rows::{Row, show_rows};
 use crate::harness::world::{Brief, Responds, Store, World, expect_ok, get, lock, put, wrong};
 
 holes::graded_tests!(Txn);
+
+// graded: 4B after 4B.execute, since 0.1.16, chapter-4b.md#latches
+/// The changes of a command are in the storage when its response is returned.
+///
+/// The command here is given code, which locks a key for a pessimistic transaction.
+fn the_changes_of_a_command_are_written(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    expect_ok("a pessimistic lock", &store.call(&lock(10, 20, &[b"k"]))?.errors)?;
+    match &store.rows()?[..] {
+        [Row::Lock(key, _)] if key == b"k" => Ok(()),
+        rows => {
+            Err(wrong("a command has succeeded without its change", "a lock on k", show_rows(rows)))
+        }
+    }
+}
+
+// graded: 4B after 4B.execute, since 0.1.16, chapter-4b.md#terms-and-errors
+/// A command fails if its write fails.
+///
+/// Hint: what does `execute` do with the result of `Storage::write`?
+fn a_failed_write_fails_its_command(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.fail_once(Fault::WriteLost)?;
+    match store.try_call(&lock(10, 20, &[b"k"]))? {
+        Err(_) => Ok(()),
+        Ok(_) => Err(wrong("the disk fails the write of a lock", "the disk's error", "a response")),
+    }
+}
+
+// graded: 4B after 4B.execute, since 0.1.16, chapter-4b.md#terms-and-errors
+/// The context of a command's write has the term of its reader.
+///
+/// The storage refuses changes that were computed under another leader, and only the term shows it.
+///
+/// Hint: the client does not know the term. `StorageReader::term` returns it.
+fn a_write_has_the_term_of_its_reader(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.set_term(7)?;
+    match store.call(&lock(10, 20, &[b"k"]))?.region_error {
+        None => Ok(()),
+        Some(error) => {
+            Err(wrong("a command reads and writes in term 7", "no error", error.brief()))
+        }
+    }
+}
 
 // graded: 4B after 4B.execute, since 0.1.4, chapter-4b.md#terms-and-errors
 /// A command passes the region, epoch and peer of its request to the storage.

@@ -124,7 +124,8 @@ fn an_earlier_lock_blocks_a_read(run: &mut World) -> Outcome {
         let why = "200 may commit at or before it";
         expect(&mut store, &get(b"k", at), &Right::LockedBy(200), why)?;
     }
-    store.load([Row::Lock(b"d".to_vec(), Lock::new(Kind::Delete, b"primary", 200, 3_000))])?;
+    let deletion = Row::Lock(b"d".to_vec(), Lock::new(Kind::Delete, b"primary", 200, 3_000));
+    store.load([committed(b"d", 50, 54, b"v"), deletion])?;
     expect(&mut store, &get(b"d", 300), &Right::LockedBy(200), "it is about to be deleted")?;
 
     let info =
@@ -136,6 +137,21 @@ fn an_earlier_lock_blocks_a_read(run: &mut World) -> Outcome {
         return Err(wrong(what, "k: lock of 200, primary primary, ttl 3000", info.brief()));
     }
     Ok(())
+}
+
+// graded: 4B after 4B.blocks, since 0.1.16, chapter-4b.md#reading
+/// A lock also blocks the read of a key that is absent or deleted.
+///
+/// The lock's owner may give the key a value in the reader's snapshot.
+///
+/// Hint: does your `get` return `not_found` before it has looked at the lock?
+fn a_lock_blocks_the_read_of_a_key_without_a_value(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([locked(b"k", b"primary", 200, b"v")])?;
+    let right = Right::LockedBy(200);
+    expect(&mut store, &get(b"k", 300), &right, "200 may commit its first version")?;
+    store.load([deleted(b"k", 50, 54)])?;
+    expect(&mut store, &get(b"k", 300), &right, "it is deleted, but 200 may set it again")
 }
 
 // graded: 4B after 4B.blocks, chapter-4b.md#reading

@@ -16,10 +16,12 @@ use sim::harness::Test;
 
 use crate::harness::protocol::Txn;
 
-/// Returns the tests in course order.
+/// Returns the tests. For each hole, its plainest cases come first. So `async_commit` precedes
+/// `rollback`, whose test of `KvCleanup` needs the same hole.
 pub fn tests() -> Vec<Test<Txn>> {
     [
         scan::tests(),
+        async_commit::tests(),
         rollback::tests(),
         status::tests(),
         status_fields::tests(),
@@ -28,7 +30,6 @@ pub fn tests() -> Vec<Test<Txn>> {
         read_errors::tests(),
         model::tests(),
         bank::tests(),
-        async_commit::tests(),
     ]
     .into_iter()
     .flatten()

@@ -17,20 +17,6 @@ fn succeed(store: &mut Store, request: &ResolveLockRequest) -> Outcome {
     expect_ok("a resolve", &response.error)
 }
 
-// graded: 4C after 4C.resolve_lock, chapter-4c.md#resolving
-/// A resolve without matching locks succeeds and changes nothing.
-fn a_resolve_of_nothing_changes_nothing(run: &mut World) -> Outcome {
-    let mut store = Store::in_memory(run)?;
-    for request in [resolve(0, 0), resolve(10, 15), resolve(10, 0)] {
-        succeed(&mut store, &request)?;
-        expect_rows(&mut store, "after a resolve without locks", &[])?;
-    }
-    // The same request finds a lock that comes later.
-    store.load([locked(b"a", b"a", 10, b"1")])?;
-    succeed(&mut store, &resolve(10, 15))?;
-    expect_rows(&mut store, "after a resolve of one lock", &[committed(b"a", 10, 15, b"1")])
-}
-
 /// Loads locks of transactions 10 and 11 from the first to the last key of the region.
 fn fill(store: &mut Store) -> Outcome {
     store.load([
@@ -76,6 +62,20 @@ fn all_locks_of_a_dead_transaction_are_rolled_back(run: &mut World) -> Outcome {
     let mut right = keys.map(|key| rolled_back(key, 10)).to_vec();
     right.push(locked(b"b", b"b", 11, b"2"));
     expect_rows(&mut store, "after a resolve of 10 at 0", &right)
+}
+
+// graded: 4C after 4C.resolve_lock, chapter-4c.md#resolving
+/// A resolve without matching locks succeeds and changes nothing.
+fn a_resolve_of_nothing_changes_nothing(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    for request in [resolve(0, 0), resolve(10, 15), resolve(10, 0)] {
+        succeed(&mut store, &request)?;
+        expect_rows(&mut store, "after a resolve without locks", &[])?;
+    }
+    // The same request finds a lock that comes later.
+    store.load([locked(b"a", b"a", 10, b"1")])?;
+    succeed(&mut store, &resolve(10, 15))?;
+    expect_rows(&mut store, "after a resolve of one lock", &[committed(b"a", 10, 15, b"1")])
 }
 
 // graded: 4C after 4C.resolve_lock, chapter-4c.md#resolving

@@ -18,18 +18,6 @@ fn succeed(store: &mut Store, start: u64, keys: &[&[u8]]) -> Outcome {
 }
 
 // graded: 4C after 4C.rollback, chapter-4c.md#rollback
-/// A rollback without keys changes nothing, but one of the empty key writes a record.
-///
-/// The empty key is a key like any other: a rollback of it writes a record.
-fn an_empty_rollback_changes_nothing(run: &mut World) -> Outcome {
-    let mut store = Store::in_memory(run)?;
-    succeed(&mut store, 10, &[])?;
-    expect_rows(&mut store, "after a rollback of nothing", &[])?;
-    succeed(&mut store, 10, &[b""])?;
-    expect_rows(&mut store, "after a rollback of the empty key", &[rolled_back(b"", 10)])
-}
-
-// graded: 4C after 4C.rollback, chapter-4c.md#rollback
 /// A rollback removes the lock and its long value, and writes a record at the `start_ts`.
 fn a_rollback_removes_lock_and_value_and_leaves_a_record(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
@@ -60,6 +48,18 @@ fn a_rollback_before_its_prewrite_leaves_a_record(run: &mut World) -> Outcome {
 }
 
 // graded: 4C after 4C.rollback, chapter-4c.md#rollback
+/// A rollback without keys changes nothing, but one of the empty key writes a record.
+///
+/// The empty key is a key like any other: a rollback of it writes a record.
+fn an_empty_rollback_changes_nothing(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    succeed(&mut store, 10, &[])?;
+    expect_rows(&mut store, "after a rollback of nothing", &[])?;
+    succeed(&mut store, 10, &[b""])?;
+    expect_rows(&mut store, "after a rollback of the empty key", &[rolled_back(b"", 10)])
+}
+
+// graded: 4C after 4C.rollback, chapter-4c.md#rollback
 /// A rollback leaves another transaction's lock in place, and still writes its own record.
 ///
 /// The rollback still writes the record for its own transaction.
@@ -83,6 +83,17 @@ fn refuse(store: &mut Store, start: u64, keys: &[&[u8]], there: &[Row]) -> Outco
         return Err(wrong(what, "`abort`, with a text", show_error(response.error.as_ref())));
     }
     expect_rows(store, "after a refused rollback", there)
+}
+
+// graded: 4C after 4C.rollback, since 0.1.16, chapter-4c.md#rollback
+/// A rollback that arrives after the commit of its transaction is refused.
+///
+/// Hint: a key without a lock may be committed already. Which row shows that?
+fn a_rollback_after_the_commit_is_refused(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let there = [committed(b"k", 10, 15, b"v")];
+    store.load(there.clone())?;
+    refuse(&mut store, 10, &[b"k"], &there)
 }
 
 // graded: 4C after 4C.rollback, chapter-4c.md#rollback

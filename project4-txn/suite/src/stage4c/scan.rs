@@ -158,6 +158,29 @@ fn a_scan_skips_rollback_and_lock_records(run: &mut World) -> Outcome {
 }
 
 // graded: 4C after 4C.scan, chapter-4c.md#scans
+/// A reverse scan starts below `start_key` and ends with `end_key`.
+///
+/// Here `start_key` is the upper bound, which is excluded, and `end_key` the lower one, which is
+/// included. An empty upper bound means no bound.
+fn a_reverse_scan_goes_down_from_its_upper_bound(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    fill(&mut store)?;
+    for (start, end, limit, right) in [
+        (&b""[..], &b""[..], 9, &["z=", "long=300 bytes", "b=3", "a\\x00=2", "a=1"][..]),
+        (b"b", b"", 9, &["a\\x00=2", "a=1"]),
+        (b"z", b"b", 9, &["long=300 bytes", "b=3"]),
+        (b"", b"", 2, &["z=", "long=300 bytes"]),
+        (b"a\x00", b"a", 9, &["a=1"]),
+        (b"a", b"z", 9, &[]),
+    ] {
+        let end_key = end.to_vec().into();
+        let request = ScanRequest { reverse: true, end_key, ..scan(start, limit, 100) };
+        expect(&mut store, &request, right, "the upper bound is out, the lower is in")?;
+    }
+    Ok(())
+}
+
+// graded: 4C after 4C.scan, chapter-4c.md#scans
 /// A scan returns an error in the pair of a key whose lock may become visible in its snapshot.
 ///
 /// The pair has its usual place in the key order and counts towards the limit. This includes a
@@ -185,6 +208,20 @@ fn a_scan_reports_the_locks_that_it_meets(run: &mut World) -> Outcome {
     expect(&mut store, &down, &backwards, "20 may commit up to 30, 40 may not")
 }
 
+// graded: 4C after 4C.scan, since 0.1.16, chapter-4c.md#scans
+/// A scan reports the lock on a key whose newest version is a deletion.
+///
+/// The lock's owner may set the key again in the scan's snapshot. A scan that skips the key could
+/// return the owner's other keys without this one, which is half of a transaction.
+///
+/// Hint: does your `step` skip a deleted key before it has looked at the lock?
+fn a_scan_reports_a_lock_over_a_deletion(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([deleted(b"k", 5, 10), locked(b"k", b"p", 20, b"new")])?;
+    let why = "k was deleted at 10, but 20 may set it again";
+    expect(&mut store, &scan(b"", 9, 30), &["locked: k by 20"], why)
+}
+
 // graded: 4C after 4C.scan, since 0.1.4, chapter-4c.md#scans
 /// A scan returns a locked key once: both cursors leave the key.
 fn a_locked_key_is_returned_once(run: &mut World) -> Outcome {
@@ -203,29 +240,6 @@ fn a_scan_continues_after_a_key_without_records(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([locked(b"a", b"p", 40, b"new"), committed(b"b", 5, 10, b"v")])?;
     expect(&mut store, &scan(b"", 9, 30), &["b=v"], "a has only a lock of 40")
-}
-
-// graded: 4C after 4C.scan, chapter-4c.md#scans
-/// A reverse scan starts below `start_key` and ends with `end_key`.
-///
-/// Here `start_key` is the upper bound, which is excluded, and `end_key` the lower one, which is
-/// included. An empty upper bound means no bound.
-fn a_reverse_scan_goes_down_from_its_upper_bound(run: &mut World) -> Outcome {
-    let mut store = Store::in_memory(run)?;
-    fill(&mut store)?;
-    for (start, end, limit, right) in [
-        (&b""[..], &b""[..], 9, &["z=", "long=300 bytes", "b=3", "a\\x00=2", "a=1"][..]),
-        (b"b", b"", 9, &["a\\x00=2", "a=1"]),
-        (b"z", b"b", 9, &["long=300 bytes", "b=3"]),
-        (b"", b"", 2, &["z=", "long=300 bytes"]),
-        (b"a\x00", b"a", 9, &["a=1"]),
-        (b"a", b"z", 9, &[]),
-    ] {
-        let end_key = end.to_vec().into();
-        let request = ScanRequest { reverse: true, end_key, ..scan(start, limit, 100) };
-        expect(&mut store, &request, right, "the upper bound is out, the lower is in")?;
-    }
-    Ok(())
 }
 
 // graded: 4C after 4C.scan, chapter-4c.md#scans

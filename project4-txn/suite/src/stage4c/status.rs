@@ -39,6 +39,26 @@ pub(super) fn expect(
     Err(wrong(format!("KvCheckTxnStatus is wrong: {why}"), show(right), seen))
 }
 
+// graded: 4C after 4C.check_txn_status, since 0.1.16, chapter-4c.md#status
+/// If the primary has no lock, the transaction's record decides its status, and nothing is written.
+///
+/// The answer has the timestamp of the commit, or 0 after a rollback.
+///
+/// Hint: a missing lock does not mean that the prewrite is missing. Use `find_record`.
+fn a_finished_transaction_has_the_status_of_its_record(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    for (record, at, why) in [
+        (committed(b"k", 10, 15, b"v"), 15, "10 has committed at 15"),
+        (rolled_back(b"k", 10), 0, "10 was rolled back before this check"),
+    ] {
+        let there = [record];
+        store.reload(&there)?;
+        expect(&mut store, &check(b"k", 10, ms(9_000)), (at, 0, Action::NoAction), why)?;
+        expect_rows(&mut store, "after the status check", &there)?;
+    }
+    Ok(())
+}
+
 // graded: 4C after 4C.check_txn_status, since 0.1.12, chapter-4c.md#status
 /// A status check neither reports nor removes the lock of another transaction.
 ///

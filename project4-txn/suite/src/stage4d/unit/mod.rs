@@ -16,13 +16,14 @@ use sim::harness::Test;
 
 use crate::harness::unit::protocol::Coordinator;
 
-/// Returns the tests in course order.
+/// Returns the tests. For each hole, its plainest cases come first. So `resolve` precedes
+/// `refused`, whose last test needs the same hole.
 pub fn tests() -> Vec<Test<Coordinator>> {
     [
         group::tests(),
-        refused::tests(),
         read::tests(),
         resolve::tests(),
+        refused::tests(),
         prewrite::tests(),
         commit::tests(),
         unanswered::tests(),
