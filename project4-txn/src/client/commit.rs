@@ -8,13 +8,12 @@ use super::{Client, Key, Outcome, Phase, Request};
 use crate::TimeStamp;
 
 impl Client {
-    /// Commits the primary at `commit_ts`, and no other key yet. All keys are locked at this point.
+    /// Enters [`Phase::Committing`]: commits the primary at `commit_ts`, and no other key yet. All
+    /// keys are locked at this point.
     ///
-    /// The previous phase may be [`Phase::Prewriting`], after a one-phase commit without an answer.
-    ///
-    /// The new phase is [`Phase::Committing`]. It keeps the `unsure` of the previous phase, whether
-    /// that was a prewrite or another attempt to commit. The reason is that an earlier commit
-    /// without an answer may still take effect.
+    /// An earlier attempt without an answer may still take effect, whether it was a one-phase
+    /// commit or a commit of the primary. If the client gives up later, the user must hear
+    /// `Unknown` after such an attempt, and `Aborted` otherwise.
     pub(super) fn commit_at(&mut self, commit_ts: TimeStamp) {
         // BEGIN SOLUTION 4D.commit
         let unsure = matches!(

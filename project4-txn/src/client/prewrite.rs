@@ -23,9 +23,9 @@ impl Client {
     /// Creates the request for a part of the keys.
     ///
     /// Each key has an `Op::Put` with its value, or an `Op::Del`. Every lock names the primary.
-    /// `try_one_pc` is set if these keys can use one-phase commit. A store measures `lock_ttl`
-    /// from the start of the transaction. So `lock_ttl` is the configured time to live plus
-    /// the transaction's current age (`self.now` and `self.txn.began`).
+    /// `try_one_pc` is set if these keys can use one-phase commit. The locks must last for the
+    /// configured time to live from now on, by the client's clock. But a store measures `lock_ttl`
+    /// from the start of the transaction.
     pub(super) fn prewrite_request(&self, keys: &[Key]) -> Request {
         // BEGIN SOLUTION 4D.prewrite
         let mutation = |key: &Key| {
@@ -49,13 +49,12 @@ impl Client {
         // END SOLUTION
     }
 
-    /// Handles the response for a part of the keys.
+    /// Handles the response for a part of the keys, in [`Phase::Prewriting`].
     ///
-    /// Any error other than a lock aborts the transaction, even if the response also has locks.
-    /// Otherwise, the locks that block the prewrite are cleared. A response with a
-    /// `one_pc_commit_ts` ends the transaction as committed at that timestamp. Other successful
-    /// responses remove their keys from `left` of [`Phase::Prewriting`] and, when no key is
-    /// left, start [`Job::TimeToCommit`].
+    /// The client asks for a commit timestamp only when all keys are locked, or a reader could miss
+    /// the commit. Locks of other transactions only delay a part, until `clear` has removed them.
+    /// Any other error aborts the transaction, even if the response also has locks. With a
+    /// `one_pc_commit_ts`, the transaction ends as committed at that timestamp.
     pub(super) fn prewritten(&mut self, work: Work, response: &PrewriteResponse) {
         // BEGIN SOLUTION 4D.prewrite
         let (locks, fatal) = split_errors(&response.errors);

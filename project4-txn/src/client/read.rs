@@ -40,11 +40,11 @@ impl Client {
         })
     }
 
-    /// Handles the response for a part of the keys.
+    /// Handles the response for a part of the keys, in [`Phase::Reading`].
     ///
-    /// If locks block the part, its values are ignored and the locks are cleared first. Otherwise,
-    /// its keys move from `left` to `found` of [`Phase::Reading`]. A key that is missing from the
-    /// response is absent. Finish when no key is left.
+    /// The user gets one result, when all keys have been answered. A key that its response leaves
+    /// out is absent. A response with a lock answers none of its keys, and `clear` must remove that
+    /// lock.
     pub(super) fn have_read(&mut self, work: Work, response: &BatchGetResponse) {
         // BEGIN SOLUTION 4D.read
         let locks = locks_of(response);

@@ -95,15 +95,14 @@ impl Regions {
         self.by_start.retain(|_, known| known.region.id != region);
     }
 
-    /// Handles a region error: updates the cache and returns when to retry.
+    /// Handles a region error: corrects the cache and returns when to retry.
     ///
-    /// A store may name the leader in its `not_leader` error. If that is not the known leader, it
-    /// becomes the known leader, and the retry is at once. This requires that the region is still
-    /// in the cache: an earlier error may already have removed it.
+    /// An immediate retry helps only if a `not_leader` error names another leader than the cached
+    /// one. Later requests to the region go to that peer.
     ///
-    /// In every other case, the region is removed from the cache, and the retry follows a pause.
-    /// An immediate retry would not help. An election takes a moment, and so does the scheduler's
-    /// update after a split.
+    /// After any other error, the retry follows a pause, and the scheduler is asked again. An
+    /// election takes a moment, and so does the scheduler's update after a split. An earlier error
+    /// may already have removed the region from the cache.
     pub fn refused(&mut self, region: u64, error: &errorpb::Error) -> Again {
         // BEGIN SOLUTION 4D.refused
         let hint = error.not_leader.as_ref().and_then(|not_leader| not_leader.leader);

@@ -15,14 +15,13 @@ use super::{Client, Request};
 use crate::TimeStamp;
 
 impl Client {
-    /// Continues a piece of work that is blocked by locks. Handles the first of its locks, or sends
-    /// the work again if no lock is left. Only the primary decides about a lock, even if the lock
-    /// has expired.
+    /// Continues a piece of work that is blocked by locks, with the next [`Step`] for its first
+    /// lock.
     ///
-    /// An outcome in `self.fates` is final, so the lock is resolved without another status check.
-    /// If the outcome is unknown, the next request is for a timestamp: the check needs the current
-    /// time of the oracle. With no lock left, the work is retried at once from [`Step::Job`],
-    /// which counts as an attempt.
+    /// Only the owner's primary decides about a lock, even an expired one, and it needs the current
+    /// time of the oracle. An outcome is final, so the client asks for it once, however many locks
+    /// of that owner it must resolve. With no lock left, the job is retried at once, which counts
+    /// as an attempt.
     pub(super) fn clear(&mut self, work: Work) {
         // BEGIN SOLUTION 4D.resolve
         let mut work = work;
@@ -55,10 +54,10 @@ impl Client {
 
     /// Handles the status of the first lock's owner.
     ///
-    /// If the owner is alive (`lock_ttl` is above 0), the work pauses. An error says nothing about
-    /// the owner, so it causes a pause, too. Otherwise, the outcome is recorded in `self.fates`,
-    /// and the work continues with its locks. The outcome is the `commit_version`, or zero after a
-    /// rollback.
+    /// The lock of a live owner (`lock_ttl` is above 0) stays, and the work is retried after a
+    /// pause. The same holds after an error, which says nothing about the owner. Any other response
+    /// is the outcome that the owner's locks must get: a commit at `commit_version`, or a rollback
+    /// if that is zero.
     pub(super) fn checked(&mut self, work: Work, response: &CheckTxnStatusResponse) {
         // BEGIN SOLUTION 4D.resolve
         if response.error.is_some() || response.lock_ttl > 0 {

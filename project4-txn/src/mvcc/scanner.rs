@@ -144,7 +144,7 @@ impl<'r> Scanner<'r> {
 
     /// Moves the record cursor past all versions of `key`, without reading them.
     ///
-    /// The cursor moves in the direction of the scan, and `write_key` follows it.
+    /// Afterwards, `nearest` sees the cursor's next key in the direction of the scan.
     fn pass_writes(&mut self, key: &[u8]) -> Result<()> {
         // BEGIN SOLUTION 4C.scan
         let there = match self.direction {
