@@ -353,14 +353,14 @@ pub fn show_rows(rows: &[Row]) -> String {
 /// The text form of a value that was read. A long value is named by its row among `rows`, because
 /// its bytes do not show which version it is.
 pub(crate) fn show_value(value: &[u8], rows: &[Row]) -> String {
-    let source = rows.iter().find_map(|row| match row {
-        Row::Value(key, ts, bytes) if bytes == value => Some((text(key), ts)),
+    let sources = rows.iter().filter_map(|row| match row {
+        Row::Value(key, ts, bytes) if bytes == value => Some(format!("\"{} of {ts}\"", text(key))),
         _ => None,
     });
-    source.map_or_else(
-        || show(value),
-        |(key, ts)| format!("the long value \"{key} of {ts}\" ({} bytes)", value.len()),
-    )
+    match sources.collect::<Vec<_>>().join(" or ").as_str() {
+        "" => show(value),
+        sources => format!("the long value {sources} ({} bytes)", value.len()),
+    }
 }
 
 /// Removes the values of rollback records before rows are compared. Such a value only marks a

@@ -73,15 +73,11 @@ fn no_visible_version_is_ever_collected(run: &mut World) -> Outcome {
                         rolled_back(key, start)
                     }
                     2 => {
-                        store.load([Row::Value(
-                            key.to_vec(),
-                            start,
-                            start.to_be_bytes().repeat(38),
-                        )])?;
+                        store.load([Row::Value(key.to_vec(), start, vec![3; 300])])?;
                         Row::Write(key.to_vec(), ts, Write::new(Kind::Put, start))
                     }
                     3 => Row::Write(key.to_vec(), ts, Write::new(Kind::Lock, start)),
-                    _ => committed(key, start, ts, &ts.to_be_bytes()),
+                    _ => committed(key, start, ts, format!("v{ts}").as_bytes()),
                 };
                 store.load([row])?;
             }

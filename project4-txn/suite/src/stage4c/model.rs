@@ -283,6 +283,7 @@ pub(crate) fn step(
     let expired = store.luck().chance(50);
     let kinds: Vec<usize> = some.iter().map(|_| store.luck().below(4)).collect();
     let times = 1 + store.luck().below(2);
+    let named = some.iter().map(|key| text(key)).collect::<Vec<_>>().join(" ");
     for _ in 0..times {
         let names: Vec<&[u8]> = some.iter().map(|key| &key[..]).collect();
         let (right, seen, told) = match what {
@@ -303,17 +304,17 @@ pub(crate) fn step(
                 let (requests, kept): (Vec<_>, Vec<_>) = mutations.into_iter().unzip();
                 let response = store.answered(&prewrite_under(b"k", start, &requests))?;
                 let right = model.prewrite(b"k", start, &kept);
-                (right, said(response.errors.first()), format!("prewrite {start}"))
+                (right, said(response.errors.first()), format!("prewrite {start} of {named}"))
             }
             3 => {
                 let response = store.answered(&commit(start, at, &names))?;
                 let right = model.commit(start, at, &some);
-                (right, said(response.error.as_ref()), format!("commit {start} at {at}"))
+                (right, said(response.error.as_ref()), format!("commit {start} at {at} of {named}"))
             }
             4 => {
                 let response = store.answered(&rollback(start, &names))?;
                 let right = model.rollback(start, &some);
-                (right, said(response.error.as_ref()), format!("rollback {start}"))
+                (right, said(response.error.as_ref()), format!("rollback {start} of {named}"))
             }
             5 => {
                 let now = if expired { u64::MAX } else { start };
@@ -327,7 +328,7 @@ pub(crate) fn step(
                     }
                     (None, None) => CommandResult::Dead,
                 };
-                (right, seen, format!("check {start}, expired {expired}"))
+                (right, seen, format!("check {start} at k, expired {expired}"))
             }
             6 => {
                 let primary = model.key(b"k");
@@ -348,11 +349,10 @@ pub(crate) fn step(
                         CommandResult::Value((!response.not_found).then(|| response.value.to_vec()))
                     }
                 };
-                (right, seen, format!("get at {at}"))
+                (right, seen, format!("get {} at {at}", text(&some[0])))
             }
         };
-        let named: Vec<String> = some.iter().map(|key| text(key)).collect();
-        story.push(format!("{told} of {}", named.join(" ")));
+        story.push(told);
         if right != seen {
             let last = &story[story.len().saturating_sub(6)..];
             return Err(Failure::broke(

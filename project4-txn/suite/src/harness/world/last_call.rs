@@ -12,7 +12,7 @@ use super::calls::fields;
 use crate::harness::protocol::{Input, Question};
 use crate::harness::rows::{Row, show_rows, text};
 
-/// The number of rows up to which all are shown, even if the wrong key is known.
+/// The number of rows up to which all are shown. A neighbour or a secondary key may be the cause.
 const FEW_ROWS: usize = 8;
 
 /// The number of rows that are shown if no wrong key is known.
@@ -53,13 +53,15 @@ impl LastCall {
         Some(LastCall { asked, before: None, after: None, wrong_key: None })
     }
 
-    /// Returns the facts: each call, and the rows of the keys that the calls name.
+    /// Returns the facts: each call, and the rows. Of many rows, only the calls' keys count.
     pub fn facts(self) -> Vec<String> {
         let label = if self.before.is_some() { "before:" } else { "rows:" };
         let (mut rows, wrong_key) = (self.before.or(self.after), self.wrong_key.as_deref());
         let calls = match self.asked {
             Asked::Reader(key, questions) => {
-                if let Some(rows) = &mut rows {
+                if let Some(rows) = &mut rows
+                    && rows.len() > FEW_ROWS
+                {
                     rows.retain(|row| row.key() == key);
                 }
                 questions.iter().map(|question| format!("{question:?} of {}", text(&key))).collect()
@@ -70,6 +72,7 @@ impl LastCall {
                     ["Scan", "Resolve", "GC", "Range"].iter().any(|word| method.contains(word))
                 };
                 if let Some(rows) = &mut rows
+                    && rows.len() > FEW_ROWS
                     && !requests.iter().any(|(method, _)| is_range(method))
                 {
                     let is_named = |row: &Row| {
