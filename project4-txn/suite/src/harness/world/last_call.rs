@@ -2,7 +2,7 @@
 //!
 //! A result of MVCC depends on the lock, the versions and the rollback records of a key. A test's
 //! own sentence names only those that its author had in mind. If there are many rows, all rows
-//! of the first wrong key are shown. If the test names no such key, the newest rows of each key are.
+//! of the first wrong key are shown. Without such a key, the newest rows of each key are.
 
 use std::mem::discriminant;
 
