@@ -4,7 +4,7 @@ use proto::kvrpcpb::{BatchGetRequest, Context, GetRequest, GetResponse};
 use sim::failure::Outcome;
 
 use crate::harness::protocol::Txn;
-use crate::harness::rows::{Kind, Lock, Row, text};
+use crate::harness::rows::{Kind, Lock, Row, show_value, text};
 use crate::harness::world::{
     Brief, Store, World, committed, deleted, get, locked, rolled_back, show_error, wrong,
 };
@@ -22,21 +22,27 @@ fn expect(store: &mut Store, request: &GetRequest, right: &Right, why: &str) -> 
     let response = store.call(request)?;
     let (key, at) = (text(&request.key), request.version);
     let what = format!("KvGet of {key} at {at} is wrong: {why}");
-    let seen = show(&response);
-    let right = match right {
-        Right::Value(value) => format!("\"{}\"", value.escape_ascii()),
+    // The text form leaves out the middle of a long value.
+    let is_whole = !matches!(right, Right::Value(value) if response.value != **value);
+    let right = |rows: &[Row]| match right {
+        Right::Value(value) => show_value(value, rows),
         Right::NotFound => "not found".into(),
         Right::LockedBy(start) => format!("locked: {key} by {start}"),
     };
-    if seen == right { Ok(()) } else { Err(wrong(what, right, seen)) }
+    if is_whole && show(&response, &[]) == right(&[]) {
+        return Ok(());
+    }
+    let rows = store.blame(&request.key);
+    Err(wrong(what, right(&rows), show(&response, &rows)))
 }
 
-fn show(response: &GetResponse) -> String {
+/// The text form of a response. A long value is named by its row among `rows`.
+pub(super) fn show(response: &GetResponse, rows: &[Row]) -> String {
     match response {
-        GetResponse { region_error: Some(error), .. } => error.brief(),
-        GetResponse { error: Some(error), .. } => show_error(Some(error)),
-        GetResponse { not_found: true, .. } => "not found".into(),
-        GetResponse { value, .. } => format!("\"{}\"", value.escape_ascii()),
+        GetResponse { region_error: None, error: None, not_found: false, value, .. } => {
+            show_value(value, rows)
+        }
+        _ => response.brief(),
     }
 }
 
@@ -118,7 +124,8 @@ fn an_earlier_lock_blocks_a_read(run: &mut World) -> Outcome {
         let why = "200 may commit at or before it";
         expect(&mut store, &get(b"k", at), &Right::LockedBy(200), why)?;
     }
-    store.load([Row::Lock(b"d".to_vec(), Lock::new(Kind::Delete, b"primary", 200, 3_000))])?;
+    let deletion = Row::Lock(b"d".to_vec(), Lock::new(Kind::Delete, b"primary", 200, 3_000));
+    store.load([committed(b"d", 50, 54, b"v"), deletion])?;
     expect(&mut store, &get(b"d", 300), &Right::LockedBy(200), "it is about to be deleted")?;
 
     let info =
@@ -130,6 +137,21 @@ fn an_earlier_lock_blocks_a_read(run: &mut World) -> Outcome {
         return Err(wrong(what, "k: lock of 200, primary primary, ttl 3000", info.brief()));
     }
     Ok(())
+}
+
+// graded: 4B after 4B.blocks, since 0.1.16, chapter-4b.md#reading
+/// A lock also blocks the read of a key that is absent or deleted.
+///
+/// The lock's owner may give the key a value in the reader's snapshot.
+///
+/// Hint: does your `get` return `not_found` before it has looked at the lock?
+fn a_lock_blocks_the_read_of_a_key_without_a_value(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([locked(b"k", b"primary", 200, b"v")])?;
+    let right = Right::LockedBy(200);
+    expect(&mut store, &get(b"k", 300), &right, "200 may commit its first version")?;
+    store.load([deleted(b"k", 50, 54)])?;
+    expect(&mut store, &get(b"k", 300), &right, "it is deleted, but 200 may set it again")
 }
 
 // graded: 4B after 4B.blocks, chapter-4b.md#reading

@@ -191,7 +191,8 @@ impl Model {
         CommandResult::Value(newest.and_then(|(_, write)| write.value.clone()))
     }
 
-    fn rows(&self) -> Vec<Row> {
+    /// Returns the rows that a correct store holds.
+    pub(crate) fn rows(&self) -> Vec<Row> {
         let mut rows = Vec::new();
         for (key, state) in &self.keys {
             rows.extend(state.lock.iter().map(|lock| Row::Lock(key.clone(), lock.clone())));
@@ -222,14 +223,32 @@ impl Model {
 fn commands_in_any_order_match_the_model(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for _ in 0..14 {
-        store.anew()?;
-        let (mut model, mut story) = (Model::default(), Vec::new());
-        let txns = transactions(store.rng());
-        for _ in 0..28 {
-            step(&mut store, &mut model, &txns, &mut story)?;
+        let rng = store.rng().clone();
+        match round(&mut store, false) {
+            // The cause may be many calls earlier. Repeat the round, to find the first wrong row.
+            Err(failure @ Failure::Broke { .. }) => {
+                *store.rng() = rng;
+                store.watch_rows();
+                round(&mut store, true)?;
+                return Err(failure);
+            }
+            outcome => outcome?,
         }
-        let what = format!("after {}", story[story.len().saturating_sub(6)..].join("; "));
-        expect_rows(&mut store, &what, &model.rows())?;
+    }
+    Ok(())
+}
+
+/// Runs random commands on an empty store. Compares the rows at the end, or after each command.
+fn round(store: &mut Store, after_each: bool) -> Outcome {
+    store.anew()?;
+    let (mut model, mut story) = (Model::default(), Vec::new());
+    let txns = transactions(store.rng());
+    for left in (0..28).rev() {
+        step(store, &mut model, &txns, &mut story)?;
+        if after_each || left == 0 {
+            let what = format!("after {}", story[story.len().saturating_sub(6)..].join("; "));
+            expect_rows(store, &what, &model.rows())?;
+        }
     }
     Ok(())
 }
@@ -264,6 +283,7 @@ pub(crate) fn step(
     let expired = store.luck().chance(50);
     let kinds: Vec<usize> = some.iter().map(|_| store.luck().below(4)).collect();
     let times = 1 + store.luck().below(2);
+    let named = some.iter().map(|key| text(key)).collect::<Vec<_>>().join(" ");
     for _ in 0..times {
         let names: Vec<&[u8]> = some.iter().map(|key| &key[..]).collect();
         let (right, seen, told) = match what {
@@ -284,17 +304,17 @@ pub(crate) fn step(
                 let (requests, kept): (Vec<_>, Vec<_>) = mutations.into_iter().unzip();
                 let response = store.answered(&prewrite_under(b"k", start, &requests))?;
                 let right = model.prewrite(b"k", start, &kept);
-                (right, said(response.errors.first()), format!("prewrite {start}"))
+                (right, said(response.errors.first()), format!("prewrite {start} of {named}"))
             }
             3 => {
                 let response = store.answered(&commit(start, at, &names))?;
                 let right = model.commit(start, at, &some);
-                (right, said(response.error.as_ref()), format!("commit {start} at {at}"))
+                (right, said(response.error.as_ref()), format!("commit {start} at {at} of {named}"))
             }
             4 => {
                 let response = store.answered(&rollback(start, &names))?;
                 let right = model.rollback(start, &some);
-                (right, said(response.error.as_ref()), format!("rollback {start}"))
+                (right, said(response.error.as_ref()), format!("rollback {start} of {named}"))
             }
             5 => {
                 let now = if expired { u64::MAX } else { start };
@@ -308,7 +328,7 @@ pub(crate) fn step(
                     }
                     (None, None) => CommandResult::Dead,
                 };
-                (right, seen, format!("check {start}, expired {expired}"))
+                (right, seen, format!("check {start} at k, expired {expired}"))
             }
             6 => {
                 let primary = model.key(b"k");
@@ -329,17 +349,16 @@ pub(crate) fn step(
                         CommandResult::Value((!response.not_found).then(|| response.value.to_vec()))
                     }
                 };
-                (right, seen, format!("get at {at}"))
+                (right, seen, format!("get {} at {at}", text(&some[0])))
             }
         };
-        let named: Vec<String> = some.iter().map(|key| text(key)).collect();
-        story.push(format!("{told} of {}", named.join(" ")));
+        story.push(told);
         if right != seen {
             let last = &story[story.len().saturating_sub(6)..];
             return Err(Failure::broke(
                 format!("the last of these calls has the wrong answer: {}", last.join("; ")),
                 format!("expected: {}", right.brief()),
-                format!("answered: {}, and {}", seen.brief(), store.holds()?),
+                format!("answered: {}", seen.brief()),
             ));
         }
     }

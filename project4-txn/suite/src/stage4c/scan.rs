@@ -25,15 +25,37 @@ fn expect(store: &mut Store, request: &ScanRequest, right: &[&str], why: &str) -
     if seen == right {
         return Ok(());
     }
+    let first = first_wrong_key(&store.rows()?, right, &seen, request.reverse);
+    let place = first.map_or(String::new(), |key| {
+        store.blame(&key);
+        format!(" at the key {}", text(&key))
+    });
     let way = if request.reverse { "down " } else { "" };
     let what = format!(
-        "a scan {way}from {} to {} at {}, limit {}, is wrong: {why}",
+        "a scan {way}from {} to {} at {}, limit {}, is wrong{place}: {why}",
         text(&request.start_key),
         text(&request.end_key),
         request.version,
         request.limit
     );
     Err(wrong(what, format!("[{}]", right.join(", ")), format!("[{}]", seen.join(", "))))
+}
+
+/// Returns the first key, in the direction of the scan, whose pair is missing, surplus or wrong.
+fn first_wrong_key(
+    rows: &[Row],
+    right: &[&str],
+    seen: &[String],
+    reverse: bool,
+) -> Option<Vec<u8>> {
+    let at = right.iter().zip(seen).take_while(|(right, seen)| right == seen).count();
+    let pairs = [right.get(at).copied(), seen.get(at).map(String::as_str)];
+    let keys = rows.iter().map(Row::key).filter(|key| {
+        let starts = [format!("{}=", text(key)), format!("locked: {} by", text(key))];
+        pairs.iter().flatten().any(|pair| starts.iter().any(|start| pair.starts_with(start)))
+    });
+    let first = if reverse { keys.max() } else { keys.min() };
+    first.map(<[u8]>::to_vec)
 }
 
 /// Loads keys, some of which are prefixes of others. Some versions were committed before 100, some
@@ -136,6 +158,29 @@ fn a_scan_skips_rollback_and_lock_records(run: &mut World) -> Outcome {
 }
 
 // graded: 4C after 4C.scan, chapter-4c.md#scans
+/// A reverse scan starts below `start_key` and ends with `end_key`.
+///
+/// Here `start_key` is the upper bound, which is excluded, and `end_key` the lower one, which is
+/// included. An empty upper bound means no bound.
+fn a_reverse_scan_goes_down_from_its_upper_bound(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    fill(&mut store)?;
+    for (start, end, limit, right) in [
+        (&b""[..], &b""[..], 9, &["z=", "long=300 bytes", "b=3", "a\\x00=2", "a=1"][..]),
+        (b"b", b"", 9, &["a\\x00=2", "a=1"]),
+        (b"z", b"b", 9, &["long=300 bytes", "b=3"]),
+        (b"", b"", 2, &["z=", "long=300 bytes"]),
+        (b"a\x00", b"a", 9, &["a=1"]),
+        (b"a", b"z", 9, &[]),
+    ] {
+        let end_key = end.to_vec().into();
+        let request = ScanRequest { reverse: true, end_key, ..scan(start, limit, 100) };
+        expect(&mut store, &request, right, "the upper bound is out, the lower is in")?;
+    }
+    Ok(())
+}
+
+// graded: 4C after 4C.scan, chapter-4c.md#scans
 /// A scan returns an error in the pair of a key whose lock may become visible in its snapshot.
 ///
 /// The pair has its usual place in the key order and counts towards the limit. This includes a
@@ -163,6 +208,20 @@ fn a_scan_reports_the_locks_that_it_meets(run: &mut World) -> Outcome {
     expect(&mut store, &down, &backwards, "20 may commit up to 30, 40 may not")
 }
 
+// graded: 4C after 4C.scan, since 0.1.16, chapter-4c.md#scans
+/// A scan reports the lock on a key whose newest version is a deletion.
+///
+/// The lock's owner may set the key again in the scan's snapshot. A scan that skips the key could
+/// return the owner's other keys without this one, which is half of a transaction.
+///
+/// Hint: does your `step` skip a deleted key before it has looked at the lock?
+fn a_scan_reports_a_lock_over_a_deletion(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([deleted(b"k", 5, 10), locked(b"k", b"p", 20, b"new")])?;
+    let why = "k was deleted at 10, but 20 may set it again";
+    expect(&mut store, &scan(b"", 9, 30), &["locked: k by 20"], why)
+}
+
 // graded: 4C after 4C.scan, since 0.1.4, chapter-4c.md#scans
 /// A scan returns a locked key once: both cursors leave the key.
 fn a_locked_key_is_returned_once(run: &mut World) -> Outcome {
@@ -181,29 +240,6 @@ fn a_scan_continues_after_a_key_without_records(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([locked(b"a", b"p", 40, b"new"), committed(b"b", 5, 10, b"v")])?;
     expect(&mut store, &scan(b"", 9, 30), &["b=v"], "a has only a lock of 40")
-}
-
-// graded: 4C after 4C.scan, chapter-4c.md#scans
-/// A reverse scan starts below `start_key` and ends with `end_key`.
-///
-/// Here `start_key` is the upper bound, which is excluded, and `end_key` the lower one, which is
-/// included. An empty upper bound means no bound.
-fn a_reverse_scan_goes_down_from_its_upper_bound(run: &mut World) -> Outcome {
-    let mut store = Store::in_memory(run)?;
-    fill(&mut store)?;
-    for (start, end, limit, right) in [
-        (&b""[..], &b""[..], 9, &["z=", "long=300 bytes", "b=3", "a\\x00=2", "a=1"][..]),
-        (b"b", b"", 9, &["a\\x00=2", "a=1"]),
-        (b"z", b"b", 9, &["long=300 bytes", "b=3"]),
-        (b"", b"", 2, &["z=", "long=300 bytes"]),
-        (b"a\x00", b"a", 9, &["a=1"]),
-        (b"a", b"z", 9, &[]),
-    ] {
-        let end_key = end.to_vec().into();
-        let request = ScanRequest { reverse: true, end_key, ..scan(start, limit, 100) };
-        expect(&mut store, &request, right, "the upper bound is out, the lower is in")?;
-    }
-    Ok(())
 }
 
 // graded: 4C after 4C.scan, chapter-4c.md#scans
@@ -324,7 +360,7 @@ fn a_scan_matches_the_model(run: &mut World) -> Outcome {
                 rows.push(match store.rng().below(4) {
                     0 => deleted(key, start, ts),
                     1 => rolled_back(key, start),
-                    _ => committed(key, start, ts, &ts.to_be_bytes()[7..]),
+                    _ => committed(key, start, ts, format!("v{ts}").as_bytes()),
                 });
             }
             if store.rng().chance(20) {
