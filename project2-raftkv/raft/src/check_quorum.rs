@@ -18,10 +18,8 @@ use crate::storage::Storage;
 use crate::wire::{CAMPAIGN_TRANSFER, NOBODY};
 
 impl<S: Storage> Raft<S> {
-    /// Returns whether a quorum has answered this leader since the last call, and starts a new
-    /// period.
-    ///
-    /// Clears `recent_active` of every member. A leader always counts itself.
+    /// Returns whether a quorum has answered this leader since the last call. Each answer makes its
+    /// sender `recent_active`, and counts for one call only. A leader always counts itself.
     pub(crate) fn hears_a_quorum(&mut self) -> bool {
         // BEGIN SOLUTION 2X.check_quorum
         let mut active: BTreeSet<u64> = BTreeSet::new();
@@ -42,7 +40,7 @@ impl<S: Storage> Raft<S> {
     /// election timeout. Only a request for a higher term can be ignored. A request that the leader
     /// itself asked for has the context [`CAMPAIGN_TRANSFER`] and is never ignored. In a group with
     /// leases, a node that has just restarted assumes that an earlier promise still holds
-    /// (`reads.may_have_promised`).
+    /// (`may_have_promised`).
     pub(crate) fn refuses_to_hear(&self, m: &Message) -> bool {
         // BEGIN SOLUTION 2X.check_quorum
         if m.term <= self.term || m.context == CAMPAIGN_TRANSFER {

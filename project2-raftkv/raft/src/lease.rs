@@ -93,7 +93,7 @@ impl<S: Storage> Raft<S> {
     /// Extends the lease after a quorum has answered every round up to `confirmed`.
     ///
     /// The lease lasts `(election_tick - 1) * 4 / 5` ticks from the send time of the newest
-    /// confirmed round, and is never shortened. Confirmed rounds leave `sent`.
+    /// confirmed round, and is never shortened.
     pub(crate) fn renew_lease(&mut self, confirmed: u64) {
         // BEGIN SOLUTION 2X.lease
         // A follower counts whole ticks, and its next tick may come at once: subtract one.
@@ -111,9 +111,8 @@ impl<S: Storage> Raft<S> {
 
     /// Returns whether the lease allows a read without a round of heartbeats.
     ///
-    /// The lease must be neither suspended nor expired. Its `now` decides that, because its `ticks`
-    /// fall behind when the process is paused. In addition, the leader must have
-    /// applied an entry of its own term.
+    /// The lease must be neither suspended nor expired, even if the process was paused and got no
+    /// ticks (`set_now`). The leader must also have applied an entry of its own term.
     pub(crate) fn lease_holds(&self) -> Result<bool> {
         // BEGIN SOLUTION 2X.lease
         let lease = &self.reads.lease;

@@ -113,12 +113,12 @@ impl<S: Storage> RaftLog<S> {
         }
     }
 
-    /// Returns the term of an entry. Returns `None` if this log does not know it, because the index
-    /// is beyond the end or compacted.
+    /// Returns the term of an entry, or `None` if the index is beyond the end or before the last
+    /// compacted entry. Entries that a new leader or a snapshot has replaced are not in this log,
+    /// even while the storage still holds them.
     ///
-    /// The unstable part takes precedence over the storage. While a snapshot waits to be installed,
-    /// the storage's entries no longer count. Any storage error other than
-    /// [`StorageError::Compacted`] is returned.
+    /// # Errors
+    /// Any error of the storage other than [`StorageError::Compacted`].
     pub fn term(&self, index: u64) -> Result<Option<u64>> {
         // BEGIN SOLUTION 2AB.maybe_append
         if index > self.last_index() {
@@ -170,17 +170,17 @@ impl<S: Storage> RaftLog<S> {
         self.unstable.entries.push(entry);
     }
 
-    /// Adds a leader's entries to a follower's log, and moves the commit index. Returns the index
-    /// of the last entry of the message. Returns `None` if this log lacks the entry before them
-    /// (`prev_index`, `prev_term`). The entries are consecutive and start at `prev_index + 1`.
+    /// Adds a leader's entries to a follower's log (paper, figure 2). They are consecutive, and
+    /// follow the base (`prev_index`, `prev_term`), which is not before the commit index.
     ///
-    /// Messages may arrive late and twice. So the log is cut only at the first entry that differs,
-    /// and `persisted` falls to the entry before the cut if it was higher. If this log already has
-    /// all entries of an append, the entries after them stay. The commit index rises to `commit`,
-    /// but not beyond the last entry of the message.
+    /// If this log lacks the base, changes nothing and returns `None`. Otherwise returns the index
+    /// at which the message ends, and:
     ///
-    /// # Errors
-    /// [`Error::Conflict`] if a committed entry would be replaced. Nothing has changed then.
+    /// - The log has the message's entries. A conflicting entry is gone, with all after it.
+    /// - No other entry is removed: messages arrive late and twice, and the leader has counted the
+    ///   acknowledged entries.
+    /// - No new entry counts as `persisted`.
+    /// - Entries up to `commit` are committed, as far as this message proves that the logs agree.
     pub(crate) fn maybe_append(
         &mut self,
         prev_index: u64,
@@ -227,15 +227,11 @@ impl<S: Storage> RaftLog<S> {
     }
 
     /// Returns the index and the term of the last entry at or before `index` whose term is at most
-    /// `term`. Stops at `floor`.
+    /// `term`. `index` may be beyond this log. Both sides of a refused append use this to skip
+    /// whole terms at a time (paper, end of 5.3).
     ///
-    /// Both sides of a refused append use this to skip whole terms at a time (paper, end of 5.3).
-    /// Terms never fall along a log. So if an entry has a larger term than the other log at that
-    /// index, the other log cannot contain it.
-    ///
-    /// If `index` is beyond the log, the search starts at the last entry. It returns the entry at
-    /// `floor` even if its term is larger. It also stops at a compacted entry, whose term 0 means
-    /// unknown.
+    /// The logs agree up to `floor`, so the search need not go below it. If it reaches an entry
+    /// whose term is compacted, it returns that index with term 0, which means unknown.
     pub(crate) fn find_conflict_by_term(
         &self,
         index: u64,
@@ -287,12 +283,12 @@ impl<S: Storage> RaftLog<S> {
         }
     }
 
-    /// Records that all entries up to this one, *as they were when they were handed out*, are
-    /// durable. Returns whether `persisted` has moved.
+    /// Records that a write has finished, which ended with this entry. Returns whether `persisted`
+    /// has moved.
     ///
-    /// `persisted` only rises here, and stays below `unstable.offset`. It moves only if this log
-    /// still has the entry with this term. Since the write began, a new leader may have
-    /// replaced the entry at this index. Then the disk holds a different entry than this log.
+    /// `persisted` promises that a restart finds this log's entries up to there. It rises to
+    /// `index` if that is true now. Since the write began, a new leader may have replaced the
+    /// entry. Another one may have brought it back, to be written again.
     pub(crate) fn maybe_persist(&mut self, index: u64, term: u64) -> Result<bool> {
         // BEGIN SOLUTION 2AB.maybe_persist
         if index <= self.persisted || index >= self.unstable.offset {
@@ -338,12 +334,11 @@ impl<S: Storage> RaftLog<S> {
         self.applied = self.applied.max(index);
     }
 
-    /// Replaces the whole log with a snapshot (paper, section 7).
+    /// Replaces the whole log with a snapshot (paper, section 7), which the next Ready hands out.
     ///
-    /// The snapshot is not applied until the driver reports that.
-    ///
-    /// The commit index becomes the snapshot's index. `persisted` falls to the old commit index if
-    /// it was higher, because later entries on this disk may differ from the leader's.
+    /// Its entries are committed at once, but applied only when the driver reports that. The disk
+    /// still holds the old log. Only entries that certainly agree with the leader's may still count
+    /// as `persisted`.
     pub(crate) fn restore(&mut self, snapshot: Snapshot) {
         // BEGIN SOLUTION 2CA.log_restore
         let (index, term) = place_of(&snapshot);

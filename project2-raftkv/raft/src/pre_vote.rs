@@ -22,12 +22,11 @@ use crate::storage::Storage;
 use crate::wire::{NOBODY, message};
 
 impl<S: Storage> Raft<S> {
-    /// Asks all voters whether they would vote for this node.
+    /// Asks all voters whether they would vote for this node in the next term.
     ///
-    /// The role becomes `PreCandidate`, and the node no longer follows a leader. Its term and its
-    /// vote do not change. It starts with only its own yes in `votes`, and draws a new election
-    /// timeout. The requests name the next term. The real campaign starts at once if the
-    /// node's own vote is enough.
+    /// The node is then a `PreCandidate` without a leader, and with a new random election timeout.
+    /// Its term and its vote do not change, and no answer to an earlier campaign counts. If its own
+    /// vote is enough, the real campaign starts at once.
     pub(crate) fn pre_campaign(&mut self) {
         // BEGIN SOLUTION 2X.pre_vote
         self.role = Role::PreCandidate;

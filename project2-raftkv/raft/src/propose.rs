@@ -50,15 +50,14 @@ impl<S: Storage> Raft<S> {
         self.append_proposals(&mut m.entries)
     }
 
-    /// Appends proposals to this leader's log: all of them or none. Takes the entries out of the
-    /// slice.
+    /// Appends proposals to this leader's log: all of them or none. Each entry keeps its type and
+    /// its context, and may be taken out of the slice. Their bytes (`size_of`) count as waiting
+    /// until `release` subtracts them.
     ///
-    /// Each entry keeps its type and its context.
-    ///
-    /// A leader that is not a member of its group returns `NotAMember`. Accepted bytes (`size_of`)
-    /// are added to `uncommitted_size`. If that would exceed `Config::max_uncommitted_size`, the
-    /// result is `ProposalDropped`. But if no bytes are waiting, any size is accepted.
-    /// Proposals without data are never dropped for their size.
+    /// # Errors
+    /// `NotAMember` if this leader is not a member of its group. `ProposalDropped` if more than
+    /// `Config::max_uncommitted_size` bytes would be waiting, unless none are waiting yet or the
+    /// proposals have none.
     pub(crate) fn append_proposals(&mut self, entries: &mut [Entry]) -> Result<()> {
         // BEGIN SOLUTION 2AB.propose
         if !self.progress.contains_key(&self.id) {
@@ -91,9 +90,8 @@ impl<S: Storage> Raft<S> {
         }
     }
 
-    /// Writes the first entry of this leader's term, which is empty.
-    ///
-    /// Clears `opening`, which is true until the entry is written.
+    /// Writes the first entry of this leader's term, which is empty. A term gets only one, although
+    /// `settle` runs after every input.
     fn open_term(&mut self) {
         // BEGIN SOLUTION 2AB.open_term
         self.opening = false;

@@ -170,9 +170,8 @@ impl<S: Storage> RawNode<S> {
     /// Returns whether the next Ready has any content. The contents of an advanced Ready no longer
     /// count.
     ///
-    /// Content is everything that `ready` collects: messages of both kinds, appends that the leader
-    /// owes, a soft or hard state that the driver does not know, read states, a pending
-    /// snapshot, entries to write, and entries to apply.
+    /// A driver sleeps while this is false, and loops while it is true. So each kind of content in
+    /// a [`Ready`] counts by itself, and so does an append that the leader owes.
     pub fn has_ready(&self) -> bool {
         // BEGIN SOLUTION 2AC.has_ready
         let raft = &self.raft;
@@ -193,14 +192,14 @@ impl<S: Storage> RawNode<S> {
         self.raft.log.unstable.snapshot.is_some()
     }
 
-    /// Takes a Ready. The driver advances it before taking the next one. If the driver drops it
-    /// instead, the next one has the same contents, except for the messages and read states.
+    /// Takes a [`Ready`] with all work that the driver does not have yet, including the appends
+    /// that are owed. Ready numbers rise by one.
     ///
-    /// The messages include the appends that are owed. Entries to apply start after `handed_out`,
-    /// or after a pending snapshot, and are limited by `Config::max_committed_size_per_ready`.
-    /// `must_sync` is set if the Ready holds entries, a snapshot, a new term or a new vote. Ready
-    /// numbers rise by one. `taken` records the Ready; `handed_out`, `soft_state` and `hard_state`
-    /// do not change yet.
+    /// - Each committed and durable entry is handed out once, unless a snapshot covers it.
+    ///   `Config::max_committed_size_per_ready` limits those of one Ready.
+    /// - `must_sync` is set exactly if the Ready has entries, a snapshot, a new term or a new vote.
+    /// - The driver advances the Ready before taking the next one. If it drops the Ready instead,
+    ///   only the messages and read states are lost.
     ///
     /// # Errors
     /// The storage failed.
@@ -254,7 +253,8 @@ impl<S: Storage> RawNode<S> {
     /// Takes the messages from the outbox. Returns two lists: the messages that may leave at once,
     /// and those that wait for the disk.
     ///
-    /// All messages wait while the current term and vote are not `durable`.
+    /// No message leaves while a crash could undo the node's term or vote. Otherwise, only answers
+    /// to appends and snapshots wait.
     fn messages(&mut self) -> (Vec<Message>, Vec<Message>) {
         // BEGIN SOLUTION 2AC.ready
         let (at_once, mut after) = self.raft.take_messages();
@@ -274,12 +274,13 @@ impl<S: Storage> RawNode<S> {
         self.stored(ready.number);
     }
 
-    /// Records that the Ready with this number, which was taken last, is stored.
+    /// Records that the Ready with this number, which was taken last, is stored. It need not be
+    /// durable yet.
     ///
-    /// Its record moves from `taken` to `in_flight`. Its states and entries to apply count as
-    /// handed out, and its `released` bytes make room for proposals. Its snapshot and then its
-    /// entries leave the unstable part. The node may have changed meanwhile, so this function uses
-    /// the record for every update here, not the node's current state.
+    /// - No later Ready repeats its contents.
+    /// - Inputs may have arrived since it was taken. All their effects are in the next Ready.
+    /// - This leader's own proposals among its entries to apply no longer count towards
+    ///   `Config::max_uncommitted_size`.
     fn stored(&mut self, number: u64) {
         // BEGIN SOLUTION 2AC.ready
         let record = self.taken.take().filter(|record| record.number == number);
@@ -300,10 +301,9 @@ impl<S: Storage> RawNode<S> {
 
     /// Records that all Readys up to this number are durable.
     ///
-    /// One call may cover several Readys. The node may have voted since they were taken.
-    ///
-    /// Their records leave `in_flight` in order. Each one makes its own term and vote `durable`,
-    /// then its snapshot, then its entries. Raft learns of each write of entries separately.
+    /// Their terms, votes, snapshots and entries now count as durable, and nothing that came after
+    /// them does. One write may undo another, so [`Raft::on_persist_entries`] must learn of each
+    /// one, oldest first.
     ///
     /// # Errors
     /// The storage failed.

@@ -143,11 +143,13 @@ impl<S: Storage> Raft<S> {
 
     /// Handles a request for a read index, from this leader itself or from a follower.
     ///
-    /// Returns [`Error::ReadDropped`] until an entry of this leader's term is committed. After
-    /// that, a valid lease (only with `Config::lease_read`) answers at once. Otherwise the read
-    /// waits for a new round, or is dropped if `MAX_WAITING` reads are waiting. A single voter
-    /// confirms a round at once. If the heartbeats of the newest round are still in the outbox
-    /// (`reads.round_unsent`), the read can wait for that round: they leave after the read arrived.
+    /// The read must see every write that was acknowledged before it arrived. So it is answered
+    /// only when a quorum has confirmed this leader since then; see the top of this module. A
+    /// single voter needs no other node. With `Config::lease_read`, a valid lease answers at once.
+    ///
+    /// # Errors
+    /// [`Error::ReadDropped`] until an entry of this leader's term is committed, and if
+    /// `MAX_WAITING` reads are waiting.
     fn serve_read(&mut self, from: u64, context: Bytes) -> Result<()> {
         // BEGIN SOLUTION 2AB.read_index
         let index = self.log.committed;

@@ -54,13 +54,14 @@ impl<S: Storage> Raft<S> {
             && self.progress.iter().any(|(&id, p)| id != self.id && p.wants_append(last_index))
     }
 
-    /// Sends one append to a member, if it needs one. The append holds the entries from
-    /// `next_index` on, as many as `Config::max_size_per_msg` allows. It is empty if the member
-    /// only needs the commit index. Returns whether a message was sent.
+    /// Sends one append to a member, if it needs one and is not paused. Returns whether a message
+    /// was sent; `send_appends` repeats the call until none is.
     ///
-    /// The append names its base in `index` and `log_term`, and carries the commit index. The
-    /// member's progress records it, with its size. A paused member gets nothing. If the
-    /// log no longer has the entry before `next_index`, call `send_snapshot` instead.
+    /// - The append has the entries from `next_index` on, within `Config::max_size_per_msg`. It is
+    ///   empty if the member only needs the commit index.
+    /// - It names its base in `index` and `log_term`, and carries the commit index.
+    /// - It counts against the member's window, with its size.
+    /// - If the log no longer knows the base, `send_snapshot` serves the member instead.
     pub(crate) fn maybe_send_append(&mut self, to: u64) -> Result<bool> {
         // BEGIN SOLUTION 2AB.send_append
         let Some(progress) = self.progress.get_mut(&to) else { return Ok(false) };
@@ -84,13 +85,13 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Handles an append from this term's leader. Sends exactly one answer.
+    /// Handles an append from this term's leader. Sends exactly one MsgAppendResponse.
     ///
-    /// An accepted append is answered with the index of its last entry. A refusal has `reject` and
-    /// the refused `index`. Its `reject_hint` and `log_term` are the index and term of the last
-    /// entry that may be in both logs. All entries up to `committed` are certainly in the leader's
-    /// log. So a late append whose base is before that index changes nothing, and is accepted with
-    /// `committed` as the index.
+    /// - An acknowledgement promises that both logs agree up to its `index`: the end of the append.
+    /// - A refusal has `reject`, and the refused base in `index`. Its `reject_hint` and `log_term`
+    ///   are the index and term of the last entry that may be in both logs.
+    /// - An append whose base is before the commit index is late, and its base may be compacted. It
+    ///   changes nothing, and is acknowledged with the commit index.
     pub(crate) fn handle_append_entries(&mut self, m: Message) -> Result<()> {
         // BEGIN SOLUTION 2AB.handle_append
         let committed = self.log.committed;
@@ -136,10 +137,10 @@ impl<S: Storage> Raft<S> {
     /// Handles an acknowledgement: the member has all entries up to `m.index`, which is in this
     /// leader's log.
     ///
-    /// Updates the member's indexes, and commits entries that a quorum now has. A member in `Probe`
-    /// changes to `Replicate`, unless `m.index` is below its `match_index`. In `Replicate`, the
-    /// acknowledged appends leave the window. A member in `Snapshot` also changes to `Replicate`:
-    /// the wait ends once the member has the snapshot's index.
+    /// - Entries that a quorum now has are committed.
+    /// - A member in `Probe` gets a stream of appends from now on. So does one in `Snapshot`, but
+    ///   only once it has the snapshot's index.
+    /// - The acknowledged appends no longer take room in the window. Later ones still do.
     fn handle_accepted(&mut self, m: &Message) -> Result<()> {
         // BEGIN SOLUTION 2AB.accepted
         let Some(progress) = self.progress.get_mut(&m.from) else { return Ok(()) };
@@ -162,9 +163,8 @@ impl<S: Storage> Raft<S> {
     /// Handles a refusal of an append whose base was entry `m.index`. At best, the logs agree up to
     /// `m.reject_hint`, where the member has an entry of term `m.log_term` (0: unknown).
     ///
-    /// The hint may be beyond this log. If its term is known, the leader also skips its own entries
-    /// of larger terms, down to `match_index` at most. The member's progress then goes back as
-    /// `maybe_decrease` describes.
+    /// The leader goes back (`maybe_decrease`) to the last of its entries that can be in both logs.
+    /// That entry may be compacted, and the hint may be beyond this log.
     fn handle_refused(&mut self, m: &Message) -> Result<()> {
         // BEGIN SOLUTION 2AB.refused
         let Some(progress) = self.progress.get_mut(&m.from) else { return Ok(()) };
@@ -179,10 +179,10 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Moves the commit index to the last entry that a quorum has, and tells the members.
+    /// Commits all entries up to the last one *of this leader's term* that a quorum has (paper,
+    /// 5.4.2). The commit index never falls.
     ///
-    /// The index moves only forward, and only to an entry of this leader's term (paper, 5.4.2). The
-    /// members are told only if it has moved, as `tell_commit` describes.
+    /// The members learn of a new commit index (`tell_commit`). Without one, they get no message.
     pub(crate) fn maybe_commit(&mut self) -> Result<()> {
         // BEGIN SOLUTION 2AB.maybe_commit
         let matched = |id| self.progress.get(&id).map_or(0, |progress| progress.match_index);
@@ -253,8 +253,8 @@ impl Progress {
     /// Records that the member has accepted an append that ended at `index`. Returns whether
     /// `match_index` has grown.
     ///
-    /// Answers may arrive late, twice and in any order, so neither index falls. `next_index` is
-    /// then above `index`. If `match_index` has grown, the member is no longer `paused`.
+    /// Answers may arrive late, twice and in any order. The invariants in progress.rs still hold,
+    /// and entries that are on their way are not sent again.
     fn maybe_update(&mut self, index: u64) -> bool {
         // BEGIN SOLUTION 2AB.accepted
         let news = index > self.match_index;
@@ -268,16 +268,15 @@ impl Progress {
     }
 
     /// Records that the member has refused an append whose base was entry `rejected`. At best, the
-    /// logs agree up to `hint`. Returns whether this was new information. If so, another append is
-    /// owed.
+    /// logs agree up to `hint`. Returns whether the leader goes back. If so, a probe leaves with
+    /// the next Ready.
     ///
-    /// In `Replicate`, a refusal at or below `match_index` is late. Any other refusal means that an
-    /// append was lost, and the leader probes again.
-    ///
-    /// In `Probe`, `next_index` falls to `rejected` or to the entry after `hint`, whichever is
-    /// lower, and the pause ends. It always stays above `match_index`, because the member certainly
-    /// has that entry. Leaders ignore a refusal that does not answer the latest probe. They also
-    /// ignore every refusal while a snapshot is on its way to the member.
+    /// - In `Replicate`, an append was lost, so the stream ends.
+    /// - In `Probe`, the next base is `hint`, but before the refused base, and never before
+    ///   `match_index`.
+    /// - Late refusals change nothing, or each would start another series of probes. They refuse an
+    ///   acknowledged base in `Replicate`, or an earlier probe in `Probe`. In `Snapshot`, all are
+    ///   late.
     fn maybe_decrease(&mut self, rejected: u64, hint: u64) -> bool {
         // BEGIN SOLUTION 2AB.refused
         match self.state {

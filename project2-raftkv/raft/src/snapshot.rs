@@ -33,9 +33,10 @@ impl<S: Storage> Raft<S> {
     /// Sends a snapshot to a member that needs compacted entries. Returns whether a message was
     /// sent.
     ///
-    /// The snapshot must reach at least the last compacted entry. The member then enters `Snapshot`
-    /// at the snapshot's index. If the member is not `recent_active`, or there is no such snapshot
-    /// yet, nothing is sent. The member is then paused until it answers a heartbeat.
+    /// - The snapshot leaves no gap before this log.
+    /// - The member gets only heartbeats until it has that snapshot.
+    /// - Nothing is sent to a member that is not `recent_active`, or if no such snapshot exists
+    ///   yet. The member is then paused until it answers a heartbeat.
     pub(crate) fn send_snapshot(&mut self, to: u64) -> Result<bool> {
         // BEGIN SOLUTION 2CA.send_snapshot
         let Some(progress) = self.progress.get_mut(&to) else { return Ok(false) };
@@ -74,14 +75,14 @@ impl<S: Storage> Raft<S> {
         // END SOLUTION
     }
 
-    /// Replaces the log with a snapshot, if the snapshot is useful. Returns whether the log was
-    /// replaced. The snapshot's members are its `voters`, `learners` and `voters_outgoing`.
+    /// Replaces the log and the members with those of a snapshot, if this node needs it. Returns
+    /// whether it has done so.
     ///
-    /// A useful snapshot also replaces this node's configuration. Three kinds of snapshots are not
-    /// useful. The first is one whose entries are all committed here. The second is one whose last
-    /// entry is in this log: then all entries before it are, too, and they are only committed. The
-    /// third commits nothing: it is a snapshot of a group that this node does not belong to;
-    /// learners do belong to it.
+    /// - A late snapshot never undoes a committed entry.
+    /// - A log that has the snapshot's last entry stays, because later entries may be acknowledged.
+    ///   The snapshot then only proves that its entries are committed.
+    /// - A snapshot that does not list this node in `voters`, `learners` or `voters_outgoing`
+    ///   changes nothing.
     pub(crate) fn restore(&mut self, snapshot: Snapshot) -> Result<bool> {
         // BEGIN SOLUTION 2CA.restore
         let (index, term) = place_of(&snapshot);

@@ -67,8 +67,8 @@ impl Unstable {
     /// entries from there on. The log reaches at least to `prev_index`, and the entries are
     /// consecutive and start at `prev_index + 1`.
     ///
-    /// If the new entries also replace entries in the storage, this part then starts right after
-    /// `prev_index`.
+    /// The removed entries may be in the storage. Afterwards, this part holds exactly the entries
+    /// that the storage lacks.
     pub(crate) fn replace_after(&mut self, prev_index: u64, prev_term: u64, entries: Vec<Entry>) {
         // BEGIN SOLUTION 2AB.replace_after
         if prev_index < self.offset {
