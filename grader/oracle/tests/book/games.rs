@@ -132,6 +132,40 @@ fn the_search_finds_a_short_script_for_a_faulty_raft_only() {
     assert_eq!(explore(&InProcess(crate::track::Subject::default), 300).stop, None);
 }
 
+/// A node that refuses every append, so that its leader probes forever.
+#[derive(Default)]
+struct Stubborn(Node);
+
+impl Subject<RaftNode> for Stubborn {
+    fn handle(&mut self, mut input: Input) -> Vec<Effect> {
+        if let Input::Step(bytes) = &mut input
+            && let Ok(m) = Message::decode(&bytes[..])
+            && m.msg_type() == MessageType::MsgAppend
+        {
+            *bytes = Message { log_term: m.term, entries: Vec::new(), ..m }.encode_to_vec().into();
+        }
+        self.0.handle(input)
+    }
+}
+
+#[test]
+fn an_endless_exchange_is_shown_and_shortened() {
+    let found = explore(&InProcess(Stubborn::default), 300);
+    let stop = found.stop.as_ref().unwrap();
+    assert_eq!(stop.cause, Cause::Broke, "{found}");
+    assert!(stop.what.contains("repeat these messages") && found.steps.len() <= 4, "{found}");
+    assert!(stop.facts[1].contains("Append base=0@0") && stop.facts[1].contains("no=0"), "{stop}");
+}
+
+#[test]
+fn a_long_exchange_is_not_endless() {
+    let proposals = "propose n1\n".repeat(MAX_MOVES - 10);
+    let script = format!(
+        "nodes 5\ntimeout n1\nrun\ncut n1\n{proposals}heal\nheartbeat n1\nrun\nexpect commit n5 991"
+    );
+    assert_eq!(play(&script).stop, None);
+}
+
 /// A store that loses its records, or its locks, before each call but a commit.
 #[derive(Default)]
 struct Forgetful<const LOCKS: bool>(Store);

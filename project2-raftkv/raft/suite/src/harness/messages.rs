@@ -70,6 +70,28 @@ pub fn show_all(packets: &[Packet]) -> String {
     }
 }
 
+/// Returns the failure of an exchange that has not ended after `count` messages. `all` ends with
+/// its newest message. The text shows a few different messages of the two nodes that spoke last.
+pub(crate) fn endless_exchange(count: usize, all: &[Packet]) -> Failure {
+    let pair = |packet: &Packet| {
+        let Message { from, to, .. } = packet.msg;
+        (from.min(to), from.max(to))
+    };
+    let (one, other) = all.last().map(pair).unwrap_or_default();
+    let mut shown: Vec<Packet> = Vec::new();
+    // The first half may have messages that do not repeat.
+    for packet in all.iter().rev().take(count / 2).filter(|packet| pair(packet) == (one, other)) {
+        if shown.len() < 4 && shown.iter().all(|later| later.bytes != packet.bytes) {
+            shown.insert(0, packet.clone());
+        }
+    }
+    Failure::broke(
+        format!("n{one} and n{other} repeat these messages without end"),
+        format!("{count} messages were delivered without a tick or a proposal, and more follow"),
+        format!("the last ones: {}", show_all(&shown)),
+    )
+}
+
 /// Returns the messages of one kind.
 pub fn of_kind(packets: &[Packet], kind: MessageType) -> Vec<&Message> {
     packets.iter().filter(|packet| packet.kind() == kind).map(|packet| &packet.msg).collect()

@@ -2,7 +2,7 @@
 //!
 //! Each walk draws its own mix of moves, and leaves some kinds out. A mistake often needs many moves
 //! of one kind without a repair in between, which an even mix rarely gives (Groce and others, "Swarm
-//! testing", 2012). The monitors check safety, so a Raft that only gets stuck passes.
+//! testing", 2012). The monitors check safety, so a Raft that only falls silent passes.
 
 use sim::harness::Run;
 use sim::link::Launch;

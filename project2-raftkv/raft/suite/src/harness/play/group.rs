@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use proto::eraftpb::MessageType;
-use sim::failure::{Failure, Outcome};
+use sim::failure::Outcome;
 use sim::play::Stop;
 
 use super::moves::{Action, Fate, Kind, Move, Pick, Setting, Stage};
-use crate::harness::messages::{Packet, entry};
+use crate::harness::messages::{Packet, endless_exchange, entry};
 use crate::harness::monitor::{Monitors, Nodes};
 use crate::harness::protocol::{Input, Level, Role, Status};
 use crate::harness::world::{Lab, Node, Setup};
 
-/// The maximum number of messages in one `run`.
-const DELIVERIES: usize = 100_000;
+/// The maximum number of messages in any `run`. They take less time than the limit of one move.
+const DELIVERIES: usize = 20_000;
 
 /// The settings of a group.
 #[derive(Clone)]
@@ -298,15 +298,26 @@ impl<'l> Group<'l> {
         let has = |id| ids.is_empty() || ids.contains(&id);
         let fits =
             |flight: &Flight| has(flight.link().0) && has(flight.link().1) && flight.is(kind);
-        for _ in 0..DELIVERIES {
-            let Some(at) = self.flights.iter().position(fits) else { return Ok(()) };
+        let (limit, mut delivered) = (self.delivery_limit(), Vec::new());
+        while let Some(at) = self.flights.iter().position(fits) {
+            if delivered.len() == limit {
+                return Err(endless_exchange(limit, &delivered));
+            }
+            delivered.push(self.flights[at].packet.clone());
             self.decide(at, Fate::Deliver)?;
         }
-        Err(Failure::broke(
-            "the nodes exchange messages without end",
-            format!("{DELIVERIES} messages were delivered in this move"),
-            format!("and {} are still waiting", self.flights.len()),
-        ))
+        Ok(())
+    }
+
+    /// Returns the number of messages after which a `run` counts as endless. It is small in a small
+    /// game, because the search repeats a failing `run` many times.
+    fn delivery_limit(&self) -> usize {
+        let longest = self.statuses.values().map(|status| status.last_index).max().unwrap_or(0);
+        // In a wasteful Raft, each message in flight and each node may start an exchange. It goes
+        // back through the log and then forward, with two messages for each step.
+        let exchanges = (self.flights.len() + self.nodes.len()) as u64;
+        let needed = exchanges.saturating_mul(longest.saturating_add(10)).saturating_mul(4);
+        usize::try_from(needed).unwrap_or(DELIVERIES).min(DELIVERIES)
     }
 
     fn decide(&mut self, at: usize, fate: Fate) -> Outcome {

@@ -13,7 +13,7 @@ use proto::eraftpb::{ConfState, Entry, Message, MessageType};
 use sim::failure::{Failure, Outcome, show};
 
 use crate::harness::members::{self, Change};
-use crate::harness::messages::Packet;
+use crate::harness::messages::{Packet, endless_exchange};
 use crate::harness::monitor::{Monitors, Nodes};
 use crate::harness::notation;
 use crate::harness::protocol::{Input, Role, Status};
@@ -323,11 +323,7 @@ impl<'l> Net<'l> {
                 self.after(from)?;
             }
         }
-        Err(Failure::broke(
-            "the nodes exchange messages without end",
-            format!("{DELIVERIES} messages were delivered since the last tick or proposal"),
-            format!("and {} are still waiting", self.queue.len()),
-        ))
+        Err(endless_exchange(DELIVERIES, &self.sent))
     }
 
     // Takes all Readys of a node, and checks its state and its messages with the monitors.
