@@ -5,7 +5,7 @@ use raft_suite::harness::hooks::{Effect, Input, Seams, Setting};
 use raft_suite::harness::messages::voters;
 use raft_suite::harness::protocol::{self, Durable};
 use raft_suite::harness::world::self_check;
-use raftcore::{Majority, MemStorage, RawNode, Ready, Result};
+use raftcore::{Config, Error, Majority, MemStorage, Progress, RawNode, Ready, Result};
 use sim::seam::Subject;
 
 use super::by_hand::ByHand;
@@ -26,8 +26,8 @@ impl Subject<Seams> for Node {
         self.damaged |= matches!(input, Input::LoseEntries);
         let effect = match (input, &mut self.by_hand, &mut self.raw) {
             (Input::Start(config, durable, settings), node, raw) => match settings[..] {
-                [Setting::RawNode] => done(
-                    opened(config, durable)
+                [Setting::RawNode, ..] => done(
+                    configured(config, durable, &settings[1..])
                         .and_then(|(config, store)| RawNode::new(config, store))
                         .map(|started| *raw = Some(started)),
                 ),
@@ -52,23 +52,38 @@ fn handle_raw(node: &mut RawNode<MemStorage>, taken: &mut Option<Ready>, input: 
             done(Ok(()))
         }
         Input::TryReady => done(node.ready().map(|ready| *taken = Some(ready))),
+        Input::ReadyHasSoftState => {
+            whole::handle(node, taken, protocol::Input::Ready);
+            Effect::Flag(taken.as_ref().is_some_and(|ready| ready.soft_state.is_some()))
+        }
+        Input::IsDurable(index) => Effect::Flag(node.raft().log.persisted() >= index),
         other => panic!("a `RawNode` does not take this input: {other:?}"),
     }
 }
 
 fn start(config: protocol::Config, durable: Durable, settings: &[Setting]) -> Result<ByHand> {
     let level = config.level;
+    let (config, store) = configured(config, durable, settings)?;
+    ByHand::new(config, store, level)
+}
+
+fn configured(
+    config: protocol::Config,
+    durable: Durable,
+    settings: &[Setting],
+) -> Result<(Config, MemStorage)> {
     let (mut config, store) = opened(config, durable)?;
     for &setting in settings {
         match setting {
             Setting::ClosedGate => config.campaign_gate = Some(|_| false),
             Setting::MaxInflightBytes(bytes) => config.max_inflight_bytes = bytes,
+            Setting::MaxCommittedSize(bytes) => config.max_committed_size_per_ready = bytes,
             Setting::SkipBcastCommit => config.skip_bcast_commit = true,
             Setting::AcceptJoint => config.quorum = |conf| Majority::of(&voters(&conf.voters)),
             other => panic!("this adapter is older than the suite: {other:?}"),
         }
     }
-    ByHand::new(config, store, level)
+    Ok((config, store))
 }
 
 fn handle(node: &mut ByHand, input: Input) -> Effect {
@@ -93,6 +108,15 @@ fn handle(node: &mut ByHand, input: Input) -> Effect {
         Input::SetVoters(ids) => done(node.raft.set_conf(&voters(&ids))),
         Input::IsActive(id) => {
             Effect::Flag(node.raft.progress().get(&id).is_some_and(|p| p.recent_active))
+        }
+        Input::IsPaused(id) => {
+            Effect::Flag(node.raft.progress().get(&id).is_some_and(Progress::is_paused))
+        }
+        Input::KnowsTerm(index) => Effect::Flag(node.raft.log.term(index) != Ok(None)),
+        Input::CompactTo(index) => {
+            let store = node.raft.log.mut_store();
+            let created = store.create_snapshot(index, "state".into());
+            done(created.and_then(|()| store.compact(index)).map_err(Error::from))
         }
         other => panic!("the tests of project 2 do not use this input: {other:?}"),
     }

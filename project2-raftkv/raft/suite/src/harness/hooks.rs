@@ -14,7 +14,7 @@ use sim::link::Link;
 use sim::seam::Protocol;
 
 use crate::harness::messages::{Packet, accepted, decode, vote};
-use crate::harness::protocol::{self as node, Config, Durable, Level, Role, Status};
+use crate::harness::protocol::{self as node, Config, Durable, Level, ReadyOut, Role, Status};
 use crate::harness::world::{Setup, expect};
 
 /// The number of Readys after which [`Driver::settle`] gives up. The tests need fewer than five.
@@ -40,9 +40,11 @@ pub enum Setting {
     SkipBcastCommit,
     /// A `quorum` that accepts a joint configuration. In project 2, it counts only the new voters.
     AcceptJoint,
-    /// Puts the node into a `RawNode`. Only [`Input::Node`], [`Input::LoseEntries`] and
-    /// [`Input::TryReady`] work with it.
+    /// Puts the node into a `RawNode`. Only [`Input::Node`], [`Input::LoseEntries`],
+    /// [`Input::TryReady`], [`Input::ReadyHasSoftState`] and [`Input::IsDurable`] work with it.
     RawNode,
+    /// The value of `max_committed_size_per_ready`.
+    MaxCommittedSize(u64),
 }
 
 /// An input from the judge.
@@ -71,6 +73,16 @@ pub enum Input {
     TryReady,
     /// Requests this many reads, and stops at the first error.
     Reads(u32),
+    /// Takes a Ready if there is one, and asks whether it has a soft state. `Advance` stores it.
+    ReadyHasSoftState,
+    /// Asks whether `persisted` has reached this index.
+    IsDurable(u64),
+    /// Asks whether the log's `term` returns anything but `Ok(None)` for this index.
+    KnowsTerm(u64),
+    /// Asks for `is_paused` of this member.
+    IsPaused(u64),
+    /// Makes the storage create a snapshot at this index, and compact its log up to there.
+    CompactTo(u64),
 }
 
 /// The answer to an input.
@@ -196,15 +208,20 @@ impl<'w, 'a> Driver<'w, 'a> {
         Ok(term)
     }
 
+    /// Takes a Ready, if there is one. Unless `Advance` follows, the Ready is dropped.
+    pub(crate) fn ready(&mut self) -> Outcome<Option<ReadyOut>> {
+        match self.ask(Input::Node(node::Input::Ready))? {
+            Effect::Node(node::Effect::Ready(ready)) => Ok(Some(*ready)),
+            Effect::Node(node::Effect::Idle) => Ok(None),
+            _ => Err(wrong_answer()),
+        }
+    }
+
     /// Writes and applies all Readys. Returns their messages.
     pub fn settle(&mut self) -> Outcome<Vec<Packet>> {
         let mut sent = Vec::new();
         for _ in 0..MAX_READYS {
-            let ready = match self.ask(Input::Node(node::Input::Ready))? {
-                Effect::Node(node::Effect::Ready(ready)) => *ready,
-                Effect::Node(node::Effect::Idle) => return Ok(sent),
-                _ => return Err(wrong_answer()),
-            };
+            let Some(ready) = self.ready()? else { return Ok(sent) };
             self.order(node::Input::Advance)?;
             self.order(node::Input::Persisted(ready.number))?;
             if let Some(last) = ready.committed.last() {

@@ -210,8 +210,8 @@ fn an_acknowledgement_names_the_last_entry_of_the_append(run: &mut World) -> Out
 /// A follower applies exactly the entries that it knows to be committed, in log order (section
 /// 5.3).
 ///
-/// Hint: apply the entries after the last applied one, as far as they are both committed and
-/// durable. They go into `Ready.committed_entries`.
+/// Hint: an entry is applied when it is both committed and durable. Does an append raise the commit
+/// index, and a finished write the durable index? See `maybe_append` and `maybe_persist`.
 fn a_follower_applies_committed_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for (count, commit) in [(1, 1), (2, 2), (2, 1), (4, 3), (3, 0)] {

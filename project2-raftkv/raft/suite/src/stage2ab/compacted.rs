@@ -3,7 +3,7 @@
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 
-use crate::harness::messages::{append, entries};
+use crate::harness::messages::{append, entries, refused, vote};
 use crate::harness::notation;
 use crate::harness::protocol::RaftNode;
 use crate::harness::world::{Lab, Setup, World, expect};
@@ -93,6 +93,36 @@ fn a_leader_commits_on_a_compacted_log(run: &mut World) -> Outcome {
         peers.talk(&mut node, sent)?;
         let why = "its log starts after 8@2, and both followers have acknowledged all entries";
         expect::commit(&mut node, 10 + log.len() as u64, why)?;
+    }
+    Ok(())
+}
+
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.16
+/// When a member refuses the last compacted entry as a base, its next index falls below the first
+/// index of the leader's log.
+///
+/// That is how the leader learns that the member needs a snapshot (stage 2CA). Otherwise it sends
+/// the refused append again and again.
+///
+/// Hint: in `handle_refused` and `maybe_decrease`, only the match index is a lower limit for the
+/// next index. Neither `first_index` nor the commit index is one.
+fn a_refusal_may_lead_into_the_compacted_entries(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for hint in [(3, 1), (0, 0), (8, 1)] {
+        let mut node = lab.node(compacted(&[]))?;
+        node.campaign()?;
+        node.tell(vote(2, 1, 3, true))?;
+        let m = refused(2, 1, 3, 8, hint);
+        let why = format!("its log is [9@3] after 8@2, and it got {}", notation::message(&m));
+        // The test takes no Ready, which would send the snapshot.
+        node.deliver(&m.into())?;
+        let next = node.status()?.progress.iter().find(|p| p.0 == 2).map_or(0, |p| p.2);
+        expect::that(
+            next <= 8,
+            "the leader would repeat the append that n2 has just refused",
+            why,
+            format!("the next index of n2 is {next}, and must be at most 8"),
+        )?;
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ use sim::failure::Outcome;
 
 use crate::harness::hooks::{Driver, Input, Seams, Setting, Tester};
 use crate::harness::messages::{Packet, accepted, append, refused, show_all};
+use crate::harness::notation;
 use crate::harness::protocol::{self, Level};
 use crate::harness::world::{Setup, expect};
 
@@ -12,6 +13,16 @@ holes::graded_tests!(Seams);
 
 fn proposal(bytes: usize) -> Input {
     Input::Node(protocol::Input::Propose(vec![b'x'; bytes].into()))
+}
+
+/// Checks that a call has returned this variant of `Error`, whose text contains `words`.
+fn expect_error(answer: &Result<(), String>, variant: &str, words: &str, why: &str) -> Outcome {
+    expect::that(
+        answer.as_ref().is_err_and(|error| error.contains(words)),
+        format!("the call should return `Error::{variant}`"),
+        why,
+        notation::answer(answer),
+    )
 }
 
 // graded: 2AB after 2AB.maybe_commit, chapter-2ab.md#replication, since 0.1.4
@@ -30,6 +41,36 @@ fn a_leader_outside_its_group_refuses_proposals(run: &mut Tester) -> Outcome {
         "n1 was elected; then the members became n2 and n3",
         "n1 accepted a proposal",
     )
+}
+
+// graded: 2AB after 2AB.maybe_commit, chapter-2ab.md#replication, since 0.1.16
+/// The error of a refused proposal tells its caller whether to retry later or at another node.
+///
+/// Hint: see the errors of `append_proposals`, and the table at the top of error.rs.
+fn a_refused_proposal_has_the_right_error(run: &mut Tester) -> Outcome {
+    let setup = Setup::new(1, 3).with(|c| c.max_uncommitted_size = 100);
+    let mut node = Driver::start(run, Level::Log, setup, &[])?;
+    node.elect()?;
+    node.call(proposal(60))?;
+    let why = "`max_uncommitted_size` is 100; 60 bytes are waiting, and 60 more were proposed";
+    expect_error(&node.attempt(proposal(60))?, "ProposalDropped", "uncommitted bytes", why)?;
+    node.call(Input::SetVoters(vec![2, 3]))?;
+    let why = "n1 was elected; then the members became n2 and n3";
+    expect_error(&node.attempt(proposal(0))?, "NotAMember", "no longer a member", why)
+}
+
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#commit, since 0.1.16
+/// A leader tells its members of a new commit index without waiting for the next heartbeat.
+///
+/// Hint: `tell_commit` makes an append owed. `maybe_send_append` sends it even without entries.
+fn a_new_commit_index_is_sent_at_once(run: &mut Tester) -> Outcome {
+    let mut node = Driver::start(run, Level::Log, Setup::new(1, 2), &[])?;
+    let term = node.lead()?;
+    node.call(proposal(4))?;
+    node.settle()?;
+    node.deliver(accepted(2, 1, term, 2))?;
+    let why = "n1 leads n2, which has just acknowledged the last entry, 2@1";
+    expect::some(&node.settle()?, "an append with commit=2", why, |m| m.commit == 2).map(drop)
 }
 
 // graded: 2AB after 2AB.accepted, chapter-2ab.md#commit, since 0.1.4
@@ -120,6 +161,19 @@ fn a_failed_read_of_entries_is_an_error(run: &mut Tester) -> Outcome {
     node.deliver(refused(2, 1, term, 3, (1, 1)))?;
     let why = "n1 leads, and owes n2 the entries from 2 on";
     node.expect_storage_error(Input::SendAppends, why, |_| false)
+}
+
+// graded: 2AB after 2AB.read_index, chapter-2ab.md#reads, since 0.1.16
+/// A leader that has not committed an entry of its term refuses a read with `ReadDropped`.
+///
+/// After `Ok`, the caller would wait for an answer instead of asking again.
+///
+/// Hint: see the errors of `serve_read`.
+fn an_early_read_is_refused(run: &mut Tester) -> Outcome {
+    let mut node = Driver::start(run, Level::Log, Setup::new(1, 3), &[])?;
+    node.elect()?;
+    let why = "n1 was just elected, and got a read before any entry was committed";
+    expect_error(&node.attempt(Input::Reads(1))?, "ReadDropped", "cannot be served yet", why)
 }
 
 // graded: 2AB after 2AB.read_index, chapter-2ab.md#reads, since 0.1.12

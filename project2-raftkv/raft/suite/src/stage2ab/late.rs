@@ -1,6 +1,6 @@
 //! Answers that reach a leader late, twice or never, and state of an earlier leadership.
 
-use proto::eraftpb::Message;
+use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 
 use crate::harness::messages::{Packet, accepted, heartbeat, refused, show_all, vote};
@@ -75,6 +75,22 @@ fn an_acknowledgement_frees_the_appends_that_it_covers(run: &mut World) -> Outco
     )
 }
 
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#commit, since 0.1.16
+/// An acknowledgement that commits nothing causes no append to the other members.
+///
+/// Each of those would be acknowledged in turn.
+///
+/// Hint: call `tell_commit` only if the commit index has moved.
+fn an_unchanged_commit_index_is_not_sent(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, _) = lab.leader(Setup::new(1, 5))?;
+    node.offer(b"data")?;
+    let mut sent = node.tell(accepted(2, 1, 1, 2))?;
+    sent.retain(|packet| packet.msg.to != 2);
+    let why = "all five voters know that 1 is committed; 2@1 was sent, and only n2 acknowledged it";
+    expect::none(&sent, MessageType::MsgAppend, why)
+}
+
 // graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.4
 /// A leader ignores the refusal of a base that the member has acknowledged since.
 ///
@@ -107,6 +123,27 @@ fn only_the_refusal_of_the_latest_probe_counts(run: &mut World) -> Outcome {
     node.tell(refusal.clone())?;
     let why = "n2 refused base 4, and the leader went back; then the same refusal arrived again";
     expect_sent(&node.tell(refusal)?, &[], "a repeated refusal caused another probe", why)
+}
+
+// graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.16
+/// The next probe starts before the refused base, even if the hint does not.
+///
+/// Otherwise the leader would repeat the same probe forever.
+///
+/// Hint: the refused base and the hint are both limits for the next index. Take the lower one.
+fn the_next_probe_starts_before_the_refused_base(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for hint in [(3, 0), (9, 0), (9, 1)] {
+        let mut node = lab.node(Setup::new(1, 2).log(&[1, 1, 1]))?;
+        node.campaign()?;
+        node.tell(vote(2, 1, 2, true))?;
+        let m = refused(2, 1, 2, 3, hint);
+        let why = format!("n1 leads with [1..3@1 4@2], and got {}", notation::message(&m));
+        expect::some(&node.tell(m)?, "an append with a base before 3", &why, |m| {
+            m.msg_type() == MessageType::MsgAppend && m.index < 3
+        })?;
+    }
+    Ok(())
 }
 
 // graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.4

@@ -1,5 +1,6 @@
 //! Stage 2AB: log replication (sections 5.3, 5.4 and 8 of the paper).
 
+mod answers;
 mod append;
 mod compacted;
 mod crash;
@@ -24,6 +25,7 @@ use crate::harness::protocol::RaftNode;
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<RaftNode>> {
     [
+        answers::tests(),
         replicate::tests(),
         append::tests(),
         steps::tests(),
@@ -35,9 +37,9 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         crash::tests(),
         flow::tests(),
         read::tests(),
+        late::tests(),
         compacted::tests(),
         unwritten::tests(),
-        late::tests(),
         storm::tests(),
     ]
     .into_iter()

@@ -90,8 +90,8 @@ fn a_proposal_is_appended_and_sent(run: &mut World) -> Outcome {
 /// An entry of the leader's term is committed as soon as a majority has stored it, and the leader
 /// then applies it (section 5.3).
 ///
-/// Hint: sort the match indexes of all voters, including your own. What is the highest index that
-/// more than half of them have reached?
+/// Hint: count again after each acknowledgement. What is the highest index that more than half of
+/// the voters have reached, including you? See `handle_accepted` and `maybe_commit`.
 fn an_entry_on_a_majority_is_committed(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let rows: [(u64, &[u64], bool); 11] = [
@@ -134,7 +134,8 @@ fn an_entry_on_a_majority_is_committed(run: &mut World) -> Outcome {
 // graded: 2AB after 2AB.maybe_commit, chapter-2ab.md#commit
 /// In a group of one, an entry is committed as soon as it is on the node's disk.
 ///
-/// Hint: check the commit index again when your own write is durable.
+/// Hint: your own durable copy counts like any other, and here it is a majority. See
+/// `maybe_commit`.
 fn a_lone_node_commits_by_itself(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1))?;
@@ -157,7 +158,8 @@ fn a_lone_node_commits_by_itself(run: &mut World) -> Outcome {
 ///
 /// It applies them in log order.
 ///
-/// Hint: the commit index is one number. All entries up to it are handed out.
+/// Hint: the commit index is one number, and all entries up to it are handed out. These followers
+/// get the earlier entries only if the leader goes back after their refusals.
 fn committing_an_entry_commits_all_before_it(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     for log in [&[][..], &[2], &[1, 2], &[1], &[1, 1, 2, 2]] {
@@ -169,7 +171,7 @@ fn committing_an_entry_commits_all_before_it(run: &mut World) -> Outcome {
         peers.talk(&mut node, sent)?;
         peers.beats(&mut node, 3)?;
         let why = format!(
-            "its log was {}, it leads term 3, and all nodes stored a proposal",
+            "its log was {}, and n2 and n3 had no entries; it leads term 3, got a proposal, and both answered every append",
             notation::log(log)
         );
         expect::commit(&mut node, log.len() as u64 + 2, &why)?;

@@ -4,7 +4,7 @@ use prost::Message as _;
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 
-use crate::harness::messages::{append, entries, vote};
+use crate::harness::messages::{append, entries, entry, message, of_kind, vote};
 use crate::harness::notation;
 use crate::harness::protocol::{Input, RaftNode};
 use crate::harness::world::{Lab, Node, Setup, World, expect};
@@ -141,6 +141,20 @@ fn a_leader_has_an_entry_of_its_own_at_once(run: &mut World) -> Outcome {
     expect::status(&mut node, "at last entry 3@5", why, |s| (s.last_index, s.last_term) == (3, 5))
 }
 
+// graded: 2AB after 2AB.open_term, chapter-2ab.md#replication, since 0.1.16
+/// A leader opens its term with one empty entry, and adds none at later inputs.
+///
+/// Hint: `settle` calls `open_term` after every input, as long as `opening` is set.
+fn a_term_is_opened_once(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 1))?;
+    for input in [Input::Campaign, Input::Tick, Input::Tick] {
+        only_say(&mut node, input)?;
+    }
+    let why = "the only voter was elected in term 1, and two ticks have passed without a proposal";
+    expect::status(&mut node, "at last entry 1@1", why, |s| s.last_index == 1)
+}
+
 // graded: 2AB after 2AB.propose, chapter-2ab.md#replication
 /// A proposal is in the leader's log as soon as the leader has accepted it.
 ///
@@ -163,6 +177,25 @@ fn a_proposal_is_in_the_log_at_once(run: &mut World) -> Outcome {
     expect::status(&mut node, "at last entry 3@1", why, |s| (s.last_index, s.last_term) == (3, 1))
 }
 
+// graded: 2AB after 2AB.propose, chapter-2ab.md#replication, since 0.1.16
+/// A leader that has no room for all proposals of a message appends none of them.
+///
+/// `ProposalDropped` promises that nothing was appended, so a retry must not execute one twice.
+///
+/// Hint: compare the size of all entries with the limit before you append the first.
+fn proposals_are_appended_all_or_none(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let setup = Setup::new(1, 1).learners(&[2]);
+    let mut node =
+        lab.node(setup.with(|c| (c.max_uncommitted_size, c.max_size_per_msg) = (100, 100)))?;
+    only_say(&mut node, Input::Campaign)?;
+    only_say(&mut node, Input::Propose(vec![b'x'; 60].into()))?;
+    let entries = vec![entry(0, 0, &[b'x'; 30]); 2];
+    node.deliver(&Message { entries, ..message(MessageType::MsgPropose, 2, 1, 0) }.into())?;
+    let why = "`max_uncommitted_size` is 100, and 2@1 waits with 60 bytes; one message brought two proposals of 30 bytes";
+    expect::status(&mut node, "at last entry 2@1", why, |s| s.last_index == 2)
+}
+
 // graded: 2AB after 2AB.send_append, chapter-2ab.md#replication
 /// A new leader sends the first entry of its term to all other nodes at once.
 ///
@@ -182,6 +215,31 @@ fn a_new_leader_sends_its_entry_to_all(run: &mut World) -> Outcome {
                 && (m.to, m.term) == (to, 2)
                 && m.entries.iter().any(|e| (e.index, e.term) == (3, 2))
         })?;
+    }
+    Ok(())
+}
+
+// graded: 2AB after 2AB.send_append, chapter-2ab.md#the-idea, since 0.1.16
+/// The base of an append is the entry right before its first one, with that entry's own term.
+///
+/// A follower accepts the append only if it has this entry.
+///
+/// Hint: the base is the entry before the next index. Look up its term in the log; it may be older
+/// than your term.
+fn an_append_names_the_entry_before_it(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 2]).term(4))?;
+    node.campaign()?;
+    let sent = node.tell(vote(2, 1, 5, true))?;
+    let bases = [(0, 0), (1, 1), (2, 1), (3, 2), (4, 5)];
+    for m in of_kind(&sent, MessageType::MsgAppend) {
+        expect::that(
+            bases.contains(&(m.index, m.log_term))
+                && m.entries.first().is_none_or(|first| first.index == m.index + 1),
+            "the base of an append is not the entry before its first one",
+            "n1 leads with [1..2@1 3@2 4@5]",
+            notation::message(m),
+        )?;
     }
     Ok(())
 }

@@ -1,12 +1,86 @@
-//! A `RawNode` whose storage fails.
+//! Duties of a `RawNode` that only the seams show: its soft state, its limits, and a failing
+//! storage.
 
 use sim::failure::Outcome;
 
 use crate::harness::hooks::{Driver, Input, Seams, Setting, Tester};
+use crate::harness::messages::{entry, vote};
 use crate::harness::protocol::{self, Level};
-use crate::harness::world::Setup;
+use crate::harness::world::{Setup, expect};
 
 holes::graded_tests!(Seams);
+
+/// Takes a Ready, and returns the number of its entries to apply.
+fn count_to_apply(node: &mut Driver) -> Outcome<usize> {
+    Ok(node.ready()?.map_or(0, |ready| ready.committed.len()))
+}
+
+// graded: 2AC after 2AC.ready, chapter-2ac.md#ready, since 0.1.16
+/// A new role is in the soft state of the next Ready, and only there, even if nothing else has
+/// changed.
+///
+/// Hint: `has_ready` and `ready` compare the soft state with the one that the driver knows.
+/// `stored` updates that one.
+fn a_new_role_is_in_one_ready(run: &mut Tester) -> Outcome {
+    let mut node = Driver::start(run, Level::Node, Setup::new(1, 2), &[Setting::RawNode])?;
+    node.order(protocol::Input::Campaign)?;
+    node.ready()?;
+    node.order(protocol::Input::Advance)?;
+    node.deliver(vote(2, 1, 1, false))?;
+    let why = "n1 lost its election, and became a follower in the same term";
+    let has = node.flag(Input::ReadyHasSoftState)?;
+    expect::that(has, "a new role is in no Ready", why, "there is no Ready with a `soft_state`")?;
+    node.order(protocol::Input::Advance)?;
+    node.order(protocol::Input::Tick)?;
+    node.deliver(vote(2, 1, 2, false))?;
+    expect::that(
+        !node.flag(Input::ReadyHasSoftState)?,
+        "an unchanged role is in another Ready",
+        "a Ready with the role of a follower was advanced; since then, only the term has changed",
+        "the next Ready has a `soft_state`",
+    )
+}
+
+// graded: 2AC after 2AC.ready, chapter-2ac.md#ready, since 0.1.16
+/// One Ready hands out at most `max_committed_size_per_ready` bytes to apply, and the next one
+/// continues after them.
+///
+/// Otherwise a node with a long backlog reads all of it into memory.
+///
+/// Hint: give `next_entries` the limit, and record the last entry that it has returned.
+fn the_entries_to_apply_are_limited(run: &mut Tester) -> Outcome {
+    let log = (1..=3).map(|index| entry(index, 1, &[b'x'; 100])).collect();
+    let setup = Setup::new(1, 3).entries(log).commit(3);
+    let settings = [Setting::RawNode, Setting::MaxCommittedSize(250)];
+    let mut node = Driver::start(run, Level::Node, setup, &settings)?;
+    let first = count_to_apply(&mut node)?;
+    node.order(protocol::Input::Advance)?;
+    let second = count_to_apply(&mut node)?;
+    expect::that(
+        (1..=2).contains(&first) && second > 0,
+        "the entries to apply should be spread over several Readys",
+        "the limit is 250 bytes, and three entries of 100 bytes are committed and durable",
+        format!("the first Ready has {first} of them, and the next has {second}"),
+    )
+}
+
+// graded: 2AC after 2AC.ready, chapter-2ac.md#several-writes-at-once, since 0.1.16
+/// If a driver drops a Ready, the next one has the same entries to apply.
+///
+/// Otherwise the state machine would skip them.
+///
+/// Hint: `handed_out` moves in `stored`, not in `ready`.
+fn a_dropped_ready_loses_no_entry_to_apply(run: &mut Tester) -> Outcome {
+    let setup = Setup::new(1, 3).log(&[1, 1]).commit(2);
+    let mut node = Driver::start(run, Level::Node, setup, &[Setting::RawNode])?;
+    let (first, second) = (count_to_apply(&mut node)?, count_to_apply(&mut node)?);
+    expect::that(
+        first == second,
+        "entries to apply count as handed out before their Ready is advanced",
+        format!("a Ready with {first} entries to apply was dropped"),
+        format!("the next one has {second}"),
+    )
+}
 
 // graded: 2AC after 2AC.ready, chapter-2ac.md#ready, since 0.1.12
 /// If the committed entries cannot be read, `ready` returns the storage's error.

@@ -1,14 +1,29 @@
-//! Tests whether there is a Ready, and which messages it contains.
+//! Tests whether there is a Ready, and each kind of its content.
 
 use prost::Message as _;
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 
-use crate::harness::messages::{heartbeat, show_all};
+use crate::harness::messages::{append, entries, heartbeat, show_all, vote};
 use crate::harness::protocol::{Input, RaftNode};
-use crate::harness::world::{Lab, Setup, World, expect};
+use crate::harness::world::{Lab, Node, Setup, Taken, World, expect};
 
 holes::graded_tests!(RaftNode);
+
+/// Checks that the next Ready has some content, and that the one after it does not.
+fn is_in_one_ready(node: &mut Node, what: &str, why: &str, has: fn(&Taken) -> bool) -> Outcome {
+    let show = |ready: Option<&Taken>| ready.map_or("`has_ready` is false".into(), Taken::show);
+    let first = node.ready()?;
+    let missing = format!("the next Ready should have {what}");
+    expect::that(first.as_ref().is_some_and(has), missing, why, show(first.as_ref()))?;
+    let second = node.take()?;
+    expect::that(
+        !second.as_ref().is_some_and(has),
+        format!("two Readys have {what}"),
+        format!("this was stored and advanced: {}", show(first.as_ref())),
+        format!("then came {}", show(second.as_ref())),
+    )
+}
 
 // graded: 2AC after 2AC.has_ready, chapter-2ac.md#ready
 /// A node that has just started has no Ready.
@@ -57,4 +72,43 @@ fn an_answer_is_in_the_next_ready(run: &mut World) -> Outcome {
         )?;
     }
     expect::one(&sent, MessageType::MsgHeartbeatResponse, why).map(drop)
+}
+
+// graded: 2AC after 2AC.ready, chapter-2ac.md#ready, since 0.1.16
+/// A new term is in the next Ready, and only there, even if nothing else has changed.
+///
+/// Hint: `has_ready` and `ready` compare the hard state with the one that the driver knows.
+/// `stored` updates that one.
+fn a_new_term_is_in_one_ready(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3))?;
+    node.deliver(&vote(2, 1, 4, false).into())?;
+    let why = "it learned of term 4 from a refused vote, which needs no answer";
+    is_in_one_ready(&mut node, "the hard state with term 4", why, |ready| {
+        ready.hard_state.is_some_and(|hard| hard.term == 4)
+    })
+}
+
+// graded: 2AC after 2AC.ready, chapter-2ac.md#ready, since 0.1.16
+/// New entries are in the next Ready to be stored, and only there.
+///
+/// Hint: `ready` copies the unstable entries. They leave the unstable part in `stored`; see
+/// `stable_to`.
+fn new_entries_are_in_one_ready(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3).term(1))?;
+    node.deliver(&append(2, 1, 1, (0, 0), entries(1, &[1, 1])).into())?;
+    let why = "its log was empty, and n2 sent it [1..2@1]";
+    is_in_one_ready(&mut node, "[1..2@1] to write", why, |ready| ready.entries.len() == 2)
+}
+
+// graded: 2AC after 2AC.ready, chapter-2ac.md#ready, since 0.1.16
+/// Entries that are committed and durable are in the next Ready to be applied, and only there.
+///
+/// Hint: `has_ready` and `ready` look for entries after `handed_out`, and `stored` moves it.
+fn committed_entries_are_in_one_ready(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3).log(&[1]).commit(1))?;
+    let why = "it has just started with [1@1] and commit index 1, and nothing was applied";
+    is_in_one_ready(&mut node, "1@1 to apply", why, |ready| !ready.committed.is_empty())
 }

@@ -1,13 +1,84 @@
 //! Duties of the snapshot code that only the seams show in this stage.
 
+use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 
 use crate::harness::hooks::{Driver, Input, Seams, Setting, Tester};
-use crate::harness::messages::{Packet, install, snapshot};
+use crate::harness::messages::{Packet, install, message, snapshot};
 use crate::harness::protocol::{self, Level};
 use crate::harness::world::{Setup, expect};
 
 holes::graded_tests!(Seams);
+
+// graded: 2CA after 2CA.send_snapshot, chapter-2c.md#snapshots, since 0.1.16
+/// A member that is not `recent_active` gets no snapshot, and is paused until it answers a
+/// heartbeat.
+///
+/// Snapshots are large, and a silent member may be dead.
+///
+/// Hint: `send_snapshot` looks at `recent_active` before it asks the storage. See `pause`.
+fn a_silent_member_gets_no_snapshot(run: &mut Tester) -> Outcome {
+    // At this level, Readys send no appends. So the log is compacted before the first probe.
+    let mut node = Driver::start(run, Level::Election, Setup::new(1, 1).learners(&[2]), &[])?;
+    node.order(protocol::Input::Campaign)?;
+    node.order(protocol::Input::Propose(b"data".to_vec().into()))?;
+    node.settle()?;
+    node.call(Input::CompactTo(1))?;
+    node.call(Input::SendAppends)?;
+    let why =
+        "n1 leads, and has compacted 1@1; its learner n2 needs that entry, but has never answered";
+    expect::none(&node.settle()?, MessageType::MsgSnapshot, why)?;
+    expect::that(
+        node.flag(Input::IsPaused(2))?,
+        "a member that cannot be served is not paused",
+        why,
+        "n1 still owes n2 an append, so it would always have another Ready",
+    )?;
+    node.deliver(message(MessageType::MsgHeartbeatResponse, 2, 1, 1))?;
+    node.call(Input::SendAppends)?;
+    let why = "n2 needs a compacted entry, and has just answered a heartbeat";
+    expect::one(&node.settle()?, MessageType::MsgSnapshot, why).map(drop)
+}
+
+// graded: 2CA after 2CA.log_restore, chapter-2ab.md#the-log, since 0.1.16
+/// Entries that a snapshot has replaced are not in the log, even while the storage holds them.
+///
+/// Hint: `RaftLog::term` (stage 2AB) must not ask the storage while a snapshot waits in `unstable`.
+fn a_waiting_snapshot_hides_the_stored_entries(run: &mut Tester) -> Outcome {
+    let mut node = Driver::start(run, Level::Log, Setup::new(1, 3).log(&[1, 1, 1]), &[])?;
+    node.deliver(install(2, 1, 5, snapshot(9, 4, &[1, 2, 3], b"state")))?;
+    expect::that(
+        !node.flag(Input::KnowsTerm(2))?,
+        "`RaftLog::term` returns the term of a replaced entry",
+        "a snapshot up to 9@4 replaced [1..3@1], and no Ready was taken",
+        "`term(2)` is not `Ok(None)`",
+    )
+}
+
+// graded: 2CA after 2CA.log_restore, chapter-2ac.md#several-writes-at-once, since 0.1.16
+/// The entries of a snapshot count as durable exactly when its Ready is durable.
+///
+/// Hint: `RaftLog::restore` keeps only the old committed entries in `persisted`. `on_persist_ready`
+/// (stage 2AC) raises it with `persist_snapshot`.
+fn a_snapshot_is_durable_with_its_ready(run: &mut Tester) -> Outcome {
+    let setup = Setup::new(1, 3).log(&[1; 9]).applied(2);
+    let mut node = Driver::start(run, Level::Node, setup, &[Setting::RawNode])?;
+    node.deliver(install(2, 1, 3, snapshot(5, 2, &[1, 2, 3], b"state")))?;
+    let why = "a snapshot up to 5@2 replaced [1..9@1], of which 2 were committed";
+    expect::that(
+        !node.flag(Input::IsDurable(3))?,
+        "`RaftLog::restore` counts replaced entries as durable",
+        why,
+        "`persisted` is above 2 before the snapshot is written",
+    )?;
+    node.settle()?;
+    expect::that(
+        node.flag(Input::IsDurable(5))?,
+        "`on_persist_ready` does not count a snapshot as durable",
+        why,
+        "`persisted` is below 5 after all Readys are durable",
+    )
+}
 
 // graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots, since 0.1.4
 /// A node accepts a snapshot that lists it only as an outgoing voter.

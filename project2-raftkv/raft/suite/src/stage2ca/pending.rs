@@ -8,6 +8,7 @@ use crate::harness::messages::{accepted, install, message, refused, show_all, sn
 use crate::harness::notation;
 use crate::harness::protocol::{Input, RaftNode};
 use crate::harness::world::{Lab, Node, Setup, World, expect};
+use crate::stage2ca::install::last_is;
 
 holes::graded_tests!(RaftNode);
 
@@ -135,6 +136,26 @@ fn the_newest_of_several_snapshots_is_installed(run: &mut World) -> Outcome {
             12,
             &format!("a snapshot at {first} arrived, and one at {second} {when}"),
         )?;
+    }
+    Ok(())
+}
+
+// graded: 2CA after 2CA.restore, chapter-2c.md#snapshots, since 0.1.16
+/// A snapshot that does not list this node changes nothing, and is answered with the commit index.
+///
+/// It was taken before the node joined. A later one will list it.
+///
+/// Hint: look at the snapshot's members before you compare it with your log.
+fn a_snapshot_without_this_node_is_only_answered(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for index in [9, 2] {
+        let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 1]).applied(1))?;
+        let sent = node.tell(install(2, 1, 1, snapshot(index, 1, &[2, 3, 4], b"state")))?;
+        let why = format!(
+            "its log is [1..3@1], and 1 is committed; it got a snapshot up to {index}@1 with the members n2 to n4"
+        );
+        last_is(&mut node, 3, 1, 1, &why)?;
+        expect::some(&sent, "an acknowledgement of 1", &why, |m| !m.reject && m.index == 1)?;
     }
     Ok(())
 }

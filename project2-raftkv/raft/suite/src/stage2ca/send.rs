@@ -76,7 +76,8 @@ fn catches_up(node: &mut Node, peers: &mut ScriptedPeers, last: u64, why: &str) 
 /// It cannot send an append, because it no longer knows the term of the entry before it.
 ///
 /// Hint: before you build an append, check that you still have its entries and the term of its
-/// base. If the storage answers `Compacted`, ask it for a snapshot.
+/// base. If not, ask the storage for a snapshot. `maybe_send_append` (stage 2AB) must call
+/// `send_snapshot` then.
 fn a_leader_sends_a_snapshot_when_the_entries_are_gone(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab)?;
@@ -118,8 +119,8 @@ fn a_leader_sends_a_snapshot_when_the_entries_are_gone(run: &mut World) -> Outco
 /// The snapshot may still be in progress. Or there is only an old one that ends before the log
 /// begins, which would leave a gap.
 ///
-/// Hint: try again when the follower answers a later heartbeat. `SnapshotTemporarilyUnavailable` is
-/// not a failure.
+/// Hint: having no snapshot yet is not a failure. Try again only when the follower answers a later
+/// heartbeat: without `pause`, the leader always has another Ready.
 fn a_leader_without_a_snapshot_waits_for_one(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let setup = Setup::new(1, 3).log(&[1; 10]).commit(10);
