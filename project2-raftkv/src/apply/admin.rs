@@ -88,15 +88,13 @@ impl AdminExec for CompactLog {
         Self::command(request).map(drop)
     }
 
-    /// Moves the truncated state forward. The entries themselves are removed later, when this
-    /// change is durable (R4).
+    /// Moves the start of the log. The entries themselves are removed later, when this change is
+    /// durable (R4).
     ///
-    /// The new truncated state has the command's index and term, and is also the outcome.
-    ///
-    /// A malformed command, or one that goes beyond the applied entries, is refused with
-    /// [`Refusal::Invalid`]. The entry that contains the command does not
-    /// count as applied yet. Another command may already have truncated the log at the same place
-    /// or later. Then this one changes nothing: it returns a normal response, and no outcome.
+    /// - The truncated state names the command's index and term, and so does the outcome.
+    /// - It never moves back. A command that comes too late to move it succeeds without an outcome.
+    /// - No entry is lost before it is applied, not even the one that contains the command. A
+    ///   command that asks for that, or is malformed, is refused with [`Refusal::Invalid`].
     fn execute(
         &mut self,
         scope: &mut AdminScope<'_>,

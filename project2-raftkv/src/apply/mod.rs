@@ -3,8 +3,8 @@
 //! All replicas apply the same entries in the same order, and must get the same data. So the result
 //! may depend only on the entry and on the effects of earlier entries. It must not depend on a
 //! clock, the configuration, or a disk error. An entry that cannot be applied is refused. Examples
-//! are an unknown column family, bytes that do not decode, and an old epoch. Every replica refuses
-//! it in the same way, and its index still counts as applied.
+//! are an unknown column family, and bytes that do not decode. Every replica refuses it in the same
+//! way, and its index still counts as applied.
 //!
 //! [`Apply`] writes into a batch that its caller owns. It keeps only the region and its apply
 //! state. The apply state goes into the *same* batch as the data, so the two always agree after a
@@ -107,14 +107,13 @@ impl<A: AdminExec> Apply<A> {
 
     /// Applies all entries of a task, and writes their effects into `batch`.
     ///
-    /// The apply state goes into the same batch as the data. At the end of the task, it has the
-    /// last entry's index as `applied_index` and as `commit_index`, and that entry's term as
-    /// `commit_term`. A new leader starts its term with an entry without data, which counts like
-    /// every other. The same is true for a refused entry: the refusal is its result, and the next
-    /// entries are applied.
-    ///
-    /// An admin command reads `applied_index`, and must find the index of the entry before it. The
-    /// result has the outcomes and the written bytes of all entries.
+    /// - Every entry counts as applied, even an empty or a refused one. A refusal is that entry's
+    ///   result, and the next entries are still applied.
+    /// - After a crash, the stored apply state matches the data. It names the last entry as
+    ///   applied, and as committed with that entry's term.
+    /// - No result depends on how the log is divided into tasks. So an admin command sees the entry
+    ///   before it as the last applied one.
+    /// - The result has the outcomes and the written bytes of all entries.
     ///
     /// # Errors
     /// [`Error::Corrupt`] if an entry does not follow the last applied one. This store has then
@@ -148,21 +147,21 @@ impl<A: AdminExec> Apply<A> {
     ///
     /// | entry | meaning |
     /// |---|---|
-    /// | its type is not `EntryNormal` | a change of members, for [`AdminExec::conf_change`] |
+    /// | its type is not `EntryNormal` | a change of members, left to [`AdminExec::conf_change`] |
     /// | no data | a new leader's first entry, which succeeds and changes nothing |
     /// | otherwise | a `RaftCmdRequest`, with either an admin command or writes |
     ///
-    /// An earlier entry may have changed the region since the request was proposed. So the epoch in
-    /// its header must still be right now, for an admin command too. A missing header counts as an
-    /// empty one. A change of members checks its epoch itself.
+    /// A request takes effect only on the region for which it was made, whatever precedes it in the
+    /// log. What counts is the region's range, not its id or its members. A request that does not
+    /// say for which range it was made fits any.
     ///
     /// The response has the entry's term, and either the admin command's response or one response
-    /// for each of the requests, with its type. The outcome of an admin command or of a change of
-    /// members is added to `outcomes`, and the bytes of the writes to `written`.
+    /// for each write, with its type. The outcome of an admin command or of a change of members is
+    /// added to `outcomes`, and the bytes of the writes to `written`.
     ///
     /// # Errors
-    /// [`Refusal::Invalid`] if the data is not a request. Otherwise the refusal of
-    /// [`region::check_epoch`], [`cmd::batch`] or the admin command.
+    /// [`Refusal::Invalid`] if the data is not a request, and `EpochNotMatch` if it was made for
+    /// another region. Otherwise the refusal of [`cmd::batch`] or of the admin command.
     fn apply_entry(
         &mut self,
         entry: &Entry,

@@ -46,8 +46,8 @@ impl RedbLog {
         RedbLog { engine }
     }
 
-    /// Adds a round of `entries` to the log as one value, in the layout that the module describes.
-    /// Without entries, it changes nothing.
+    /// Adds a round of `entries` to the log, in the layout that the module describes. There is at
+    /// least one entry.
     ///
     /// The entries may replace the end of the log. Afterwards the log ends with the last new entry,
     /// and no replaced entry ever appears again, even if the log grows later. The logs of other
@@ -62,11 +62,10 @@ impl RedbLog {
         // END SOLUTION
     }
 
-    /// Removes the rounds before the one that entry `index + 1` belongs to.
+    /// Frees the space of the entries up to `index`, which may be beyond the end of the log.
     ///
-    /// That is the last round that starts at or before this entry. It stays as a whole, although it
-    /// may also have older entries. If no round starts that early, nothing is removed. The
-    /// logs of other regions must not change.
+    /// Every later entry can still be read. A round without such an entry is removed, but the log's
+    /// last round may stay. The logs of other regions must not change.
     fn compact(&self, batch: &mut WriteBatch, region: u64, index: u64) -> Result<()> {
         // BEGIN SOLUTION 2CB.log_compact
         let snapshot = self.engine.snapshot()?;

@@ -8,15 +8,14 @@ use crate::apply::{Applied, ApplyResult};
 use crate::node::RaftNode;
 
 impl<N: RaftNode> Peer<N> {
-    /// Handles the report that all Readys up to `number` are durable. Their persisted messages can
-    /// now be sent. The same is true for the Readys directly after them that need no sync. A
-    /// repeated report changes nothing.
+    /// Handles the report that all Readys up to `number` are durable. A Ready that needs no sync is
+    /// durable when all earlier ones are. A repeated report changes nothing.
     ///
-    /// `self.persisted` becomes the last durable index of the log, and the storage learns it, too.
-    /// Entries do not count as durable if a later Ready replaces them and is not durable yet.
-    ///
-    /// The node learns the number of the last durable Ready here and nowhere else. Consensus then
-    /// hands out committed entries to apply, and they must be durable (R1).
+    /// - The promises of all durable Readys are sent, in order, and no others.
+    /// - [`Peer::persisted`] is the index up to which the disk has the *current* log. An entry that
+    ///   a later Ready has replaced does not count.
+    /// - The node learns that a Ready is durable, and never too early: it then hands out entries to
+    ///   apply, and a crash must not remove them from the log (R1).
     ///
     /// # Errors
     /// The storage failed.
@@ -43,14 +42,14 @@ impl<N: RaftNode> Peer<N> {
         // END SOLUTION
     }
 
-    /// Tells the proposers of these entries the result. This may happen before the data is
-    /// committed here, because a majority has the entries in its logs. A later read waits for
-    /// [`Peer::on_applied`]. The entries are consecutive and in the order of the log.
+    /// Tells the proposers of these entries the result. The entries are consecutive and in the
+    /// order of the log.
     ///
-    /// Each entry decides all proposals that wait at its index or before it. The proposal with the
-    /// entry's index and term gets the entry's result. Every other one has lost its place to
-    /// another leader's entry, and gets `StaleCommand`. Each proposer is told
-    /// exactly once.
+    /// - A proposer gets the result of its own entry, and of no other. If another entry has taken
+    ///   its index, it gets `StaleCommand`. Each is told exactly once, even if this peer no longer
+    ///   leads.
+    /// - The data may not be committed here yet. Writers need not wait, because a majority has
+    ///   their entries. Readers must wait for [`Peer::on_applied`].
     pub fn answer(&mut self, entries: Vec<(u64, u64, Applied)>, round: &mut Round) {
         // BEGIN SOLUTION 2B.applied
         for (index, term, answer) in entries {
@@ -72,9 +71,8 @@ impl<N: RaftNode> Peer<N> {
     /// Handles the report that entries are applied and that readers can see their data. Returns the
     /// outcomes that the store must handle.
     ///
-    /// The proposers of `result.entries` have no answer yet, and get it here. Both the node and
-    /// `self.applied` advance to the applied index. The peer then grants the
-    /// reads that waited for this index.
+    /// Afterwards no proposer of `result.entries` and no confirmed read waits for these entries.
+    /// [`Peer::applied`] and the node both know the applied index.
     pub fn on_applied<O>(&mut self, result: ApplyResult<O>, round: &mut Round) -> Vec<O> {
         // BEGIN SOLUTION 2B.applied
         self.answer(result.entries, round);

@@ -62,15 +62,14 @@ impl<N: RaftNode> Peer<N> {
         long && self.node.status().is_leader()
     }
 
-    /// Returns the command that truncates a long log, or `None` if no entry can be removed.
-    /// The command has the index and the term of the last entry to remove.
+    /// Returns the command that removes as many entries as possible from a long log, or `None` if
+    /// all must stay. The command has the index and the term of the last entry to remove.
     ///
-    /// It removes the entries up to the slowest member's match index. If the log has reached twice
-    /// one of the `limits`, measured as in `log_is_long`, the followers do not count. Entries after
-    /// `durable` always stay: their effect is not durable in the data engine yet (R4).
+    /// - After a power failure, the log can restore the effect of all entries after `durable` (R4).
+    /// - No member needs a snapshot because of it, unless the log has reached twice one of the
+    ///   `limits`, measured as in [`Peer::log_is_long`].
     ///
-    /// The header names this
-    /// region, this peer, and the current epoch and term.
+    /// The header names this region, this peer, and the current epoch and term.
     pub fn log_gc(
         &self,
         limits: GcLimits,

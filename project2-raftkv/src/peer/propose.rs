@@ -13,16 +13,17 @@ use crate::{cmd, region};
 const MAX_PROPOSALS: usize = 16 << 10;
 
 impl<N: RaftNode> Peer<N> {
-    /// Proposes a write. Its entry is then in this leader's log, and its callback is completed when
-    /// the result is known. A refused write is returned to the caller, and nothing was appended.
+    /// Proposes a write, or returns it to the caller with a refusal.
     ///
-    /// The callback waits under the index and term of the new entry. A range that extends beyond
-    /// the region is shortened, and the entry has the shortened one.
+    /// - An accepted write is one new entry in this leader's log. It changes no key outside the
+    ///   region: a range that extends beyond the region is shortened.
+    /// - Its client waits, with its deadline, for the result of this very entry. Another leader may
+    ///   still replace the entry.
+    /// - A refused write has appended nothing, so every refusal is definite.
     ///
     /// # Errors
-    /// The refusals of `check` come first, then those for keys outside the region and for an
-    /// oversized request. If `MAX_PROPOSALS` writes wait, or if the node refuses the proposal, the
-    /// refusal is [`Refusal::Later`]. Every refusal here is definite.
+    /// The refusals of [`Peer::check`], [`cmd::fit`] and [`cmd::encode`]. [`Refusal::Later`] if
+    /// `MAX_PROPOSALS` writes wait, or if the node refuses the proposal.
     pub fn propose(&mut self, write: Write) -> Result<(), Box<Turned<Write>>> {
         // BEGIN SOLUTION 2B.propose
         let mut write = write;
@@ -60,20 +61,17 @@ impl<N: RaftNode> Peer<N> {
     /// Checks whether this peer can serve a request with this header. Returns the region that the
     /// request is for.
     ///
-    /// The checks have this order, and the first error is returned:
-    ///
-    /// 1. The region must be on this store. The empty tail region counts, too; see
-    ///    [`region::tail_of`]. Only the first region has a tail.
-    /// 2. If the header names a peer on this store, it must be this peer. A peer on another store
-    ///    is not checked. A peer's id may differ from its store's.
-    /// 3. This peer must be the leader. The error names the leader only if `certain_leader` knows
-    ///    it.
-    /// 4. If the header has a term (not 0), it must be the current term.
-    /// 5. If the header has an epoch, it must match the region's; see [`region::check_epoch`].
-    ///
     /// # Errors
-    /// In the same order: `RegionNotFound`, `MismatchPeerId`, `NotLeader`, `StaleCommand`,
-    /// `EpochNotMatch`. All are definite.
+    /// The refusal tells the client what to look up again. If several apply, it is the first:
+    ///
+    /// 1. `RegionNotFound`: the header names neither this peer's region nor its empty tail; see
+    ///    [`region::tail_of`]. Only the first region has a tail.
+    /// 2. `MismatchPeerId`: it names another peer on this store. A peer on another store is not
+    ///    checked. A peer's id may differ from its store's.
+    /// 3. `NotLeader`: this peer does not lead. The error names the [`Peer::certain_leader`], if
+    ///    any.
+    /// 4. `StaleCommand`: the header has a term (not 0) other than the current one.
+    /// 5. `EpochNotMatch`: it has an epoch of another range; see [`region::check_epoch`].
     pub fn check(&self, header: &RaftRequestHeader) -> Result<Region, Refusal> {
         // BEGIN SOLUTION 2B.check
         let here = self.region();

@@ -101,12 +101,10 @@ impl<N: RaftNode> Peer<N> {
 
     /// Asks consensus for one index on behalf of all fresh reads. There is at least one.
     ///
-    /// No request number is used twice, because an answer may arrive after its reads have expired.
-    ///
-    /// The context of the request identifies this group of reads, and `reads_answered` gets it
-    /// back. Consensus refuses the request if the leader has not committed an entry of its own term
-    /// yet. The reads then stay fresh, and
-    /// the next round asks again.
+    /// - Only an answer to a request that was made after a read arrived may confirm that read. An
+    ///   answer has the context of its request, and may arrive after its reads have expired.
+    /// - Consensus refuses until the leader has committed an entry of its own term. No read is lost
+    ///   or refused for that: a later round asks again.
     fn ask_for_reads(&mut self) {
         // BEGIN SOLUTION 2B.read
         let question = self.reads.questions + 1;
@@ -120,10 +118,11 @@ impl<N: RaftNode> Peer<N> {
         // END SOLUTION
     }
 
-    /// Handles an answer from consensus. Its reads can be served when `state.index` is applied.
+    /// Handles an answer from consensus. The reads that it confirms wait until `state.index` is
+    /// applied.
     ///
-    /// Answers come in the order of the requests. If an earlier request got no answer, this answer
-    /// also covers that request's reads. It never covers the reads of a later request.
+    /// Answers come in the order of the requests, but one may be missing. So an answer confirms the
+    /// reads of its own request and of earlier ones, and never those of a later one.
     pub(super) fn reads_answered(&mut self, state: &ReadState) {
         // BEGIN SOLUTION 2B.read
         let Ok(number) = <[u8; 8]>::try_from(&state.request_ctx[..]) else { return };
@@ -137,12 +136,10 @@ impl<N: RaftNode> Peer<N> {
         // END SOLUTION
     }
 
-    /// Grants the reads whose index is at most `self.applied`, the last applied index. Readers of
-    /// the data can see all entries up to it. The store opens the view of the data when it sends
-    /// the answer.
+    /// Grants every confirmed read whose index readers can see ([`Peer::applied`]), and no other.
     ///
-    /// A grant has the current term
-    /// and the region that the read's header names: this region or its tail.
+    /// A grant has the current term, and the region that the read's header names: this region or
+    /// its tail. The store opens the view of the data when it sends the answer.
     fn grant(&mut self, round: &mut Round) {
         // BEGIN SOLUTION 2B.read
         let mut granted = Vec::new();

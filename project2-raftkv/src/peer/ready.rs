@@ -61,24 +61,20 @@ impl<N: RaftNode> Peer<N> {
         Ok(true)
     }
 
-    /// Passes each part of a Ready to the right place, and calls `advance_append_async`.
+    /// Adds a Ready's work to the round, which keeps the work of earlier Readys. The node gets
+    /// every Ready back, so that it can go on.
     ///
-    /// - `messages` are sent at once. `persisted_messages` wait in `self.unpersisted` until the
-    ///   [`Ready`] is durable.
-    /// - Entries and hard state go through the storage into `round.log`. With `must_sync`,
-    ///   `round.log.sync` is set and `round.ready` is this Ready's number. Otherwise both stay.
-    /// - If new entries replace durable ones, `self.persisted` falls to the index before the first
-    ///   new entry.
-    /// - Read states confirm their reads. At the end, reads whose index is applied are granted.
-    /// - All committed entries form one [`ApplyTask`].
+    /// - Its `messages` wait for nothing. Its `persisted_messages` are promises, and leave as soon
+    ///   as this [`Ready`] and all earlier ones are durable.
+    /// - Its entries and hard state reach the log. With `must_sync`, the round's write is synced,
+    ///   and [`Peer::on_persisted`] learns when it has ended. Other Readys may get no report.
+    /// - [`Peer::persisted`] never counts an entry that was replaced.
+    /// - Its committed entries are applied to this peer's region, once and in order.
+    /// - A read that it confirms is granted as soon as its index is applied, which may be now.
     ///
-    /// The round keeps the work of earlier Readys. A Ready without `must_sync` is durable when all
-    /// Readys before it are. If no earlier Ready waits, `on_persisted` handles it in this call,
-    /// after `advance_append_async`.
-    ///
-    /// A snapshot goes to `restore`, which also writes the entries and the hard state. Its Ready is
-    /// not part of the round's write of the log, so `round.log` and `round.ready` do not change.
-    /// Its other parts are handled as usual.
+    /// With a snapshot, nothing of the Ready is part of the round's write of the log, because the
+    /// snapshot's data must be durable first. `restore` takes care of the snapshot, the entries and
+    /// the hard state. The other promises still hold.
     ///
     /// # Errors
     /// The storage failed.

@@ -100,19 +100,17 @@ pub fn create_from_split(
     }
 }
 
-/// Opens the storage of an existing peer, and makes its two files consistent. The documentation of
-/// the parent module has the rules.
+/// Opens the storage of an existing peer. Its two files were written at different times.
 ///
-/// The two files were written at different times:
-///
-/// - A snapshot leaves a copy of the raft state in the data engine
-///   (`keys::snapshot_raft_state_key`). If the copy has a larger commit index than the log's state,
-///   the crash came during the installation. The copy then replaces the log and its state, durably.
-///   Otherwise the copy is old and has no effect.
-/// - Each file has a commit index, and the larger one counts (R2).
-/// - The data is never ahead of the log (R1). If `applied_index` or the truncated index is after
-///   the log's last index, a file was lost. The same is true if the apply state or the log's state
-///   is missing, even if there is a copy.
+/// - The peer has its durable entries, term and vote. Either file may have the newer commit index,
+///   and that one counts (R2).
+/// - An installed snapshot is never lost. It leaves a copy of the raft state under
+///   [`keys::snapshot_raft_state_key`], which stays there when the log moves on. Only a copy with a
+///   larger commit index is newer than the log. The log's file then durably has that state, and no
+///   entries.
+/// - A peer that has lost a file does not start. No crash removes the apply state or the log's
+///   state, and a copy makes up for neither. Nor does a crash leave an applied or truncated entry
+///   beyond the end of the log (R1).
 ///
 /// # Errors
 /// Any error of the disk, and [`Error::Corrupt`] for a state that no crash can cause.

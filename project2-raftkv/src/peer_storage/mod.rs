@@ -103,14 +103,13 @@ impl PeerStorage {
         self.cache.bytes()
     }
 
-    /// Adds a Ready's entries and hard state to the round's batch, and makes them readable at once.
+    /// Adds a Ready's entries and hard state to the round's batch.
     ///
-    /// The log then ends with the new entries, even if the old log was longer. The state's last
-    /// index and `last_term` are those of the last new entry. Entries and state go into the *same*
-    /// batch. Otherwise a crash could leave a state that names missing entries.
-    ///
-    /// A new commit index without entries needs no write (R2). The storage must still remember
-    /// it, and write it with the next change.
+    /// - Consensus can read the entries and their terms at once, before the batch is written. The
+    ///   log ends with the last new entry, even if it was longer.
+    /// - When the batch is durable, a restart finds the same log, term and vote. No crash leaves a
+    ///   state that names missing entries.
+    /// - A new commit index alone needs no write (R2). It reaches the disk with the next change.
     pub fn append(
         &mut self,
         batch: &mut LogBatch,

@@ -51,20 +51,17 @@ pub struct Install {
 }
 
 impl Install {
-    /// Installs the snapshot. The data is durable on return. This can take long, so do not call it
-    /// in the loop.
+    /// Installs the snapshot from its staged parts. This can take long, so do not call it in the
+    /// loop.
     ///
-    /// All parts are already staged. The region is the one on the [`label`], and its data is in its
-    /// [`data_spans`]. There are two cases:
-    ///
-    /// - At most `at_once` bytes are staged, and the old data is small. Then a single durable
-    ///   [`Engine::write`] replaces all data of the region, in every column family.
-    /// - Otherwise it takes several commits. From the first change to the end, the peer is durably
-    ///   `PeerState::Applying`. The first commit also stores the state that [`resume`] reads after
-    ///   a crash: the snapshot under [`keys::snapshot_install_key`], and the raft state under
+    /// - On return, the region on the [`label`] durably has exactly the snapshot's data, and the
+    ///   state that makes it valid (`finish`). No key outside its [`data_spans`] changes.
+    /// - A small snapshot takes one commit: at most `at_once` bytes are staged, and the old data
+    ///   `is_small`. Any other takes several, so that it does not block the engine's only writer.
+    /// - After a crash at any point, the peer has its old state or its new one, or it is
+    ///   `PeerState::Applying` and [`resume`] can finish. That needs the snapshot under
+    ///   [`keys::snapshot_install_key`], and the raft state under
     ///   [`keys::snapshot_raft_state_key`].
-    ///
-    /// In both cases, the last commit is durable and has the state that makes the new data valid.
     ///
     /// # Errors
     /// A disk error or corrupt data. The store must then stop, and the next start completes the

@@ -37,11 +37,10 @@ impl std::fmt::Debug for SnapSource {
 }
 
 impl SnapSource {
-    /// Builds a snapshot: opens a view and creates the label. This reads all of the region's data,
-    /// so do not call it in the loop.
+    /// Builds a snapshot. This reads all of the region's data, so do not call it in the loop.
     ///
-    /// The apply state, the region and the data all come from one view, which does not have entries
-    /// that the peer applies later. The label is an `eraftpb::Snapshot`:
+    /// The label and the parts describe one moment, although the peer applies entries while they
+    /// are built and sent. The label is an `eraftpb::Snapshot`:
     ///
     /// - Its `SnapshotMetadata` has the members, and the index and term of the last applied entry.
     ///   Each apply stores that term as `commit_term`.
@@ -50,7 +49,8 @@ impl SnapSource {
     /// - The `SnapshotMeta` in that data has one `SnapshotCfFile` for each of [`DATA_CFS`], in this
     ///   order. Each has the name, and the size and CRC-32 (`crc32fast`) of the bodies together.
     ///
-    /// Each part has one body. Its first byte is the index of its column family, and counts, too.
+    /// Each part states the number of parts, and has one body. A body's first byte is the index of
+    /// its column family, and counts, too.
     ///
     /// # Errors
     /// Fails on a disk error or corrupt data. Also fails if this store has no peer of the region,

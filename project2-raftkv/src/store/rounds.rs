@@ -95,11 +95,13 @@ impl Store {
         Ok(())
     }
 
-    /// Turns the round's work into effects.
+    /// Turns the round's work into effects, each piece exactly once. Its apply tasks are already
+    /// done.
     ///
-    /// The order is: the messages, the write of the log for `round.ready`, the commit of the data,
-    /// and the answers. Each effect may depend only on those before it. `round.apply` is
-    /// already applied to `self.data`. Leave the round empty.
+    /// - Its messages and answers are sent, even while a commit of the data is running.
+    /// - Its changes of the log are written, and the peer learns which Ready that makes durable.
+    /// - The collected data gets its commit; see `commit_data`. The driver may wait for that
+    ///   effect, so no message and no write of the log comes after it.
     fn seal(&mut self) {
         // BEGIN SOLUTION 2B.round
         let round = mem::take(&mut self.round);
@@ -131,9 +133,8 @@ impl Store {
     /// Requests a commit of the collected data. [`kv_written`](Self::kv_written) completes it.
     ///
     /// - redb has one writer, so two commits never run at once.
-    /// - A commit is synced only if a sync is due (R5), or if other code has asked for one.
-    /// - A sync takes place even if no data has collected. An empty commit would sync nothing, but
-    ///   the apply state can always be saved again.
+    /// - A sync that is due (R5), or that other code has asked for, takes place even if no data has
+    ///   collected. No other commit is synced, because readers would wait for it.
     ///
     /// The store's module lists [the actions](super#actions).
     fn commit_data(&mut self) {
